@@ -294,7 +294,7 @@ structure! {
 }
 
 structure! {
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
     SearchEventsRequest {
         outcome: EventOutcome = "Outcome";
         principal: PrincipalName = "Principal";
@@ -362,6 +362,8 @@ pub const OPERATIONS: &[OperationModel] = &[
         "ListEffectiveAccess",
     ),
     OperationModel::new::<ListPrincipalsRequest, ListPrincipalsResponse>("ListPrincipals"),
+    OperationModel::new::<ListResourceUsesRequest, SearchEventsResponse>("ListResourceUses"),
+    OperationModel::new::<ListUnusedAccessRequest, ListUnusedAccessResponse>("ListUnusedAccess"),
     OperationModel::new::<GroupMemberRequest, GroupMemberResponse>("RemoveGroupMember"),
     OperationModel::new::<RemovePrincipalRequest, RemovePrincipalResponse>("RemovePrincipal"),
     OperationModel::new::<RevokeAccessRequest, ChangeAccessResponse>("RevokeAccess"),

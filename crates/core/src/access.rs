@@ -6,6 +6,7 @@ pub mod grants;
 pub mod guardrails;
 pub mod key_versions;
 pub mod managed_keys;
+pub mod needs;
 pub mod resolve;
 pub mod spelling;
 pub mod strictness;

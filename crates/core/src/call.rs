@@ -101,6 +101,9 @@ pub struct Call<'c> {
     pub input: Input<'c>,
     /// Whether changes are discarded instead of committed.
     pub is_dry_run: bool,
+    /// Decides in place of the caller's IAM permissions on a user, group or role. Only the call by
+    /// which an owner shares a resource has one; no request can set it.
+    pub delegation: Option<&'c (dyn Fn() -> Result<(), Failure> + Sync)>,
     /// The earlier version that a call of the Vault port uses in place of the key that it names.
     pub earlier_version: Option<u32>,
     /// Whom the token of an unsigned request vouches for, once it is verified.
@@ -164,6 +167,7 @@ impl<'c> Call<'c> {
             source,
             input,
             is_dry_run: false,
+            delegation: None,
             earlier_version: None,
             web_identity: OnceLock::new(),
             second_factor: OnceLock::new(),

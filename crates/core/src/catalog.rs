@@ -8,6 +8,7 @@ use strongroom_base::id::AccountId;
 use strongroom_health::Finding;
 use strongroom_store::Table;
 
+use crate::access::needs::Needs;
 use crate::dependents;
 use crate::failure::Failure;
 use crate::held_work::HeldWork;
@@ -55,8 +56,8 @@ pub struct Definition {
     pub long_reads: &'static [&'static str],
     /// Its condition keys, which denials show. One that ends with `/` prefixes a resource's tags.
     pub condition_keys: &'static [&'static str],
-    /// Its calls of KMS with the permissions of its callers.
-    pub key_use: Option<KeyUse>,
+    /// What the access to its resources needs and implies.
+    pub needs: Needs,
 }
 
 /// Compares the two forms of a row, either of which can be absent.
@@ -69,15 +70,6 @@ pub struct Loss {
     pub value: Option<String>,
     /// Access that only the kept form may allow.
     pub revocation: Option<String>,
-}
-
-/// Tells access reports who can use a key through a service.
-#[derive(Clone, Copy)]
-pub struct KeyUse {
-    /// The actions of the service that can lead to a call of KMS.
-    pub actions: &'static [&'static str],
-    /// The actions of those calls.
-    pub kms_actions: &'static [&'static str],
 }
 
 impl Definition {
@@ -98,7 +90,7 @@ impl Definition {
             priorities: &[],
             long_reads: &[],
             condition_keys: &[],
-            key_use: None,
+            needs: Needs::NONE,
         }
     }
 
@@ -255,6 +247,12 @@ impl Catalog {
             .definitions()
             .flat_map(|definition| definition.store_tables);
         Table::BUILT_IN.iter().chain(declared).copied().collect()
+    }
+
+    /// Returns the declaration of the service with this signing name.
+    pub fn needs(&self, service: &str) -> &'static Needs {
+        self.definition(service)
+            .map_or(&Needs::NONE, |definition| &definition.needs)
     }
 
     /// Returns the condition keys that the service of `action` declares.

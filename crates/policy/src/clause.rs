@@ -116,6 +116,7 @@ impl Clause {
             .test(&self.key, |values| {
                 self.holds_of_values(values, answers.context())
             })
+            .or_else(|Undetermined| self.holds_throughout(answers.context()))
             .or_else(|Undetermined| {
                 let variables = self.test.templates().iter().flat_map(Template::variables);
                 let keys = std::iter::once(&*self.written_key).chain(variables);
@@ -123,6 +124,35 @@ impl Clause {
                     self.holds_of_values(&context.values(&self.key)?, context)
                 })
             })
+    }
+
+    /// Returns its key, and the literal beginnings of which a single value must have one.
+    pub(crate) fn required_prefixes(&self) -> Option<(&str, Vec<&str>)> {
+        let (Test::Pattern(patterns), Polarity::Positive, None, false) =
+            (&self.test, self.polarity, self.set, self.if_exists)
+        else {
+            return None;
+        };
+        let prefixes = patterns.iter().map(Template::literal_prefix);
+        Some((&self.key, prefixes.collect::<Option<_>>()?))
+    }
+
+    /// Tests an order of the time at both ends of the context's period.
+    #[cold]
+    fn holds_throughout(&self, context: &dyn Context) -> Result<bool, Undetermined> {
+        let relation = match (&*self.key, &self.test) {
+            ("aws:currenttime" | "aws:epochtime", Test::Date(relation, _))
+            | ("aws:epochtime", Test::Number(relation, _)) => *relation,
+            _ => return Err(Undetermined),
+        };
+        let period = context.period().filter(|_| relation != Relation::Equals);
+        let ends = period.ok_or(Undetermined)?;
+        let [first, last] = ends.map(|seconds| self.holds_of(&seconds.to_string(), context));
+        if first == last {
+            first
+        } else {
+            Err(Undetermined)
+        }
     }
 
     fn holds_of_values(

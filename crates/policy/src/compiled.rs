@@ -2,7 +2,9 @@
 
 pub(crate) mod collections;
 pub(crate) mod excerpt;
+mod index;
 
+use self::index::Index;
 use crate::answers::Answers;
 use crate::case::{Caller, Case, Word};
 use crate::clause::Clause;
@@ -18,6 +20,8 @@ use crate::spellings;
 #[derive(Debug)]
 pub struct CompiledPolicy {
     statements: Box<[CompiledStatement]>,
+    /// Only a long policy has one.
+    index: Option<Box<Index>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -68,10 +72,12 @@ impl CompiledPolicy {
     /// Prepares `policy`.
     pub fn new(policy: &Policy) -> Self {
         let statements = policy.statements().iter();
+        let statements: Box<[_]> = statements
+            .map(|statement| CompiledStatement::new(policy, statement))
+            .collect();
         Self {
-            statements: statements
-                .map(|statement| CompiledStatement::new(policy, statement))
-                .collect(),
+            index: Index::new(&statements).map(Box::new),
+            statements,
         }
     }
 
@@ -152,7 +158,19 @@ impl CompiledPolicy {
         effect: Effect,
         question: &Question<'q>,
     ) -> Result<Option<usize>, Undetermined> {
-        for (index, statement) in self.of(effect) {
+        let Some(index) = &self.index else {
+            return Self::first_among(self.of(effect), question);
+        };
+        let numbers = index.candidates(effect, question).into_iter();
+        let candidates = numbers.filter_map(|number| Some((number, self.statements.get(number)?)));
+        Self::first_among(candidates, question)
+    }
+
+    fn first_among<'q>(
+        statements: impl Iterator<Item = (usize, &'q CompiledStatement)>,
+        question: &Question<'q>,
+    ) -> Result<Option<usize>, Undetermined> {
+        for (index, statement) in statements {
             if statement.matches(question)?.is_some() {
                 return Ok(Some(index));
             }

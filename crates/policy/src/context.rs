@@ -53,6 +53,12 @@ pub struct Undetermined;
 pub trait Context {
     /// The values of `key`, which is lower-case as [`folded`] makes it; fails when they cannot be had.
     fn values(&self, key: &str) -> Result<Values<'_>, Undetermined>;
+
+    /// Returns the first and the last second of the requests in question, if their time is
+    /// undetermined. A comparison with the time is then determined if it holds at both, or at neither.
+    fn period(&self) -> Option<[i64; 2]> {
+        None
+    }
 }
 
 /// The form under which condition keys are compared: Unicode lower case.

@@ -63,6 +63,14 @@ impl Template {
         Ok(Self::Pieces(pieces.into()))
     }
 
+    /// Returns the text before the first wildcard, unless there are variables.
+    pub(crate) fn literal_prefix(&self) -> Option<&str> {
+        match self {
+            Self::Plain(text) => text.split(['*', '?']).next(),
+            Self::Pieces(_) => None,
+        }
+    }
+
     /// The names of the variables, as written.
     pub(crate) fn variables(&self) -> impl Iterator<Item = &str> {
         let pieces: &[Piece] = match self {

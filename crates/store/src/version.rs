@@ -17,8 +17,10 @@ pub enum StoreVersion {
     V1 = 1,
     /// Strongroom 0.4.0 and 0.5.0.
     V2 = 2,
-    /// Later releases.
+    /// Strongroom 0.6.0.
     V3 = 3,
+    /// Later releases.
+    V4 = 4,
 }
 
 /// A row that makes programs older than its version refuse the store. It is never removed.
@@ -32,7 +34,7 @@ pub enum Marker {
 
 impl StoreVersion {
     /// The newest version that this program supports.
-    pub const NEWEST: Self = Self::V3;
+    pub const NEWEST: Self = Self::V4;
 
     /// Returns the version with this number, if this program supports it.
     pub fn from_number(number: impl TryInto<u8>) -> Option<Self> {
@@ -40,6 +42,7 @@ impl StoreVersion {
             1 => Some(Self::V1),
             2 => Some(Self::V2),
             3 => Some(Self::V3),
+            4 => Some(Self::V4),
             _ => None,
         }
     }
@@ -68,10 +71,11 @@ impl fmt::Display for StoreVersion {
 }
 
 impl Marker {
-    pub(crate) const ALL: [Self; 3] = [
+    pub(crate) const ALL: [Self; 4] = [
         Self::Finalized(StoreVersion::V2),
         Self::Restored,
         Self::Finalized(StoreVersion::V3),
+        Self::Finalized(StoreVersion::V4),
     ];
 
     /// Returns the version that a program needs to open a store with this marker.
@@ -106,7 +110,7 @@ mod tests {
     fn markers_have_fixed_keys() {
         assert_eq!(
             Marker::ALL.map(Marker::key),
-            [[63, 2, 0], [63, 2, 1], [63, 3, 0]]
+            [[63, 2, 0], [63, 2, 1], [63, 3, 0], [63, 4, 0]]
         );
     }
 

@@ -1,6 +1,12 @@
 //! The shapes of the operations that manage users, groups, roles and their access.
 
-use super::{ActionList, EventTime, Marker, PageSize, PrincipalName, ResourceName, Text, TextList};
+use std::fmt;
+
+use super::{
+    ActionList, EventMarker, EventTime, Marker, PageSize, PrincipalName, ResourceName, Text,
+    TextList,
+};
+use crate::time::iso8601;
 use crate::{boolean, enumeration, integer, list, structure, text};
 
 boolean!(Switch);
@@ -19,15 +25,19 @@ enumeration!(PermissionLevel {
     Sign = "sign",
     Verify = "verify",
     Administer = "administer",
+    DecryptOnly = "decrypt-only",
+    Delete = "delete",
+    Share = "share",
 });
 list!(AccessKeySummaryList of AccessKeySummary);
-list!(AssetList of AssetReference, 1..=100);
+list!(AssetList of AssetReference, 0..=100);
 list!(EffectiveAccessList of EffectiveAccess);
 list!(GroupNameList of PrincipalName, 0..=10);
 list!(HeldPermissionList of HeldPermission);
 list!(LevelDefinitionList of LevelDefinition);
 list!(PrincipalSummaryList of PrincipalSummary);
 list!(ResourceUseList of ResourceUse);
+list!(UnusedPermissionList of UnusedPermission);
 list!(WrittenStatementList of WrittenStatement);
 
 structure! {
@@ -44,6 +54,7 @@ structure! {
     AllowAccessRequest {
         principal: PrincipalName = "Principal", required;
         resources: AssetList = "Resources", required;
+        own_access_key: Switch = "OwnAccessKey";
         duration_seconds: AccessSeconds = "DurationSeconds";
         is_future: Switch = "Future";
         is_dry_run: Switch = "DryRun";
@@ -55,6 +66,8 @@ structure! {
     RevokeAccessRequest {
         principal: PrincipalName = "Principal", required;
         resources: AssetList = "Resources", required;
+        own_access_key: Switch = "OwnAccessKey";
+        shared_by: PrincipalName = "SharedBy";
         is_dry_run: Switch = "DryRun";
     }
 }
@@ -67,6 +80,7 @@ structure! {
         policy: Text = "Policy";
         added: HeldPermissionList = "Added", required;
         removed: HeldPermissionList = "Removed", required;
+        orphaned: HeldPermissionList = "Orphaned";
         problems: TextList = "Problems", required;
         notes: TextList = "Notes", required;
     }
@@ -81,6 +95,8 @@ structure! {
         level: PermissionLevel = "Level", required;
         expires: EventTime = "Expires";
         holder: Text = "Holder";
+        given_by: Text = "GivenBy";
+        shared_by: Text = "SharedBy";
         is_removable: Switch = "Removable";
     }
 }
@@ -101,6 +117,7 @@ structure! {
     ListEffectiveAccessResponse {
         access: EffectiveAccessList = "Access", required;
         resource_arns: TextList = "ResourceArns", required;
+        is_owner: Switch = "Owner";
         notes: TextList = "Notes", required;
         next_marker: Marker = "NextMarker";
     }
@@ -170,6 +187,7 @@ structure! {
     ListPrincipalsResponse {
         principals: PrincipalSummaryList = "Principals", required;
         levels: LevelDefinitionList = "Levels", required;
+        has_names_only: Switch = "NamesOnly";
         next_marker: Marker = "NextMarker";
     }
 }
@@ -254,6 +272,7 @@ structure! {
     RemovePrincipalRequest {
         principal: PrincipalName = "Principal", required;
         id: PrincipalName = "Id";
+        is_single_sign_on: Switch = "SingleSignOn";
         is_dry_run: Switch = "DryRun";
     }
 }
@@ -266,6 +285,7 @@ structure! {
         created: EventTime = "Created", required;
         holdings: TextList = "Holdings", required;
         regions: TextList = "Regions", required;
+        orphaned: HeldPermissionList = "Orphaned";
         notes: TextList = "Notes", required;
     }
 }
@@ -280,7 +300,9 @@ structure! {
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
-    GroupMemberResponse {}
+    GroupMemberResponse {
+        orphaned: HeldPermissionList = "Orphaned";
+    }
 }
 
 structure! {
@@ -308,5 +330,73 @@ structure! {
         service: Text = "Service";
         person: Text = "Person";
         time: EventTime = "Time", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListResourceUsesRequest {
+        resource: AssetReference = "Resource", required;
+        start_time: EventTime = "StartTime";
+        marker: EventMarker = "Marker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListUnusedAccessRequest {
+        principal: PrincipalName = "Principal";
+        start_time: EventTime = "StartTime", required;
+        marker: Marker = "Marker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListUnusedAccessResponse {
+        record_count: RecordCount = "RecordCount", required;
+        warnings: TextList = "Warnings", required;
+        not_reviewed: TextList = "NotReviewed", required;
+        findings: UnusedPermissionList = "Findings", required;
+        next_marker: Marker = "NextMarker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    UnusedPermission {
+        principal: Text = "Principal", required;
+        permission: Text = "Permission", required;
+        finding: Text = "Finding", required;
+        commands: TextList = "Commands", required;
+    }
+}
+
+impl fmt::Display for HeldPermission {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (kind, level) = (self.kind.as_str(), self.level.as_str());
+        write!(out, "{kind} {} ({level}", self.name.as_str())?;
+        if let Some(EventTime(end)) = self.expires {
+            write!(out, ", until {}", iso8601(end))?;
+        }
+        out.write_str(")")
+    }
+}
+
+/// Returns whether an action uses or changes its resource, and does not only read metadata.
+pub fn is_use(action: &str) -> bool {
+    const METADATA_READS: [&str; 4] = [":Describe", ":GetKey", ":GetResourcePolicy", ":List"];
+    action != "kms:CreateKey" && !METADATA_READS.iter().any(|start| action.contains(start))
+}
+
+/// Returns the type of the resource with this ARN, and the name by which commands take it.
+pub fn kind_and_name(arn: &str) -> Option<(AssetType, &str)> {
+    let resource = arn.splitn(6, ':').nth(5)?;
+    if let Some(name) = resource.strip_prefix("secret:") {
+        return Some((AssetType::Secret, name.rsplit_once('-')?.0));
+    }
+    match resource.strip_prefix("parameter") {
+        Some(name) => Some((AssetType::Parameter, name)),
+        None => Some((AssetType::Key, resource.strip_prefix("key/")?)),
     }
 }

@@ -10,8 +10,7 @@ pub(super) mod uses;
 
 use serde_json::Value;
 use strongroom_aws::shape::{self, Shape};
-use strongroom_aws::strongroom::{EventTime, HeldPermission, Marker, Text, TextList};
-use strongroom_aws::time::iso8601;
+use strongroom_aws::strongroom::{Text, TextList};
 use strongroom_client::NotDone;
 
 use crate::customer::{Asked, Customer, unexpected};
@@ -21,12 +20,12 @@ use crate::{Failed, output};
 const SECONDS_PER_DAY: u32 = 24 * 60 * 60;
 
 /// Calls Strongroom's own API.
-fn call<Response: Shape>(
+pub(super) fn call<Response: Shape>(
     customer: &mut Customer,
     operation: &str,
-    input: &Value,
+    request: &impl Shape,
 ) -> Result<Response, Failed> {
-    match customer.try_call(operation, input) {
+    match customer.try_call(operation, &to_json(request)?) {
         Ok(output) => shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected()),
         // These messages include their remedy.
         Err(NotDone::Refused { code, message })
@@ -39,22 +38,6 @@ fn call<Response: Shape>(
         }
         Err(error) => Err(customer.explained(&error, &Asked::of(operation))),
     }
-}
-
-/// Passes each page to `take`, which returns the marker of the next.
-fn each_page<Response: Shape>(
-    customer: &mut Customer,
-    operation: &str,
-    mut input: Value,
-    mut take: impl FnMut(Response) -> Option<Marker>,
-) -> Result<(), Failed> {
-    while let Some(marker) = take(call(customer, operation, &input)?) {
-        input
-            .as_object_mut()
-            .ok_or_else(unexpected)?
-            .insert("Marker".to_owned(), marker.as_str().into());
-    }
-    Ok(())
 }
 
 fn to_json(shape: &impl Shape) -> Result<Value, Failed> {
@@ -73,19 +56,6 @@ fn duration(text: &str) -> Result<u32, &'static str> {
     seconds
         .filter(|seconds| (1..=3650 * SECONDS_PER_DAY).contains(seconds))
         .ok_or("expected a duration of up to ten years, such as 30m, 8h or 90d")
-}
-
-fn describe(permission: &HeldPermission) -> String {
-    let until = permission
-        .expires
-        .map(|EventTime(end)| format!(", until {}", iso8601(end)));
-    format!(
-        "{} {} ({}{})",
-        permission.kind.as_str(),
-        permission.name.as_str(),
-        permission.level.as_str(),
-        until.unwrap_or_default()
-    )
 }
 
 fn texts(list: &TextList) -> impl Iterator<Item = &str> + Clone {

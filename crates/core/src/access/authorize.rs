@@ -432,6 +432,9 @@ impl<'r> Asking<'r, '_> {
     /// Decides on what IAM acts on, with its tags and, where the action is about them, its boundary.
     fn entity(&self, entity: &Entity<'_>) -> Result<Resource, Failure> {
         let known = entity.look_up(self.call)?;
+        if let Some(check) = self.call.delegation {
+            return check().map(|()| Resource::Account);
+        }
         let boundary = known.boundary_for(self.call, self.action)?;
         let fill = |keys: &mut Keys<'r>| {
             (self.fill)(keys);

@@ -336,7 +336,7 @@ impl Caller {
     }
 
     /// The caller as policies speak of it.
-    pub(crate) fn principal(&self) -> policy::Caller<'_> {
+    pub fn principal(&self) -> policy::Caller<'_> {
         let kind = match &self.identity {
             Identity::Root => CallerKind::Root,
             Identity::User(_) => CallerKind::User { id: &self.user_id },
@@ -452,10 +452,11 @@ impl Caller {
     pub fn person_id(&self) -> Option<&str> {
         self.origin()
             .filter(|origin| !origin.starts_with(TEMPORARY_PREFIX))
+            .filter(|origin| !origin.starts_with(ended_sessions::SIGN_IN_PREFIX))
     }
 
-    /// Returns the ID by which the role sessions that it starts can be ended: that of its user, or
-    /// else the access key ID of the first assumed role in its chain. Tokens of 0.5.0 name no user.
+    /// Returns the ID by which the role sessions that it starts can be ended: that of its user or
+    /// of the person who signed in, or else the access key ID of the first assumed role in its chain. Tokens of 0.5.0 name no user.
     pub fn origin(&self) -> Option<&str> {
         match &self.identity {
             Identity::User(user) | Identity::FederatedUser(Some(user)) => {

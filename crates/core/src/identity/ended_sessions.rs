@@ -6,6 +6,8 @@
 use std::collections::BTreeSet;
 
 use minicbor::{Decode, Encode};
+use strongroom_audit::cloudtrail::session_name;
+use strongroom_base::id::AccountId;
 use strongroom_store::{Expect, Name, Table};
 
 use crate::failure::Failure;
@@ -13,6 +15,8 @@ use crate::storage::records::records;
 use crate::storage::repository::{Changes, Repository};
 
 const CACHE_GROUP: &str = "ended sessions";
+/// Begins the origin of a person who signs in through an identity provider.
+pub(super) const SIGN_IN_PREFIX: &str = "sso/";
 const ORIGINS_PER_COMMIT: usize = 128;
 
 /// Marks an origin whose sessions have ended. It is never deleted, so that no clock can revive them.
@@ -40,6 +44,24 @@ pub async fn end(records: &Repository, origins: &BTreeSet<String>) -> Result<(),
         records.commit(changes).await?;
     }
     Ok(())
+}
+
+/// Returns the origin of the sessions that `person` starts through an identity provider from now on.
+/// It counts the earlier removals, so that a person who returns can sign in, whatever the clocks say.
+pub fn origin_of_person(
+    records: &Repository,
+    account: AccountId,
+    person: &str,
+) -> Result<String, Failure> {
+    let name = session_name(person).to_ascii_lowercase();
+    let mut removals = 0_u64;
+    loop {
+        let origin = format!("{SIGN_IN_PREFIX}{account}/{name}/{removals}");
+        if !is_marked(records, &origin)? {
+            return Ok(origin);
+        }
+        removals += 1;
+    }
 }
 
 pub(super) fn have_ended(records: &Repository, origin: &str) -> Result<bool, Failure> {

@@ -27,6 +27,18 @@ impl CompiledPolicy {
             .any(|(_, statement)| statement.has_action(action))
     }
 
+    /// Returns the most members that one statement with `effect` matches for the action of `case`,
+    /// whose resource is the collection's prefix. If its conditions are undetermined, a statement
+    /// matches at most `undetermined`.
+    pub fn coverage(&self, effect: Effect, case: &Case<'_>, undetermined: Coverage) -> Coverage {
+        let prefix = case.resource.arn.unwrap_or_default();
+        self.of(effect)
+            .filter(|(_, statement)| statement.has_action(case.action))
+            .map(|(_, statement)| statement.coverage_at_most(case, prefix, undetermined))
+            .max()
+            .unwrap_or(Coverage::Nothing)
+    }
+
     /// Returns whether a Deny matches `member`, and does not spare `listing`. That case has the
     /// same resource, the action that reads collections, and no facts about a single member.
     pub fn denies_member(
@@ -89,6 +101,15 @@ impl CompiledPolicy {
 impl CompiledStatement {
     /// Ignores the actions.
     fn coverage(&self, listing: &Case<'_>, prefix: &str) -> Coverage {
+        self.coverage_at_most(listing, prefix, Coverage::Part)
+    }
+
+    fn coverage_at_most(
+        &self,
+        listing: &Case<'_>,
+        prefix: &str,
+        undetermined: Coverage,
+    ) -> Coverage {
         let question = Question::of(listing);
         let (Some(prefix), Some(_), Resources::Listed(listed)) =
             (cut(prefix), self.names(&question), &self.resources)
@@ -109,7 +130,7 @@ impl CompiledStatement {
         match self.holds(&question.answers) {
             Ok(true) => of_resources,
             Ok(false) => Coverage::Nothing,
-            Err(Undetermined) => of_resources.min(Coverage::Part),
+            Err(Undetermined) => of_resources.min(undetermined),
         }
     }
 }

@@ -96,6 +96,7 @@ impl Excerpt {
             }
         });
         CompiledPolicy {
+            index: None,
             statements: statements.collect(),
         }
     }

@@ -5,6 +5,7 @@ use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::tagging::{self as wire, PaginationToken};
 use strongroom_aws::text::tagging as text;
+use strongroom_core::access::needs::Needs;
 use strongroom_core::call::Call;
 use strongroom_core::catalog::Definition;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -18,7 +19,14 @@ mod names;
 mod resources;
 
 /// The operations of the tagging API.
-pub(super) static DEFINITION: Definition = Definition::new(&SERVICE, &[OPERATIONS]);
+pub(super) static DEFINITION: Definition = Definition {
+    needs: Needs {
+        actions: &["tag:TagResources", "tag:UntagResources"],
+        kms_actions: Some(&["kms:TagResource", "kms:UntagResource"]),
+        ..Needs::NONE
+    },
+    ..Definition::new(&SERVICE, &[OPERATIONS])
+};
 
 /// The description of the service.
 pub(super) static SERVICE: Service = Service {

@@ -9,6 +9,7 @@ use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_base::id::AccountId;
+use strongroom_core::access::needs::Needs;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
@@ -60,6 +61,16 @@ pub static DEFINITION: Definition = Definition {
         Job::new("ACME cleanup", Schedule::Tick, |kms| Box::pin(tick(kms))).even_on_hold(),
     ],
     held_work: |kms, work| Box::pin(certificates::timers::review_held_work(kms, work)),
+    needs: Needs {
+        actions: &[
+            "acm:ExportCertificate",
+            "acm:ImportCertificate",
+            "acm:RenewCertificate",
+            "acm:RequestCertificate",
+        ],
+        kms_actions: Some(&["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"]),
+        ..Needs::NONE
+    },
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

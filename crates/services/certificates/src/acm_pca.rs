@@ -8,6 +8,7 @@ use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_base::UnixMillis;
+use strongroom_core::access::needs::{Needs, Unrecorded};
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::kms::Kms;
@@ -55,6 +56,14 @@ pub static DEFINITION: Definition = Definition {
     ],
     held_work: |kms, work| Box::pin(timers::review_held_work(kms, work)),
     dependents: &[dependents::AUTHORITIES],
+    needs: Needs {
+        unrecorded: &[Unrecorded {
+            recorded: "acm-pca:CreateCertificateAuthority",
+            checked: "kms:Sign",
+            is_on_same_key: false,
+        }],
+        ..Needs::NONE
+    },
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -9,8 +9,9 @@ use strongroom_aws::text::iam as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::InlinePolicyRecord;
-use strongroom_core::storage::repository::EntityRecord;
-use strongroom_policy::counted_characters;
+use strongroom_core::storage::repository::{EntityRecord, Repository};
+use strongroom_policy::{IDENTITY_DOCUMENT_BYTES_MAX, counted_characters};
+use strongroom_store::StoreVersion;
 
 use super::inputs::{AsksForDocument, BringsDocument, Lists, Names, NamesInlinePolicy};
 use super::subjects::{Holder, Subject};
@@ -18,8 +19,18 @@ use super::{documents, in_turn, pages, replace};
 
 /// The inline policy that `strongroom allow` writes.
 pub const ACCESS_POLICY: &str = "strongroom-access";
-/// It has a limit of its own, that of a role, because a user's would hold only a few secrets.
-pub const ACCESS_POLICY_CHARACTERS_MAX: usize = 10_240;
+/// It has a limit of its own, that of any document, because a user's would hold only a few secrets.
+pub const ACCESS_POLICY_CHARACTERS_MAX: usize = IDENTITY_DOCUMENT_BYTES_MAX;
+/// The most that `revoke` of version 0.6.0 can write back.
+const EARLIER_CHARACTERS_MAX: usize = 10_240;
+
+/// Returns the limit of [`ACCESS_POLICY`] in the stored version.
+pub fn access_policy_limit(records: &Repository) -> Result<usize, Failure> {
+    Ok(match records.version()? < StoreVersion::V4 {
+        true => EARLIER_CHARACTERS_MAX,
+        false => ACCESS_POLICY_CHARACTERS_MAX,
+    })
+}
 
 /// IAM API, PutUserPolicy, PutGroupPolicy, PutRolePolicy. Errors: NoSuchEntity, MalformedPolicyDocument,
 /// LimitExceeded.
@@ -43,7 +54,7 @@ impl<I: BringsDocument<Record: Holder>> Operation for PutPolicy<I> {
         let mut stored = I::Record::get(request.call(), input.name())?;
         let inline = &mut stored.record.policies_mut().inline;
         put(inline, input.policy_name(), input.document());
-        require_fit(&stored.record, input.policy_name())?;
+        require_fit(&request.kms().records, &stored.record, input.policy_name())?;
         replace(&request, &stored).await
     }
 }
@@ -72,7 +83,7 @@ fn position(inline: &[InlinePolicyRecord], name: &str) -> Result<usize, usize> {
 }
 
 /// Checks the size of the policies that share a limit with the policy `name`.
-fn require_fit<H: Holder>(holder: &H, name: &str) -> Result<(), Failure> {
+fn require_fit<H: Holder>(records: &Repository, holder: &H, name: &str) -> Result<(), Failure> {
     let is_generated = |name: &str| name.eq_ignore_ascii_case(ACCESS_POLICY);
     let policies = holder.policies().inline.iter();
     let used: usize = policies
@@ -80,7 +91,7 @@ fn require_fit<H: Holder>(holder: &H, name: &str) -> Result<(), Failure> {
         .map(|policy| counted_characters(&policy.document))
         .sum();
     let max = match is_generated(name) {
-        true => ACCESS_POLICY_CHARACTERS_MAX,
+        true => access_policy_limit(records)?,
         false => H::INLINE_CHARACTERS_MAX,
     };
     if used <= max {

@@ -20,7 +20,7 @@ use strongroom_core::table;
 use strongroom_core::threads::locks::WriteGuard;
 use strongroom_core::usage::{self, quotas};
 
-pub use inline_policies::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX};
+pub use inline_policies::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX, access_policy_limit};
 use subjects::{Holder, Subject};
 
 pub(crate) mod access_keys;

@@ -1,5 +1,6 @@
 //! The objects of an account, for reports on who can read them.
 
+use strongroom_core::access::needs::KeyNeed;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::scan::{Listed, RECORDS_AT_ONCE};
@@ -17,6 +18,14 @@ pub struct Object {
     pub arn: String,
     /// The KMS key that encrypts its material.
     pub key_arn: String,
+}
+
+impl Object {
+    /// Returns the call of KMS that a read or a use of its material makes.
+    pub fn key_need(&self) -> KeyNeed {
+        let context = vec![("aws:kmip:arn", self.arn.clone())];
+        KeyNeed::new("kms:Decrypt", [vec![self.key_arn.clone()]], context)
+    }
 }
 
 /// Reads a page of the objects of one space or all. Also returns the number of damaged records.

@@ -35,7 +35,8 @@ use strongroom_aws::error::Refusal;
 use strongroom_aws::kmip as wire;
 use strongroom_aws::kmip::KmipException;
 use strongroom_aws::kms::CONTENT_TYPE;
-use strongroom_core::catalog::{Definition, Job, KeyUse, Schedule};
+use strongroom_core::access::needs::Needs;
+use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Op, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::storage_priority::StoragePriority::{Cancellation, Ordinary, Withdrawal};
@@ -69,7 +70,7 @@ pub static DEFINITION: Definition = Definition {
         ("RenameObject", Ordinary),
         ("RestoreObject", Cancellation),
     ],
-    key_use: Some(KeyUse {
+    needs: Needs {
         actions: &[
             "kmip:Create",
             "kmip:CreateKeyPair",
@@ -80,15 +81,16 @@ pub static DEFINITION: Definition = Definition {
             "kmip:MoveObject",
             "kmip:Register",
         ],
-        kms_actions: &[
+        kms_actions: Some(&[
             "kms:Decrypt",
             "kms:Encrypt",
             "kms:GenerateDataKeyPairWithoutPlaintext",
             "kms:GenerateDataKeyWithoutPlaintext",
             "kms:ReEncryptFrom",
             "kms:ReEncryptTo",
-        ],
-    }),
+        ]),
+        ..Needs::NONE
+    },
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -10,6 +10,7 @@ use strongroom_core::request::json;
 use strongroom_core::table;
 use strongroom_core::usage::quotas::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX, KEY_STORES_MAX};
 
+pub mod actions;
 mod agreement;
 mod aliases;
 mod cipher;
@@ -27,6 +28,7 @@ pub(crate) mod key_stores;
 mod keys;
 mod macs;
 mod multi_region;
+mod needs;
 mod paging;
 pub(crate) mod policies;
 mod public_keys;
@@ -61,6 +63,7 @@ pub static DEFINITION: Definition = Definition {
     health: health::findings,
     held_work: |kms, work| Box::pin(held_work::review(kms, work)),
     dependents: &[dependents::GRANTS, dependents::REPLICAS],
+    needs: needs::NEEDS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

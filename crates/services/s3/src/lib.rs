@@ -25,6 +25,7 @@ mod errors;
 pub(crate) mod events;
 mod keys;
 pub mod messages;
+mod needs;
 mod object_encryption;
 mod object_request;
 pub mod object_store;
@@ -60,6 +61,7 @@ pub static DEFINITION: Definition = Definition {
         .even_on_hold(),
     ],
     dependents: &[dependents::BUCKETS],
+    needs: needs::NEEDS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -27,6 +27,7 @@ pub mod from_backup;
 mod held_work;
 mod invocations;
 mod listing;
+mod needs;
 pub mod overdue;
 mod passwords;
 mod policies;
@@ -71,6 +72,7 @@ pub static DEFINITION: Definition = Definition {
     ],
     held_work: |kms, work| Box::pin(held_work::review(kms, work)),
     dependents: &[dependents::SECRETS],
+    needs: needs::NEEDS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

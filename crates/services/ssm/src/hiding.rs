@@ -69,6 +69,15 @@ pub fn denials_below(case: &Case<'_>) -> Vec<(At, Coverage)> {
     found
 }
 
+/// Returns the ARNs of the paths above a parameter, with and without a trailing slash. Only a
+/// recursive read reaches it from further than its parent.
+pub fn paths_above(arn: &str, is_recursive: bool) -> impl Iterator<Item = &str> {
+    let height = if is_recursive { usize::MAX } else { 1 };
+    let slashes = arn.rmatch_indices('/').take(height);
+    let paths = slashes.flat_map(|(at, _)| [arn.get(..at), arn.get(..=at)]);
+    paths.flatten().filter(|path| path.contains('/'))
+}
+
 /// Returns false if no parameter can be hidden from the caller of `case`.
 pub(crate) fn is_possible(case: &Case<'_>) -> bool {
     policies(case).any(|(_, _, policy)| ACTIONS.iter().any(|action| policy.could_deny(action)))

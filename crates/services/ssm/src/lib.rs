@@ -13,6 +13,7 @@ pub mod index;
 mod labels;
 mod listing;
 pub mod name;
+mod needs;
 mod paging;
 pub mod queries;
 mod reading;
@@ -25,7 +26,7 @@ mod writing;
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::ssm as wire;
-use strongroom_core::catalog::{Definition, KeyUse};
+use strongroom_core::catalog::Definition;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::storage_priority::StoragePriority::Ordinary;
@@ -50,16 +51,7 @@ pub static DEFINITION: Definition = Definition {
         "ssm:Recursive",
         "ssm:resourceTag/",
     ],
-    key_use: Some(KeyUse {
-        actions: &[
-            "ssm:GetParameter",
-            "ssm:GetParameterHistory",
-            "ssm:GetParameters",
-            "ssm:GetParametersByPath",
-            "ssm:PutParameter",
-        ],
-        kms_actions: &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
-    }),
+    needs: needs::NEEDS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

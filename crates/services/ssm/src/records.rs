@@ -116,6 +116,11 @@ impl ParameterRecord {
         (self.latest.number - VERSIONS_MAX + 1).max(1)..=self.latest.number
     }
 
+    /// Returns whether one of its versions is not encrypted.
+    pub fn has_plain_version(&self) -> bool {
+        self.keys.values().flatten().count() < self.numbers().count()
+    }
+
     pub(crate) fn labels_of(&self, number: i64) -> impl Iterator<Item = &str> {
         self.labels
             .iter()

@@ -1,11 +1,12 @@
-//! Who can use a key, for all possible requests. The report and ListAccess both answer from here.
+//! Who can use a resource, for all possible requests. The report, ListAccess, ListEffectiveAccess
+//! and the checks of `allow` and `revoke` all ask the [`evaluator`].
 
-pub(crate) mod actions;
 pub(crate) mod directory;
-pub(crate) mod evaluation;
+pub(crate) mod evaluator;
 mod grants;
 pub(crate) mod key_policy;
 pub(crate) mod level;
-pub(crate) mod routes;
+mod routes;
+pub(crate) mod rules;
 pub(crate) mod subject;
 pub(crate) mod subjects;

@@ -17,6 +17,7 @@ use strongroom_core::identity::Identity;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{GrantId, KeyState};
 use strongroom_policy::{Decision, Denial, Outcome, PolicyType, Word};
+use strongroom_service_ssm::hiding::BY_PATH;
 
 use asked::Posed;
 use dependence::{Dependence, SessionGrants};
@@ -72,8 +73,8 @@ impl Explainer {
     ) -> Result<(Explanation, Resource), Unexplained> {
         let posed = Posed::new(kms, question)?;
         let mut explanation = self.evaluate(kms, &posed)?;
-        // The writer of a parameter chooses its key.
-        if explanation.allowed && posed.action != "ssm:PutParameter" {
+        // A path has no key.
+        if explanation.allowed && posed.action != BY_PATH {
             self.add_key(kms, question, &posed, &mut explanation)?;
         }
         Ok((explanation, posed.resource))
@@ -87,9 +88,11 @@ impl Explainer {
         posed: &Posed,
         explanation: &mut Explanation,
     ) -> Result<(), Unexplained> {
-        let Some(key_use) = KeyUse::of(kms, &posed.resource, &posed.action)? else {
+        let need = posed.resource.key_need(kms, &posed.action)?;
+        let Some(need) = need.filter(|need| !need.is_key_chosen) else {
             return Ok(());
         };
+        let key_use = KeyUse::new(kms, &posed.resource, &need)?;
         let mut denial = None;
         for key in &key_use.keys {
             let on_key = self.evaluate(kms, &posed.on_key(question, &key_use, key))?;

@@ -27,6 +27,7 @@ mod key_report;
 mod list_access;
 mod list_key_dependents;
 mod needed_keys;
+mod paging;
 mod permissions;
 mod question;
 pub mod records;
@@ -102,6 +103,7 @@ table! {
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
     "ListOwnNames" json::<team::own::ListOwnNames>, Nothing [], Read;
     "ListPrincipals" json::<team::listing::ListPrincipals>, Account ["strongroom:ListPrincipals"], Read;
+    "ListUnusedAccess" json::<team::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
     "RemoveGroupMember" json::<team::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation;
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation;
     "RemovePrincipal" json::<team::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation;
@@ -150,6 +152,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     ("ListOwnNames", OF_TEAMS),
     ("ListPrincipals", OF_TEAMS),
+    ("ListUnusedAccess", OF_TEAMS),
     ("RemoveGroupMember", OF_TEAMS),
     (
         "RemoveKeyDependent",

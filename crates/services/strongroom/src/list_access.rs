@@ -7,17 +7,16 @@ use strongroom_aws::strongroom::{
     ActionResult, ActionResultList, Allowed, ListAccessRequest, ListAccessResponse, Marker,
     PrincipalAccess, PrincipalAccessList, PrincipalType,
 };
-use strongroom_base::hex;
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{role_arn, root_arn, user_arn};
-use strongroom_core::page_tokens;
 use strongroom_core::storage::records::{RoleRecord, UserRecord};
 use strongroom_core::storage::repository::EntityRecord;
 use strongroom_core::threads::aside::aside;
 use strongroom_store::Cursor;
 
+use super::paging::Position;
 use super::permissions;
 use super::question::{Question, check_context, text_list};
 use crate::explain::{Explanation, Resource};
@@ -39,11 +38,8 @@ struct Candidate {
 #[derive(Default)]
 struct Page {
     candidates: Vec<Candidate>,
-    next: Option<Position>,
+    next: Option<Marker>,
 }
-
-/// The start of a page: the kind of its first principal, and the cursor within that kind.
-struct Position(PrincipalType, Option<Cursor>);
 
 impl Operation for ListAccess {
     type Input = ListAccessRequest;
@@ -66,11 +62,14 @@ impl Operation for ListAccess {
         let resource = permissions::resource(call, input.resource.as_str())?;
         permissions::require_on_resource(call, input.resource.as_str(), &resource)?;
         let limit = input.limit.and_then(|limit| usize::try_from(limit.0).ok());
-        let start = Position::parse(call, input.marker.as_ref())?;
         aside().await;
-        let page = Page::read(call, start, limit.unwrap_or(PAGE_SIZE_DEFAULT))?;
+        let page = Page::read(
+            call,
+            input.marker.clone(),
+            limit.unwrap_or(PAGE_SIZE_DEFAULT),
+        )?;
         let mut key = match &resource {
-            Resource::Key(key, _) => Some(KeyAccess::read(call, key).await?),
+            Resource::Key(..) => Some(KeyAccess::read(call, &resource).await?),
             _ => None,
         };
         let others = match (
@@ -127,93 +126,70 @@ impl Operation for ListAccess {
                 .into(),
             principals: PrincipalAccessList(principals),
             others,
-            next_marker: page.next.map(|position| position.marker(call)),
+            next_marker: page.next,
         })
     }
 }
 
 impl Page {
-    fn read(call: &Call<'_>, start: Position, limit: usize) -> Result<Self, Failure> {
-        let mut page = Self::default();
-        let mut next = Some(start);
-        while let Some(Position(kind, after)) = next.take_if(|_| page.candidates.len() < limit) {
-            let left = limit.saturating_sub(page.candidates.len());
-            next = match kind {
-                PrincipalType::Root => {
-                    let arn = root_arn(call.region.partition(), &call.caller.account);
-                    let name = "root".to_owned();
+    fn read(call: &Call<'_>, marker: Option<Marker>, limit: usize) -> Result<Self, Failure> {
+        let (mut page, account) = (
+            Self {
+                next: marker,
+                ..Self::default()
+            },
+            call.caller.account,
+        );
+        loop {
+            let position = Position::parse(call, PrincipalType::ALL, page.next.as_ref())?;
+            let (after, left) = (position.after.as_ref(), limit - page.candidates.len());
+            let rest = match position.list {
+                kind @ PrincipalType::Root => {
+                    let (id, name) = (account.to_string(), "root".to_owned());
+                    let arn = root_arn(call.region.partition(), &account);
                     page.candidates.push(Candidate {
                         kind,
-                        id: call.caller.account.to_string(),
+                        id,
                         name,
                         arn,
                     });
-                    Some(Position(PrincipalType::User, None))
+                    None
                 }
-                PrincipalType::User => page
-                    .add::<UserRecord>(call, kind, after.as_ref(), left)?
-                    .or(Some(Position(PrincipalType::Role, None))),
-                PrincipalType::Role => page.add::<RoleRecord>(call, kind, after.as_ref(), left)?,
+                kind @ PrincipalType::User => page.add::<UserRecord>(call, kind, after, left)?,
+                kind @ PrincipalType::Role => page.add::<RoleRecord>(call, kind, after, left)?,
             };
+            page.next = position.next(call, rest.as_ref());
+            if page.next.is_none() || page.candidates.len() >= limit {
+                return Ok(page);
+            }
         }
-        Ok(Self { next, ..page })
     }
 
-    /// Adds up to `limit` users or roles. Returns the position of the others, if there are any.
+    /// Adds up to `limit` users or roles. Returns the cursor of the others, if there are any.
     fn add<R: EntityRecord>(
         &mut self,
         call: &Call<'_>,
         kind: PrincipalType,
         after: Option<&Cursor>,
         limit: usize,
-    ) -> Result<Option<Position>, Failure> {
-        let listed = (call.kms.records).list_entities::<R>(&call.caller.account, after, limit)?;
-        let partition = call.region.partition();
-        self.candidates.extend(listed.records.iter().map(|record| {
-            let entity = record.entity();
+    ) -> Result<Option<Cursor>, Failure> {
+        let (records, partition) = (&call.kms.records, call.region.partition());
+        let listed = records.list_entities::<R>(&call.caller.account, after, limit)?;
+        for entity in listed.records.iter().map(R::entity) {
             let arn = match kind {
                 PrincipalType::Role => role_arn(partition, entity),
                 PrincipalType::Root | PrincipalType::User => user_arn(partition, entity),
             };
-            let name = entity.name.clone();
-            Candidate {
+            let (id, name) = (entity.id.clone(), entity.name.clone());
+            self.candidates.push(Candidate {
                 kind,
-                id: entity.id.clone(),
+                id,
                 name,
                 arn,
-            }
-        }));
-        Ok(listed.next.map(|cursor| Position(kind, Some(cursor))))
+            });
+        }
+        Ok(listed.next)
     }
-}
-
-impl Position {
-    fn parse(call: &Call<'_>, marker: Option<&Marker>) -> Result<Self, Failure> {
-        let Some(marker) = marker else {
-            return Ok(Self(PrincipalType::Root, None));
-        };
-        let position = page_tokens::position(&list_name(call), marker.as_str());
-        let parsed = position.and_then(|position| {
-            let (kind, cursor) = position.split_once(' ')?;
-            let cursor = hex::decode(cursor)?;
-            let cursor = (!cursor.is_empty()).then(|| Cursor::from_bytes(&cursor));
-            Some(Self(PrincipalType::named(kind)?, cursor))
-        });
-        parsed.ok_or_else(|| {
-            let text = "Marker must be the NextMarker of an earlier response.";
-            refuse_with(KmsException::InvalidMarker, text)
-        })
-    }
-
-    fn marker(&self, call: &Call<'_>) -> Marker {
-        let cursor = self.1.as_ref().map(Cursor::as_bytes).unwrap_or_default();
-        let position = format!("{} {}", self.0.as_str(), hex::encode(cursor));
-        page_tokens::issue(&list_name(call), &position).into()
-    }
-}
-
-fn list_name(call: &Call<'_>) -> String {
-    format!("{} {}", call.caller.account, call.op.name)
 }
 
 fn result(explanation: Explanation) -> ActionResult {

@@ -4,7 +4,7 @@
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text::Where;
 use strongroom_core::access::authorize::{
-    Denied, Entity, NamedResource, Requester, Target, Thing, Verdict, secrets,
+    Denied, Entity, Keys, NamedResource, Requester, Target, Thing, Verdict,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -12,7 +12,6 @@ use strongroom_core::identity::{Bound, bound, role_arn, root_arn, user_arn};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::records::decisions::HolderRecord;
-use strongroom_core::storage::secrets::Secret;
 use strongroom_policy::{Arn, Denial, PolicyType, Principal};
 
 use crate::explain::{Finding, Resource, Unexplained, bucket_of};
@@ -159,16 +158,11 @@ pub(super) fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bo
     Ok(matches!(verdict, Verdict::Allowed))
 }
 
-/// Returns whether the caller has `action` on `secret`.
-pub(super) fn may_on_secret(
-    call: &Call<'_>,
-    action: &str,
-    secret: &Secret,
-) -> Result<bool, Failure> {
-    let verdict = secrets::decide(&Requester::of_call(call)?, action, secret, &|keys| {
-        secrets::condition_keys(secret, keys)
-    })?;
-    Ok(matches!(verdict, Verdict::Allowed))
+/// As [`may`], with the condition keys of a secret.
+pub(super) fn may_on(call: &Call<'_>, action: &str, resource: &Resource) -> Result<bool, Failure> {
+    let fill = |keys: &mut Keys<'_>| resource.condition_keys(keys);
+    let (decision, _) = resource.decide(&Requester::of_call(call)?, action, &fill)?;
+    Ok(decision.is_allowed())
 }
 
 /// A denial names `reference` and not the ARN, which would reveal whether the thing exists.

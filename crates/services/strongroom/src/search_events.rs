@@ -7,16 +7,17 @@ use strongroom_aws::error::Refusal;
 use strongroom_aws::strongroom::{SearchEventsRequest, SearchEventsResponse};
 use strongroom_core::access::authorize::secrets::look_up;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::access::needs::Relation;
 use strongroom_core::access::resolve::{Naming, Reference};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::replicas;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_certificates::acm::certificates::names;
 use strongroom_service_cloudtrail::search;
 
 use super::search_keys::Aliases;
 
+use crate::explain::Resource;
 use crate::question::text_list;
 
 /// The aliases that are compared before other work gets its turn.
@@ -57,21 +58,24 @@ impl Operation for SearchEvents {
 /// Returns the copies in other Regions of the account's key or secret `name`.
 fn replica_arns(call: &Call<'_>, name: &str) -> Result<Vec<String>, Failure> {
     let (records, account) = (&call.kms.records, call.caller.account);
-    if let Ok(Reference::Key(key)) = Reference::parse(name, Naming::Key, &call.caller, &call.region)
-        && key.account == account
-        && let Some(key) = records.key(&key)?
-    {
-        let replicas = replicas::of_key(records, &key)?;
-        return Ok(replicas.iter().map(|key| key.arn.clone()).collect());
-    }
-    match look_up(call.kms, (account, &call.region), name) {
-        Ok(Some(secret)) if secret.record.account == account => {
-            let replicas = replicas::of_secret(records, &secret)?;
-            Ok(replicas.iter().map(|secret| secret.record.arn()).collect())
+    let resource = match Reference::parse(name, Naming::Key, &call.caller, &call.region) {
+        Ok(Reference::Key(key)) if key.account == account => {
+            records.key(&key)?.map(|key| Resource::Key(key, None))
         }
-        Ok(_) | Err(Failure::Refused(_)) => Ok(Vec::new()),
-        Err(failure) => Err(failure),
-    }
+        _ => look_up(call.kms, (account, &call.region), name)?
+            .filter(|secret| secret.record.account == account)
+            .map(Resource::Secret),
+    };
+    let relatives = resource
+        .map(|resource| resource.relatives(call.kms))
+        .transpose()?;
+    let replicas = relatives
+        .iter()
+        .flatten()
+        .filter(|(_, relation)| matches!(relation, Relation::Replica));
+    Ok(replicas
+        .map(|(replica, _)| replica.arn().to_owned())
+        .collect())
 }
 
 /// Compares names as the search of the log does. A disk's name is a form of its key's alias.

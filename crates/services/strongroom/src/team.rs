@@ -15,7 +15,6 @@ pub(crate) mod listing;
 pub(crate) mod membership;
 mod outsiders;
 pub(crate) mod own;
-mod paging;
 mod policy;
 mod probe;
 mod relatives;
@@ -23,6 +22,7 @@ pub(crate) mod removal;
 mod rights;
 mod sessions;
 mod trust;
+pub(crate) mod unused;
 mod verification;
 
 use strongroom_aws::error::KmsException;

@@ -26,6 +26,8 @@ const PAGE_SIZE: i32 = 500;
 /// The API's period, less an hour for the difference between this clock and the server's.
 const HISTORY: Duration = Duration::from_secs((90 * 24 - 1) * 60 * 60);
 
+const REMOVED_REPLICAS: &str =
+    "replicas that no longer exist were not searched; for one of those, pass its --region";
 /// The calls that a complete search can lack.
 const UNRECORDED: &str = "not recorded: the use of HSM keys, calls without a valid signature or \
     token, and calls on S3 objects unless a trail selects them; read those in the trail's files";
@@ -304,6 +306,11 @@ impl Arguments {
                 "also searched for {}",
                 coverage.synonyms.join(", ")
             ));
+        }
+        let mut names = self.key.iter().chain(&coverage.synonyms);
+        if remote.is_some() && names.any(|name| name.contains("mrk-") || name.contains(":secret:"))
+        {
+            note(REMOVED_REPLICAS);
         }
         match (&self.principal, coverage.sessions) {
             (None, _) | (_, Some(0)) => {}

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde_json::json;
+use strongroom_aws::strongroom::EventOutcome;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_client::Service;
@@ -122,7 +123,7 @@ fn find_users(
     let search = Search {
         start,
         end: None,
-        outcome: Some("success"),
+        outcome: Some(EventOutcome::Success),
         principal: None,
         resource: Some(arn),
     };

@@ -4,14 +4,15 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use strongroom_aws::strongroom::{EffectiveAccess, ListEffectiveAccessResponse, ResourceUse};
+use strongroom_aws::strongroom::{
+    AssetReference, AssetType, EffectiveAccess, EventOutcome, ListEffectiveAccessRequest,
+    ListEffectiveAccessResponse, ResourceUse, is_use, kind_and_name,
+};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 
-use super::uses::{Search, kind_and_name, seconds_ago};
-use super::{
-    SECONDS_PER_DAY, describe, duration, each_page, principals, say, texts, to_json, unused,
-};
+use super::uses::{Search, seconds_ago};
+use super::{SECONDS_PER_DAY, call, duration, principals, say, texts, to_json, unused};
 use crate::commands::audit::source;
 use crate::customer::{Api, Customer, region_of};
 use crate::input::identifier;
@@ -21,8 +22,6 @@ use strongroom_base::id::Region;
 
 const HISTORY_DAYS: u32 = 90;
 const ROLE_USES_SHOWN_MAX: usize = 20;
-/// The beginnings of the operations that neither use nor change a resource.
-const METADATA_READS: [&str; 4] = [":Describe", ":GetKey", ":GetResourcePolicy", ":List"];
 
 #[derive(clap::Args)]
 #[command(group(clap::ArgGroup::new("question").args(["name", "key", "secret", "parameter", "unused"]).required(true).multiple(true)))]
@@ -71,9 +70,9 @@ struct Row {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let named = [
-        ("key", &arguments.key),
-        ("secret", &arguments.secret),
-        ("parameter", &arguments.parameter),
+        (AssetType::Key, &arguments.key),
+        (AssetType::Secret, &arguments.secret),
+        (AssetType::Parameter, &arguments.parameter),
     ];
     let resource = named
         .into_iter()
@@ -83,34 +82,31 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if let Some(seconds) = arguments.unused {
         let review = unused::review(&mut customer, principal, seconds_ago(seconds))?;
         return match arguments.json {
-            true => Ok(crate::json::print(&serde_json::to_value(&review)?)?),
-            false => review.print(),
+            true => review.print_json(),
+            false => review.print_script(),
         };
     }
-    let input = json!({"Principal": principal, "Resource": resource.map(|(kind, name)| json!({"Type": kind, "Name": name}))});
+    let mut request = ListEffectiveAccessRequest {
+        principal: principal.map(Into::into),
+        resource: resource.map(|(kind, name)| AssetReference {
+            kind,
+            name: name.into(),
+            level: None,
+        }),
+        is_prefix_only: None,
+        limit: None,
+        marker: None,
+    };
     let mut report = Report::default();
-    each_page(
-        &mut customer,
-        "ListEffectiveAccess",
-        input,
-        |page: ListEffectiveAccessResponse| {
-            report.notes.extend(texts(&page.notes).map(str::to_owned));
-            report
-                .arns
-                .extend(texts(&page.resource_arns).map(str::to_owned));
-            for access in page.access.0 {
-                let key = (
-                    access.principal_id.as_str().to_owned(),
-                    access.arn.as_str().to_owned(),
-                );
-                report.rows.entry(key).or_default().push(Row {
-                    access,
-                    last_use: None,
-                });
-            }
-            page.next_marker
-        },
-    )?;
+    loop {
+        let mut page: ListEffectiveAccessResponse =
+            call(&mut customer, "ListEffectiveAccess", &request)?;
+        request.marker = page.next_marker.take();
+        report.add_page(page);
+        if request.marker.is_none() {
+            break;
+        }
+    }
     if let Some(name) = principal {
         report.add_permissions(&mut customer, name);
     }
@@ -122,6 +118,20 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 impl Report {
+    fn add_page(&mut self, page: ListEffectiveAccessResponse) {
+        self.notes.extend(texts(&page.notes).map(str::to_owned));
+        self.arns
+            .extend(texts(&page.resource_arns).map(str::to_owned));
+        for access in page.access.0 {
+            let key = [&access.principal_id, &access.arn].map(|text| text.as_str().to_owned());
+            let row = Row {
+                access,
+                last_use: None,
+            };
+            self.rows.entry(key.into()).or_default().push(row);
+        }
+    }
+
     /// Notes the permissions that no row shows: prefixes, those of groups and other Regions, and
     /// those without effect.
     fn add_permissions(&mut self, customer: &mut Customer, name: &str) {
@@ -142,10 +152,8 @@ impl Report {
                     .any(|(_, arn)| strongroom_policy::matches_pattern(pattern, arn));
             if !is_shown {
                 let region = pattern.split(':').nth(3).unwrap_or_default();
-                self.notes.insert(format!(
-                    "`allow` has given it {} in {region}.",
-                    describe(permission)
-                ));
+                self.notes
+                    .insert(format!("`allow` has given it {permission} in {region}."));
             }
         }
         self.notes
@@ -184,7 +192,7 @@ impl Report {
             _ => None,
         };
         let search = Search {
-            outcome: Some("success"),
+            outcome: Some(EventOutcome::Success),
             start: seconds_ago(HISTORY_DAYS * SECONDS_PER_DAY),
             end: None,
             principal: principal.and_then(|name| name.rsplit('/').next()),
@@ -322,8 +330,4 @@ impl Report {
             omitted => say(&format!("  and {omitted} earlier ones, which --json lists")),
         }
     }
-}
-
-pub(super) fn is_use(action: &str) -> bool {
-    action != "kms:CreateKey" && !METADATA_READS.iter().any(|start| action.contains(start))
 }

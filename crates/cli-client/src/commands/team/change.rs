@@ -1,9 +1,12 @@
 //! `strongroom allow` and `strongroom revoke`.
 
-use serde_json::{Value, json};
-use strongroom_aws::strongroom::ChangeAccessResponse;
+use strongroom_aws::shape::Shape;
+use strongroom_aws::strongroom::{
+    AccessSeconds, AllowAccessRequest, AssetList, AssetReference, AssetType, ChangeAccessResponse,
+    PermissionLevel, RevokeAccessRequest, Switch,
+};
 
-use super::{call, describe, duration, note, say, texts, to_json};
+use super::{call, duration, note, say, texts, to_json};
 use crate::commands::audit::source;
 use crate::customer::Api;
 use crate::export::printable_lines;
@@ -88,10 +91,14 @@ pub(crate) fn allow(
         future,
     }: &Allow,
 ) -> Result<(), Failed> {
-    let input = json!({
-        "Principal": selection.name, "Resources": selection.resources(), "DryRun": selection.dry_run,
-        "DurationSeconds": seconds, "Future": future,
-    });
+    let input = AllowAccessRequest {
+        principal: selection.name.as_str().into(),
+        resources: selection.resources(),
+        own_access_key: None,
+        duration_seconds: seconds.map(i32::try_from).transpose()?.map(AccessSeconds),
+        is_future: Some(Switch(*future)),
+        is_dry_run: Some(Switch(selection.dry_run)),
+    };
     match selection.send("AllowAccess", &input)?.problems.0.is_empty() {
         true => Ok(()),
         false => Err("the permission is saved, but may not take full effect; remove the obstacle, or undo it with `strongroom revoke`".into()),
@@ -104,7 +111,13 @@ pub(crate) fn revoke(
         keep_others,
     }: &Revoke,
 ) -> Result<(), Failed> {
-    let input = json!({"Principal": selection.name, "Resources": selection.resources(), "DryRun": selection.dry_run});
+    let input = RevokeAccessRequest {
+        principal: selection.name.as_str().into(),
+        resources: selection.resources(),
+        own_access_key: None,
+        shared_by: None,
+        is_dry_run: Some(Switch(selection.dry_run)),
+    };
     match selection
         .send("RevokeAccess", &input)?
         .problems
@@ -121,47 +134,43 @@ pub(crate) fn revoke(
 }
 
 impl Selection {
-    fn resources(&self) -> Vec<Value> {
+    fn resources(&self) -> AssetList {
         let of_values = [
-            (self.read, "read"),
-            (self.write, "write"),
-            (self.list, "list"),
+            (self.read, PermissionLevel::Read),
+            (self.write, PermissionLevel::Write),
+            (self.list, PermissionLevel::List),
         ];
         let of_keys = [
-            (self.full_use, "use"),
-            (self.encrypt_only, "encrypt-only"),
-            (self.sign, "sign"),
-            (self.verify, "verify"),
-            (self.administer, "administer"),
+            (self.full_use, PermissionLevel::Use),
+            (self.encrypt_only, PermissionLevel::EncryptOnly),
+            (self.sign, PermissionLevel::Sign),
+            (self.verify, PermissionLevel::Verify),
+            (self.administer, PermissionLevel::Administer),
         ];
         let mut all = Vec::new();
         for (kind, names, flags) in [
-            ("key", &self.key, of_keys.as_slice()),
-            ("secret", &self.secret, &of_values),
-            ("parameter", &self.parameter, &of_values),
+            (AssetType::Key, &self.key, of_keys.as_slice()),
+            (AssetType::Secret, &self.secret, &of_values),
+            (AssetType::Parameter, &self.parameter, &of_values),
         ] {
-            let levels = Vec::from_iter(
-                flags
-                    .iter()
-                    .filter_map(|(is_set, level)| is_set.then_some(level)),
-            );
+            let chosen = flags.iter().filter(|(is_set, _)| *is_set);
+            let mut levels = Vec::from_iter(chosen.map(|(_, level)| Some(*level)));
+            if levels.is_empty() {
+                levels.push(None);
+            }
             for name in names {
-                all.extend(
-                    levels
-                        .is_empty()
-                        .then(|| json!({"Type": kind, "Name": name})),
-                );
-                all.extend(
-                    levels
-                        .iter()
-                        .map(|level| json!({"Type": kind, "Name": name, "Level": level})),
-                );
+                let reference = |&level| AssetReference {
+                    kind,
+                    name: name.as_str().into(),
+                    level,
+                };
+                all.extend(levels.iter().map(reference));
             }
         }
-        all
+        AssetList(all)
     }
 
-    fn send(&self, operation: &str, input: &Value) -> Result<ChangeAccessResponse, Failed> {
+    fn send(&self, operation: &str, input: &impl Shape) -> Result<ChangeAccessResponse, Failed> {
         let first = self
             .key
             .iter()
@@ -192,7 +201,7 @@ impl Selection {
                 ("Added to", &response.added),
             ] {
                 for permission in &permissions.0 {
-                    say(&format!("{verb} {principal}: {}", describe(permission)))?;
+                    say(&format!("{verb} {principal}: {permission}"))?;
                 }
             }
         }

@@ -1,15 +1,15 @@
 //! `strongroom user`, `strongroom group` and `strongroom role`.
 
-use serde_json::{Value, json};
 use strongroom_aws::strongroom::{
-    AddPrincipalResponse, GroupMemberResponse, HolderType, LevelDefinition, ListPrincipalsResponse,
-    PrincipalSummary, PrincipalSummaryList,
+    AddPrincipalRequest, AddPrincipalResponse, GroupMemberRequest, GroupMemberResponse,
+    GroupNameList, HolderType, ListPrincipalsRequest, ListPrincipalsResponse, PrincipalSummary,
+    PrincipalSummaryList, RoleTrust, Switch,
 };
 use strongroom_aws::time::iso8601;
 
 use super::access_keys::{self, Destination, Rotate};
 use super::removal::{self, Remove};
-use super::{call, describe, each_page, note, say, texts, to_json};
+use super::{call, note, say, texts, to_json};
 use crate::commands::audit::source;
 use crate::customer::{Api, Customer, unexpected};
 use crate::input::identifier;
@@ -156,7 +156,7 @@ pub(crate) fn user(User { action }: &User) -> Result<(), Failed> {
         } => {
             let (mut customer, name) = (source::open(&new.api, None)?, &new.name);
             let draft = destination.open(&customer, name)?;
-            let added = new.add(&mut customer, HolderType::User, ("Groups", json!(group)))?;
+            let added = new.add(&mut customer, HolderType::User, group, None)?;
             note(&format!("Added {}.", added.arn.as_str()));
             draft.complete(&mut customer, name).map_err(|error| {
                 format!("{error}\n  the user exists without a settings file; to write one: strongroom user rotate-key {name} --now").into()
@@ -174,7 +174,8 @@ pub(crate) fn group(Group { action }: &Group) -> Result<(), Failed> {
             let added = new.add(
                 &mut source::open(&new.api, None)?,
                 HolderType::Group,
-                ("Groups", Value::Null),
+                &[],
+                None,
             )?;
             say(added.arn.as_str())
         }
@@ -198,13 +199,18 @@ pub(crate) fn role(Role { action }: &Role) -> Result<(), Failed> {
                 .github
                 .as_ref()
                 .is_some_and(|name| !name.contains('@'));
-            let trust = json!({
-                "ServiceAccount": trust.kubernetes, "Repository": trust.github, "Branch": workflows, "Group": trust.group, "Provider": trust.provider,
-            });
+            let trust = RoleTrust {
+                provider: trust.provider.as_deref().map(Into::into),
+                service_account: trust.kubernetes.as_deref().map(Into::into),
+                repository: trust.github.as_deref().map(Into::into),
+                branch: workflows.map(Into::into),
+                group: trust.group.as_deref().map(Into::into),
+            };
             let added = new.add(
                 &mut source::open(&new.api, None)?,
                 HolderType::Role,
-                ("Trust", trust),
+                &[],
+                Some(trust),
             )?;
             texts(&added.trusts).for_each(|trusted| note(&format!("The role trusts {trusted}.")));
             if lacks_ids {
@@ -224,29 +230,32 @@ pub(crate) fn find(
     kind: Option<HolderType>,
     name: &str,
 ) -> Result<PrincipalSummary, Failed> {
-    let input = json!({"Type": kind.map(HolderType::as_str), "Principal": name});
+    let input = ListPrincipalsRequest {
+        kind,
+        principal: Some(name.into()),
+        marker: None,
+    };
     let mut page: ListPrincipalsResponse = call(customer, "ListPrincipals", &input)?;
     page.principals.0.pop().ok_or_else(unexpected)
 }
 
-/// Returns the principals by type and name, and the levels that their permissions refer to.
-pub(super) fn list(
-    customer: &mut Customer,
-    kind: Option<HolderType>,
-) -> Result<(Vec<PrincipalSummary>, Vec<LevelDefinition>), Failed> {
-    let (mut all, mut levels) = (Vec::new(), Vec::new());
-    each_page(
-        customer,
-        "ListPrincipals",
-        json!({"Type": kind.map(HolderType::as_str)}),
-        |page: ListPrincipalsResponse| {
-            all.extend(page.principals.0);
-            levels = page.levels.0;
-            page.next_marker
-        },
-    )?;
-    all.sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
-    Ok((all, levels))
+/// Returns the principals of one type, in the order of their names.
+fn list(customer: &mut Customer, kind: HolderType) -> Result<Vec<PrincipalSummary>, Failed> {
+    let mut input = ListPrincipalsRequest {
+        kind: Some(kind),
+        principal: None,
+        marker: None,
+    };
+    let mut all = Vec::new();
+    loop {
+        let page: ListPrincipalsResponse = call(customer, "ListPrincipals", &input)?;
+        all.extend(page.principals.0);
+        input.marker = page.next_marker;
+        if input.marker.is_none() {
+            all.sort_by(|one, other| one.name.cmp(&other.name));
+            return Ok(all);
+        }
+    }
 }
 
 impl New {
@@ -254,17 +263,28 @@ impl New {
         &self,
         customer: &mut Customer,
         kind: HolderType,
-        (member, value): (&str, Value),
+        groups: &[String],
+        trust: Option<RoleTrust>,
     ) -> Result<AddPrincipalResponse, Failed> {
-        let input = json!({"Type": kind.as_str(), "Name": self.name, "Administrator": self.administrator, member: value});
+        let groups = GroupNameList(groups.iter().map(|name| name.as_str().into()).collect());
+        let input = AddPrincipalRequest {
+            kind,
+            name: self.name.as_str().into(),
+            groups: (kind == HolderType::User).then_some(groups),
+            is_administrator: Some(Switch(self.administrator)),
+            trust,
+        };
         call(customer, "AddPrincipal", &input)
     }
 }
 
 impl Member {
     fn change(&self, operation: &str, result: &str) -> Result<(), Failed> {
-        let input = json!({"Group": self.group, "User": self.user});
-        let GroupMemberResponse {} = call(&mut source::open(&self.api, None)?, operation, &input)?;
+        let input = GroupMemberRequest {
+            group: self.group.as_str().into(),
+            user: self.user.as_str().into(),
+        };
+        let _: GroupMemberResponse = call(&mut source::open(&self.api, None)?, operation, &input)?;
         say(&format!("{} {result} {}.", self.user, self.group))
     }
 }
@@ -272,7 +292,7 @@ impl Member {
 impl List {
     fn print(&self, kind: HolderType) -> Result<(), Failed> {
         let mut customer = source::open(&self.api, None)?;
-        let (all, _) = list(&mut customer, Some(kind))?;
+        let all = list(&mut customer, kind)?;
         if self.json {
             return Ok(crate::json::print(&to_json(&PrincipalSummaryList(all))?)?);
         }
@@ -293,7 +313,7 @@ impl List {
                 )
             }
             HolderType::Group => {
-                let (users, _) = list(&mut customer, Some(HolderType::User))?;
+                let users = list(&mut customer, HolderType::User)?;
                 let rows = all.iter().map(|group| {
                     let members = users
                         .iter()
@@ -316,7 +336,7 @@ impl List {
 fn access(holder: &PrincipalSummary) -> String {
     let mut all = texts(&holder.policies)
         .map(|name| format!("policy {name}"))
-        .chain(holder.permissions.0.iter().map(describe));
+        .chain(holder.permissions.0.iter().map(ToString::to_string));
     let shown = joined(all.by_ref().take(SHOWN_MAX));
     match all.count() {
         0 => shown,

@@ -4,12 +4,14 @@ mod left_behind;
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
-use strongroom_aws::strongroom::{HolderType, RemovePrincipalResponse, ResourceUse};
+use strongroom_aws::strongroom::{
+    EventOutcome, HolderType, RemovePrincipalRequest, RemovePrincipalResponse, ResourceUse, Switch,
+    kind_and_name,
+};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 
-use super::uses::{Search, kind_and_name};
+use super::uses::Search;
 use super::{call, note, say, texts};
 use crate::commands::audit::source;
 use crate::confirmation::Confirmation;
@@ -57,11 +59,13 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
         return Err(format!("expected the name of a {}, without a path", kind.as_str()).into());
     }
     let principal = format!("{}/{name}", kind.as_str());
-    let plan: RemovePrincipalResponse = call(
-        &mut customer,
-        "RemovePrincipal",
-        &json!({"Principal": principal, "DryRun": true}),
-    )?;
+    let mut input = RemovePrincipalRequest {
+        principal: principal.as_str().into(),
+        id: None,
+        is_single_sign_on: None,
+        is_dry_run: Some(Switch(true)),
+    };
+    let plan: RemovePrincipalResponse = call(&mut customer, "RemovePrincipal", &input)?;
     note(&format!(
         "{} holds{}",
         plan.arn.as_str(),
@@ -81,7 +85,7 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
             plan.id.as_str()
         ));
     }
-    let input = json!({"Principal": principal, "Id": plan.id.as_str()});
+    (input.id, input.is_dry_run) = (Some(plan.id.as_str().into()), None);
     let removed: RemovePrincipalResponse =
         call(&mut customer, "RemovePrincipal", &input).map_err(|error| {
             format!("{error}\n  the removal may be incomplete, and role sessions may still work; run this command again")
@@ -114,7 +118,7 @@ fn list_known_values(
     user: &RemovePrincipalResponse,
 ) -> Result<(), Failed> {
     let search = Search {
-        outcome: Some("success"),
+        outcome: Some(EventOutcome::Success),
         start: user.created.0,
         end: None,
         principal: Some(user.id.as_str()),
@@ -154,7 +158,8 @@ fn list_known_values(
         return say("The audit log shows no secret or parameter that this user read or wrote.");
     }
     let rows = Vec::from_iter(known.iter().map(|((region, arn), time)| {
-        let (kind, name) = kind_and_name(arn).unwrap_or(("", arn));
+        let (kind, name) =
+            kind_and_name(arn).map_or(("", arn.as_str()), |(kind, name)| (kind.as_str(), name));
         [
             kind.to_owned(),
             name.to_owned(),

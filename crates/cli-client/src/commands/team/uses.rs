@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
-use strongroom_aws::strongroom::{ResourceUse, SearchEventsResponse};
+use strongroom_aws::strongroom::{
+    EventOutcome, EventTime, ResourceUse, SearchEventsRequest, SearchEventsResponse, Switch,
+};
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Env, UnixMillis};
 
-use super::{each_page, texts};
+use super::{call, texts};
 use crate::Failed;
 use crate::customer::Customer;
 use crate::progress::Meter;
@@ -16,7 +17,7 @@ pub(crate) struct Search<'s> {
     pub start: UnixMillis,
     pub end: Option<UnixMillis>,
     /// Without one, it includes calls that were authorized and then failed.
-    pub outcome: Option<&'s str>,
+    pub outcome: Option<EventOutcome>,
     /// It includes the sessions that this principal started.
     pub principal: Option<&'s str>,
     pub resource: Option<&'s str>,
@@ -29,39 +30,41 @@ impl Search<'_> {
         customer: &mut Customer,
         mut take: impl FnMut(ResourceUse),
     ) -> Result<BTreeSet<String>, Failed> {
-        let input = json!({
-            "Summarize": true, "Outcome": self.outcome, "Principal": self.principal, "Resource": self.resource,
-            "StartTime": self.start.seconds(), "EndTime": self.end.map(UnixMillis::seconds),
-        });
+        let mut request = SearchEventsRequest {
+            summarize: Some(Switch(true)),
+            outcome: self.outcome,
+            principal: self.principal.map(Into::into),
+            resource: self.resource.map(Into::into),
+            start_time: Some(whole_second(self.start)),
+            end_time: self.end.map(whole_second),
+            ..SearchEventsRequest::default()
+        };
         let mut meter = Meter::counting("audit events", None, &Env::system());
         let (mut gaps, mut history_start) = (BTreeSet::new(), None);
-        each_page(
-            customer,
-            "SearchEvents",
-            input,
-            |page: SearchEventsResponse| {
-                let Some(uses) = page.uses else {
-                    gaps.insert(
-                        "A node runs an earlier version, which reports no uses.".to_owned(),
-                    );
-                    return None;
-                };
-                uses.0.into_iter().for_each(&mut take);
-                meter.advance(
-                    page.record_count
-                        .map_or(0, |count| count.0.unsigned_abs().into()),
-                );
-                gaps.extend(
-                    page.incomplete_reasons
-                        .iter()
-                        .flat_map(texts)
-                        .map(str::to_owned),
-                );
-                // Only the first page covers the logs of all nodes.
-                history_start = history_start.or(page.history_start);
-                page.next_marker.map(|marker| marker.as_str().into())
-            },
-        )?;
+        loop {
+            let page: SearchEventsResponse = call(customer, "SearchEvents", &request)?;
+            let Some(uses) = page.uses else {
+                gaps.insert("A node runs an earlier version, which reports no uses.".to_owned());
+                break;
+            };
+            uses.0.into_iter().for_each(&mut take);
+            meter.advance(
+                page.record_count
+                    .map_or(0, |count| count.0.unsigned_abs().into()),
+            );
+            gaps.extend(
+                page.incomplete_reasons
+                    .iter()
+                    .flat_map(texts)
+                    .map(str::to_owned),
+            );
+            // Only the first page covers the logs of all nodes.
+            history_start = history_start.or(page.history_start);
+            request.marker = page.next_marker;
+            if request.marker.is_none() {
+                break;
+            }
+        }
         if let Some(start) = history_start.filter(|start| start.0 > self.start) {
             gaps.insert(format!(
                 "The audit log reaches back only to {}.",
@@ -76,14 +79,7 @@ pub(crate) fn seconds_ago(seconds: u32) -> UnixMillis {
     UnixMillis(Env::system().clock.now().0 - i64::from(seconds) * 1000)
 }
 
-/// Returns the type of a resource, and the name by which commands take it.
-pub(super) fn kind_and_name(arn: &str) -> Option<(&'static str, &str)> {
-    let resource = arn.splitn(6, ':').nth(5)?;
-    if let Some(name) = resource.strip_prefix("secret:") {
-        return Some(("secret", name.rsplit_once('-')?.0));
-    }
-    let parameter = resource
-        .strip_prefix("parameter")
-        .map(|name| ("parameter", name));
-    parameter.or_else(|| Some(("key", resource.strip_prefix("key/")?)))
+/// Events show whole seconds.
+fn whole_second(time: UnixMillis) -> EventTime {
+    EventTime(UnixMillis(time.seconds() * 1000))
 }

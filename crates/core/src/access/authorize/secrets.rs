@@ -158,9 +158,7 @@ pub fn decide<'i>(
     let (Some(policy), Verdict::Allowed) = (&secret.policy, &verdict) else {
         return Ok(verdict);
     };
-    let primary = record.primary.as_ref().map(|primary| &primary.arn);
-    let primary = primary.filter(|_| record.primary_region().is_some());
-    for arn in record.policy_origins.iter().flatten().chain(primary) {
+    for arn in policy_origins(secret) {
         let as_primary = Thing::Shared(arn, record.account, policy, &record.tags);
         let fill = |keys: &mut Keys<'i>| {
             // The first value of a key counts.
@@ -190,6 +188,14 @@ pub fn decide<'i>(
         }
     }
     Ok(verdict)
+}
+
+/// Returns the other ARNs under which a Deny of the secret's policy applies to it.
+pub fn policy_origins(secret: &Secret) -> impl Iterator<Item = &String> {
+    let record = &secret.record;
+    let primary = record.primary.as_ref().map(|primary| &primary.arn);
+    let primary = primary.filter(|_| record.primary_region().is_some());
+    record.policy_origins.iter().flatten().chain(primary)
 }
 
 /// Returns the secret that `reference` means to a caller of `account` in `region`. A complete ARN

@@ -111,13 +111,18 @@ impl WebIdentity {
         super::provider_arn(partition, account, self.host())
     }
 
+    /// Returns the claim that names the person.
+    pub fn person(&self) -> Option<&str> {
+        Self::choose_person(|name| match claim(&self.claims, name)? {
+            Json::String(text) => Some(&**text),
+            _ => None,
+        })
+    }
+
     /// Returns how audit records name the person, unless the session's name already does. A client
     /// can choose any name.
     pub fn person_behind(&self, session_name: &str) -> Option<String> {
-        let person = Self::choose_person(|name| match claim(&self.claims, name)? {
-            Json::String(text) => Some(&**text),
-            _ => None,
-        })?;
+        let person = self.person()?;
         (strongroom_audit::cloudtrail::session_name(person) != session_name)
             .then(|| format!("{}:{person}", self.host()))
     }

@@ -19,6 +19,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::identity::Role;
 use strongroom_core::identity::access_key_ids;
 use strongroom_core::identity::accounts::{TEMPORARY_PREFIX, new_secret};
+use strongroom_core::identity::ended_sessions::origin_of_person;
 use strongroom_core::storage::records::{Entity, SessionClaimsRecord, SessionOf, SessionRecord};
 
 use super::limits::Limits;
@@ -118,9 +119,17 @@ pub(super) async fn begin<O: Operation>(
         .limits
         .map(|limits| (limits.policy, limits.policies));
     let (policy, policies) = limits.unwrap_or_default();
-    let started_by = request.caller().origin().filter(|_| session.role.is_some());
+    let started_by = match request
+        .call()
+        .web_identity
+        .get()
+        .and_then(|who| who.person())
+    {
+        Some(person) => Some(origin_of_person(&kms.records, session.account, person)?),
+        None => request.caller().origin().map(str::to_owned),
+    };
     let mut record = SessionRecord {
-        started_by: started_by.map(str::to_owned),
+        started_by: started_by.filter(|_| session.role.is_some()),
         person: match (&session.role, request.call().web_identity.get()) {
             (None, _) => None,
             (Some(_), Some(who)) => who.person_behind(&session.name).as_deref().map(one_word),

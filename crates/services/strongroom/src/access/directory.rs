@@ -7,21 +7,21 @@ use strongroom_core::access::authorize::Thing;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::{
-    Bound, Caller, Identity, Role, bound, federated_user_arn, iam_arn, policies_of,
-    principal_with_id, role_arn, show,
+    Bound, Caller, Identity, Role, bound, federated_user_arn, iam_arn, principal_with_id, role_arn,
+    show,
 };
 use strongroom_core::storage::records::{RoleRecord, UserRecord};
 use strongroom_core::storage::repository::EntityRecord;
 use strongroom_core::storage::scan::{self, RECORDS_AT_ONCE};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{
-    Case, Effect, Grammar, IdentityKind, Listed, Policy, Principal, Resource, ResourcePolicy,
-    is_possibly_allowed, public_trust,
+    Case, CompiledPolicy, Effect, Grammar, IdentityKind, Listed, Policy, Principal, Resource,
+    ResourcePolicy, Values, public_trust,
 };
+use strongroom_service_kms::actions::Actions;
 
-use super::actions::Actions;
 use super::key_policy::KeyPolicy;
-use super::level::{Level, one};
+use super::level::{Known, Level, from_now, one};
 use super::subject::{Kind, Subject};
 use super::subjects::unnamed;
 use crate::permissions::{may, may_evaluate};
@@ -96,7 +96,7 @@ impl Directory {
             let direct = match trusted.get() {
                 Some(direct) => direct,
                 None => {
-                    let direct = self.evaluate_trust(call, arn, role).await?;
+                    let direct = self.evaluate_trust(call, role).await?;
                     trusted.get_or_init(|| direct)
                 }
             };
@@ -113,37 +113,13 @@ impl Directory {
         Ok(all)
     }
 
-    async fn evaluate_trust(
-        &self,
-        call: &Call<'_>,
-        arn: &str,
-        role: &Role,
-    ) -> Result<Trusted, Failure> {
+    async fn evaluate_trust(&self, call: &Call<'_>, role: &Role) -> Result<Trusted, Failure> {
         let mut trusted = trusted_by_name(call, &role.record)?;
-        let resource = Resource {
-            arn: Some(arn),
-            owner: call.caller.account,
-        };
         for (index, Member { subject, .. }) in self.members.values().enumerate() {
             if index.is_multiple_of(RECORDS_AT_ONCE) {
                 aside().await;
             }
-            // Stored policies name users and roles by their unique IDs.
-            let trust = &role.record.trust;
-            let is_named =
-                trust.contains('*') || subject.id.as_ref().is_none_or(|id| trust.contains(id));
-            if !is_named && !subject.could_have("sts:AssumeRole") {
-                continue;
-            }
-            let is_trusted =
-                subject.with_case(resource, ResourcePolicy::Sole(&role.trust), |case| {
-                    is_possibly_allowed(&Case {
-                        action: "sts:AssumeRole",
-                        ..case
-                    })
-                })?;
-            // STS refuses the credentials of a root.
-            if is_trusted && subject.kind != Kind::Root {
+            if can_assume(call, subject, role)? {
                 trusted.members.insert(subject.name.clone());
             }
         }
@@ -195,50 +171,94 @@ impl Trusted {
 }
 
 impl Member {
-    /// Reads the root, user or role with this ID, if it still exists. It checks no permission.
-    pub(crate) fn with_id(call: &Call<'_>, id: &str) -> Result<Option<Self>, Failure> {
-        caller_with_id(call, id)?
-            .map(|caller| Self::read(call, &caller))
-            .transpose()
-    }
-
     fn read(call: &Call<'_>, caller: &Caller) -> Result<Self, Failure> {
-        let (kind, tags, role) = match &caller.identity {
-            Identity::User(user) => (Kind::User, Some(user.record.tags.clone()), None),
-            Identity::Role(role, _) => (Kind::Role, None, Some(Arc::clone(role))),
-            _ => (Kind::Root, Some(Vec::new()), None),
-        };
-        let policies = Arc::new(policies_of(&call.kms.records, caller)?);
-        let could_allow = |action: &str| {
-            kind == Kind::Root
-                || policies
-                    .own
-                    .identity
-                    .iter()
-                    .any(|named| named.policy.could_allow(action))
-        };
-        let subject = |kind, name| Subject {
-            id: Some(caller.user_id.clone()),
-            policies: Some(Arc::clone(&policies)),
-            ..Subject::new(kind, name, caller.account)
-        };
-        let federated = (kind != Kind::Role && could_allow("sts:GetFederationToken")).then(|| {
-            subject(
-                Kind::FederatedUser,
-                federated_user_arn(caller.partition(), &caller.account, "*"),
-            )
+        let subject = Subject::of(call, caller)?;
+        let could_allow = |action: &str| subject.has_policy(|policy| policy.could_allow(action));
+        let can_federate = subject.kind != Kind::Role && could_allow("sts:GetFederationToken");
+        let federated = can_federate.then(|| Subject {
+            kind: Kind::FederatedUser,
+            name: federated_user_arn(caller.partition(), &caller.account, "*"),
+            principal_arn: None,
+            tags: None,
+            ..subject.clone()
         });
         Ok(Self {
-            subject: Subject {
-                tags,
-                ..subject(kind, caller.principal_arn().to_owned())
-            },
             delegable: Actions::ALL.filter(could_allow),
             federated,
-            role,
+            role: match &caller.identity {
+                Identity::Role(role, _) => Some(Arc::clone(role)),
+                _ => None,
+            },
             trusted: OnceLock::new(),
+            subject,
         })
     }
+}
+
+/// Returns whether some request of a user or role of the account can assume `role` directly.
+pub(crate) fn can_assume(call: &Call<'_>, subject: &Subject, role: &Role) -> Result<bool, Failure> {
+    // Stored policies name users and roles by their unique IDs, and sessions as `ID:NAME`.
+    let (trust, id) = (
+        &role.record.trust,
+        subject.id.as_deref().unwrap_or_default(),
+    );
+    let is_named = trust.contains('*') || trust.contains(id);
+    // STS refuses the credentials of a root.
+    if subject.kind == Kind::Root || !is_named && !subject.could_have("sts:AssumeRole") {
+        return Ok(false);
+    }
+    Ok(
+        assumption(call, subject, &role.record, &role.trust)? != Level::Never
+            || trust.contains(&format!("{id}:"))
+                && trusted_by_name(call, &role.record)?
+                    .members
+                    .contains(&subject.name),
+    )
+}
+
+fn assumption(
+    call: &Call<'_>,
+    subject: &Subject,
+    role: &RoleRecord,
+    trust: &CompiledPolicy,
+) -> Result<Level, Failure> {
+    let (arn, owner) = (
+        role_arn(call.region.partition(), &role.entity),
+        call.caller.account,
+    );
+    let tags = || {
+        role.tags
+            .iter()
+            .map(|tag| (tag.key.as_str(), one(&tag.value)))
+    };
+    let values = |key: &str| match key.split_once(":resourcetag/") {
+        Some(("aws" | "iam", name)) => Some(Values::named(tags(), name)),
+        _ => (key == "aws:resourceaccount").then(|| one(owner.as_str())),
+    };
+    let known = Known {
+        values: &values,
+        period: from_now(call),
+    };
+    let resource = Resource {
+        arn: Some(&arn),
+        owner,
+    };
+    subject.with_case(resource, ResourcePolicy::Sole(trust), |case| {
+        Level::of(
+            &Case {
+                action: "sts:AssumeRole",
+                ..case
+            },
+            &[],
+            known,
+        )
+    })
+}
+
+/// Returns the root, user or role with this ID, if it still exists. It checks no permission.
+pub(crate) fn subject_with_id(call: &Call<'_>, id: &str) -> Result<Option<Subject>, Failure> {
+    let caller = caller_with_id(call, id)?;
+    caller.map(|caller| Subject::of(call, &caller)).transpose()
 }
 
 fn caller_with_id(call: &Call<'_>, id: &str) -> Result<Option<Caller>, Failure> {
@@ -332,26 +352,9 @@ fn open_to_everyone(
     role: &RoleRecord,
     trust: &Policy,
 ) -> Result<Option<String>, Failure> {
-    let (owner, partition) = (call.caller.account, call.region.partition());
-    let (policy, arn) = (
-        KeyPolicy::of(trust, partition),
-        role_arn(partition, &role.entity),
-    );
+    let policy = KeyPolicy::of(trust, call.region.partition());
     let [_, everyone] = unnamed(call, &policy.classes)?;
-    let resource = Resource {
-        arn: Some(&arn),
-        owner,
-    };
-    let level = everyone.with_case(resource, ResourcePolicy::Sole(&policy.compiled), |case| {
-        Level::of(
-            &Case {
-                action: "sts:AssumeRole",
-                ..case
-            },
-            &[],
-            &|key| (key == "aws:resourceaccount").then(|| one(owner.as_str())),
-        )
-    })?;
+    let level = assumption(call, &everyone, role, &policy.compiled)?;
     let text = format!("role/{} trusts principals of any account", role.entity.name);
     Ok(match level {
         Level::Never => None,

@@ -1,69 +1,100 @@
-//! The grants of a key, merged for each grantee.
+//! The grants of a key, merged for each grantee and issuer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use strongroom_base::id::{AccountId, Region};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::identity::principal_with_id;
+use strongroom_core::identity::{principal_with_id, root_arn};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{GrantParty, GrantTerms};
 use strongroom_core::storage::scan::RECORDS_AT_ONCE;
 use strongroom_core::threads::aside::aside;
+use strongroom_policy::{GrantMatch, Word};
 
-use super::actions::Actions;
+use super::subject::{Kind, Subject};
 
-/// The granted actions, by the ARN or service principal of the grantee.
-pub(crate) type Grants = BTreeMap<String, Granted>;
-
+/// By the ARN or service principal of the grantee.
 #[derive(Default)]
-pub(crate) struct Granted {
-    pub all: Actions,
-    pub unconstrained: Actions,
-    /// All its operations, including those that only read.
-    pub operations: BTreeSet<&'static str>,
+pub(super) struct Grants(BTreeMap<String, BTreeMap<AccountId, Granted>>);
+
+/// The names of granted operations.
+#[derive(Default)]
+struct Granted {
+    all: BTreeSet<&'static str>,
+    unconstrained: BTreeSet<&'static str>,
 }
 
-pub(crate) async fn read(call: &Call<'_>, key: &Key) -> Result<Grants, Failure> {
-    let (mut grants, mut after) = (Grants::new(), None);
-    loop {
-        let listed = call
-            .kms
-            .records
-            .list_grants(&key.name, after.as_ref(), RECORDS_AT_ONCE)?;
-        for grant in &listed.records {
-            if let Some(grantee) = grantee(call, &grant.terms.grantee)? {
-                grants.entry(grantee).or_default().add(&grant.terms);
+impl Grants {
+    pub(super) async fn read(call: &Call<'_>, key: &Key) -> Result<Self, Failure> {
+        let (records, mut grants, mut after) = (&call.kms.records, Self::default(), None);
+        loop {
+            let listed = records.list_grants(&key.name, after.as_ref(), RECORDS_AT_ONCE)?;
+            for grant in &listed.records {
+                if let Some(grantee) = grantee(call, &grant.terms.grantee)? {
+                    let by_issuer = grants.0.entry(grantee).or_default();
+                    by_issuer
+                        .entry(grant.terms.issuer)
+                        .or_default()
+                        .add(&grant.terms);
+                }
+            }
+            after = listed.next;
+            if after.is_none() {
+                return Ok(grants);
+            }
+            aside().await;
+        }
+    }
+
+    pub(super) fn grantees(&self) -> impl Iterator<Item = &String> {
+        self.0.keys()
+    }
+
+    /// Returns the grants of `action` to `subject`, and those among them that apply to every request.
+    pub(super) fn matches(
+        &self,
+        subject: &Subject,
+        action: &str,
+        region: &Region,
+    ) -> (Vec<GrantMatch>, Vec<GrantMatch>) {
+        let (mut all, mut unconstrained) = (Vec::new(), Vec::new());
+        let Some(operation) = action.strip_prefix("kms:").filter(|_| !self.0.is_empty()) else {
+            return (all, unconstrained);
+        };
+        let root = root_arn(region.partition(), &subject.account);
+        let own = (subject.kind != Kind::Role).then_some(subject.name.as_str());
+        let account = (subject.kind != Kind::Service).then_some(root.as_str());
+        let role = subject.role_arn();
+        for (name, speaks) in [
+            (own, Word::Direct),
+            (role, Word::Role),
+            (account, Word::Account),
+        ] {
+            for (&issuer, granted) in name.and_then(|name| self.0.get(name)).into_iter().flatten() {
+                let grant = GrantMatch { speaks, issuer };
+                all.extend(granted.all.contains(operation).then_some(grant));
+                unconstrained.extend(granted.unconstrained.contains(operation).then_some(grant));
             }
         }
-        after = listed.next;
-        if after.is_none() {
-            return Ok(grants);
-        }
-        aside().await;
+        (all, unconstrained)
     }
 }
 
 impl Granted {
     fn add(&mut self, terms: &GrantTerms) {
-        let actions = Actions::ALL.filter(|action| {
-            terms
-                .operations
-                .iter()
-                .any(|operation| action.strip_prefix("kms:") == Some(operation.wire().as_str()))
-        });
-        self.all |= actions;
-        self.operations.extend(
-            terms
-                .operations
-                .iter()
-                .map(|operation| operation.wire().as_str()),
-        );
+        let operations = terms
+            .operations
+            .iter()
+            .map(|operation| operation.wire().as_str());
+        self.all.extend(operations.clone());
         if terms.context_equals.is_none()
             && terms.context_subset.is_none()
             && terms.source_arn.is_none()
         {
             // A grant allows CreateGrant only for grants that are at least as strict.
-            self.unconstrained |= actions - Actions::GRANTS;
+            self.unconstrained
+                .extend(operations.filter(|name| *name != "CreateGrant"));
         }
     }
 }

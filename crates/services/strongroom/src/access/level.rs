@@ -3,12 +3,22 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
+use strongroom_core::call::Call;
 use strongroom_policy::{
     Case, Context, GrantMatch, Undetermined, Values, is_always_allowed, is_possibly_allowed,
 };
 
-/// Returns the values of a condition key, if all requests in question share them.
-pub(crate) type Fixed<'f> = &'f dyn Fn(&str) -> Option<Values<'f>>;
+/// The last second of the year 9999.
+const END_OF_TIME: i64 = 253_402_300_799;
+
+/// What all requests in question share.
+#[derive(Clone, Copy)]
+pub(crate) struct Known<'k> {
+    /// Returns the values of a condition key, if no request can change them.
+    pub values: &'k dyn Fn(&str) -> Option<Values<'static>>,
+    /// The first and the last second at which they are made.
+    pub period: [i64; 2],
+}
 
 /// Which requests of a subject are allowed.
 #[derive(Clone, PartialEq, Eq)]
@@ -20,16 +30,16 @@ pub(crate) enum Level {
 }
 
 /// Supplies the condition keys that no request can change, and notes the others that are tested.
-pub(crate) struct FixedKeys<'f> {
-    fixed: Fixed<'f>,
+struct FixedKeys<'f> {
+    known: Known<'f>,
     subject: &'f dyn Context,
     open: RefCell<BTreeSet<String>>,
 }
 
 impl Level {
     /// Evaluates `case`, of whose grants the `unconstrained` ones apply to every request.
-    pub(crate) fn of<'f>(case: &Case<'f>, unconstrained: &[GrantMatch], fixed: Fixed<'f>) -> Self {
-        let context = FixedKeys::new(fixed, case.context);
+    pub(crate) fn of<'f>(case: &Case<'f>, unconstrained: &[GrantMatch], known: Known<'f>) -> Self {
+        let context = FixedKeys::new(known, case.context);
         let case = Case {
             context: &context,
             ..*case
@@ -52,7 +62,24 @@ impl Level {
         {
             return Self::Always;
         }
-        context.conditional()
+        Self::Conditional(context.open.take())
+    }
+
+    /// Returns the requests for which `is_denied` does not hold.
+    pub(crate) fn unless<'f>(
+        case: &Case<'f>,
+        known: Known<'f>,
+        is_denied: impl Fn(&Case<'_>) -> Result<bool, Undetermined>,
+    ) -> Self {
+        let context = FixedKeys::new(known, case.context);
+        match is_denied(&Case {
+            context: &context,
+            ..*case
+        }) {
+            Ok(false) => Self::Always,
+            Ok(true) => Self::Never,
+            Err(Undetermined) => Self::Conditional(context.open.take()),
+        }
     }
 
     pub(crate) fn depending_on(unknown: &str) -> Self {
@@ -90,23 +117,18 @@ impl Level {
 }
 
 impl<'f> FixedKeys<'f> {
-    pub(crate) fn new(fixed: Fixed<'f>, subject: &'f dyn Context) -> Self {
+    fn new(known: Known<'f>, subject: &'f dyn Context) -> Self {
         Self {
-            fixed,
+            known,
             subject,
             open: RefCell::default(),
         }
-    }
-
-    /// Returns the level that depends on the open keys so far.
-    pub(crate) fn conditional(&self) -> Level {
-        Level::Conditional(self.open.take())
     }
 }
 
 impl Context for FixedKeys<'_> {
     fn values(&self, key: &str) -> Result<Values<'_>, Undetermined> {
-        let values = match (self.fixed)(key) {
+        let values = match (self.known.values)(key) {
             Some(values) => Ok(values),
             None => self.subject.values(key),
         };
@@ -115,8 +137,30 @@ impl Context for FixedKeys<'_> {
         }
         values
     }
+
+    fn period(&self) -> Option<[i64; 2]> {
+        Some(self.known.period)
+    }
+}
+
+/// Returns the period of all requests that are yet to be made.
+pub(crate) fn from_now(call: &Call<'_>) -> [i64; 2] {
+    [call.kms.access_time().seconds(), END_OF_TIME]
 }
 
 pub(crate) fn one<'v>(value: impl Into<String>) -> Values<'v> {
     Values::One(value.into().into())
+}
+
+pub(crate) fn owned(values: Values<'_>) -> Values<'static> {
+    match values {
+        Values::Absent => Values::Absent,
+        Values::One(value) => one(value),
+        Values::Many(all) => {
+            Values::Many(all.into_iter().map(|it| it.into_owned().into()).collect())
+        }
+        Values::Spellings(all) => {
+            Values::Spellings(all.into_iter().map(|(key, it)| (key, owned(it))).collect())
+        }
+    }
 }

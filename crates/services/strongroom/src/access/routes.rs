@@ -3,11 +3,13 @@
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use strongroom_aws::kmip;
 use strongroom_base::id::Region;
 use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::needs::Needs;
 use strongroom_core::call::{Call, Via};
 use strongroom_core::catalog::Catalog;
 use strongroom_core::failure::{Failure, Unreadable, skip_damage};
@@ -19,10 +21,11 @@ use strongroom_policy::{CompiledPolicy, Effect, Grammar, Listed, Policy, Princip
 
 use super::level::{Level, one};
 use super::subject::{Kind, Subject};
-use crate::permissions::{may, may_on_secret};
+use crate::explain::Resource;
+use crate::permissions::{may, may_on};
 
 /// The condition keys that tell routes apart.
-pub(crate) const ROUTE_KEYS: [&str; 5] = [
+const ROUTE_KEYS: [&str; 5] = [
     "aws:calledvia",
     "aws:calledviafirst",
     "aws:calledvialast",
@@ -30,67 +33,14 @@ pub(crate) const ROUTE_KEYS: [&str; 5] = [
     "kms:viaservice",
 ];
 
-const DATA: &[&str] = &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"];
-const SECRETS: Service = Service {
-    name: "secretsmanager",
-    actions: &[
-        "secretsmanager:AssociateCrossAccountReplica",
-        "secretsmanager:CreateSecret",
-        "secretsmanager:GetSecretValue",
-        "secretsmanager:PutSecretValue",
-        "secretsmanager:ReplicateSecretToRegions",
-        "secretsmanager:RotateSecret",
-        "secretsmanager:UpdateSecret",
-        "secretsmanager:UpdateSecretVersionStage",
-    ],
-    calls: Some(DATA),
-};
-const S3: Service = Service {
-    name: "s3",
-    actions: &[
-        "s3:GetObject",
-        "s3:GetObjectAttributes",
-        "s3:GetObjectVersion",
-        "s3:GetObjectVersionAttributes",
-        "s3:ListMultipartUploadParts",
-        "s3:PutObject",
-        "s3:UpdateObjectEncryption",
-    ],
-    calls: None,
-};
-/// The services of this server that call KMS for their callers, besides those that declare it.
-const SERVICES: [Service; 4] = [
-    SECRETS,
-    S3,
-    Service {
-        name: "acm",
-        actions: &[
-            "acm:ExportCertificate",
-            "acm:ImportCertificate",
-            "acm:RenewCertificate",
-            "acm:RequestCertificate",
-        ],
-        calls: Some(DATA),
-    },
-    Service {
-        name: "tagging",
-        actions: &["tag:TagResources", "tag:UntagResources"],
-        calls: Some(&["kms:TagResource", "kms:UntagResource"]),
-    },
-];
-
-struct Service {
-    name: &'static str,
-    /// Its actions that can lead to a call of KMS.
-    actions: &'static [&'static str],
-    /// The actions of those calls, unless another process chooses them.
-    calls: Option<&'static [&'static str]>,
-}
+/// The services whose resource policies can admit a principal without an identity-based policy.
+const SECRETS: &str = "secretsmanager";
+const S3: &str = "s3";
 
 /// The ways to KMS in one account and Region. Few keys need them, and reading them takes a pass
 /// over all secrets, so a caller evaluates first, and repeats that if [`Self::read_if_needed`] says so.
 #[derive(Default)]
-pub(crate) struct Routes {
+pub(super) struct Routes {
     is_read: bool,
     is_needed: AtomicBool,
     /// The other services that have a socket here. They authorize their callers themselves.
@@ -100,58 +50,38 @@ pub(crate) struct Routes {
 }
 
 impl Routes {
-    /// Returns whether an evaluation has used the routes before they were read, and reads them then.
-    pub(crate) async fn read_if_needed(&mut self, call: &Call<'_>) -> Result<bool, Failure> {
-        let is_due = !self.is_read && *self.is_needed.get_mut();
-        if is_due {
-            *self = Self::read(call).await?;
-        }
-        Ok(is_due)
-    }
-
-    /// Returns the routes without a pass over the secrets and buckets, whose policies may admit anyone.
-    pub(crate) fn assumed(call: &Call<'_>) -> Self {
-        let anyone = [SECRETS, S3].map(|service| (service.name, "*".to_owned()));
-        Self {
-            admitted: anyone.into(),
-            ..Self::of_sockets(call)
-        }
-    }
-
-    fn of_sockets(call: &Call<'_>) -> Self {
-        let sockets = call
-            .kms
-            .settings
-            .services
-            .iter()
+    pub(super) fn new(call: &Call<'_>) -> Self {
+        let principals = call.kms.settings.services.iter();
+        let sockets = principals
             .filter(|principal| !principal.ends_with(kmip::PRINCIPAL))
-            .filter_map(|principal| principal.split('.').next());
+            .filter_map(|principal| principal.split('.').next())
+            .filter(|name| is_external(call.kms.catalog, name));
         Self {
-            sockets: sockets
-                .filter(|name| is_external(call.kms.catalog, name))
-                .map(str::to_owned)
-                .collect(),
-            is_read: true,
+            sockets: sockets.map(str::to_owned).collect(),
             ..Self::default()
         }
     }
 
-    pub(crate) async fn read(call: &Call<'_>) -> Result<Self, Failure> {
-        let mut routes = Self::of_sockets(call);
-        let secrets = routes.add_secrets(call).await;
-        let buckets = routes.add_buckets(call).await;
+    /// Returns whether an evaluation has used the routes before they were read, and reads them then.
+    pub(super) async fn read_if_needed(&mut self, call: &Call<'_>) -> Result<bool, Failure> {
+        if self.is_read || !*self.is_needed.get_mut() {
+            return Ok(false);
+        }
+        let secrets = self.add_secrets(call).await;
+        let buckets = self.add_buckets(call).await;
         for (service, has_all) in [(SECRETS, secrets), (S3, buckets)] {
             // A policy that the caller cannot read may admit anyone.
             if skip_damage(has_all)? != Some(true) {
-                routes.admitted.insert((service.name, "*".to_owned()));
+                self.admitted.insert((service, "*".to_owned()));
             }
         }
-        Ok(routes)
+        self.is_read = true;
+        Ok(true)
     }
 
     /// Drops a `level` that only routes have which `subject` cannot take. `by_route` evaluates the
     /// calls through one service, or the direct ones.
-    pub(crate) fn filter(
+    pub(super) fn filter(
         &self,
         catalog: &Catalog,
         subject: &Subject,
@@ -160,28 +90,16 @@ impl Routes {
         by_route: &dyn Fn(Option<&str>) -> Level,
     ) -> Level {
         let is_routed = matches!(&level, Level::Conditional(open) if ROUTE_KEYS.iter().any(|key| open.contains(*key)));
-        let is_open = |service: Option<&str>| by_route(service) != Level::Never;
         // The resources of another account can admit its principals to any service.
-        let is_kept = !is_routed
-            || subject.policies.is_none()
-            || is_open(None)
-            || self
-                .services(catalog, subject, action)
-                .any(|service| is_open(Some(service)));
-        if is_kept { level } else { Level::Never }
-    }
-
-    /// Returns the services that could call the KMS `action` for `subject`.
-    pub(crate) fn services<'r>(
-        &'r self,
-        catalog: &'r Catalog,
-        subject: &'r Subject,
-        action: &'r str,
-    ) -> impl Iterator<Item = &'r str> {
-        self.is_needed.store(true, Ordering::Relaxed);
-        let own = own_services(catalog).filter(move |service| {
-            service.calls.is_none_or(|calls| calls.contains(&action))
-                && self.can_use(subject, service)
+        if !is_routed || subject.policies.is_none() || by_route(None) != Level::Never {
+            return level;
+        }
+        let is_open = |service: &str| by_route(Some(service)) != Level::Never;
+        let mut own = catalog.definitions().filter(|definition| {
+            definition
+                .needs
+                .kms_actions
+                .is_none_or(|calls| calls.contains(&action))
         });
         let external = managed_keys::SERVICES
             .iter()
@@ -190,20 +108,37 @@ impl Routes {
                 is_external(catalog, name)
                     && subject.has_policy(|policy| policy.could_allow_in(name))
             });
-        own.map(|service| -> &str { service.name })
-            .chain(external)
-            .chain(self.sockets.iter().map(String::as_str))
+        let is_kept = own.any(|own| self.can_use(subject, own.service.name, &own.needs, &is_open))
+            || external
+                .chain(self.sockets.iter().map(String::as_str))
+                .any(is_open);
+        if is_kept { level } else { Level::Never }
     }
 
-    fn can_use(&self, subject: &Subject, service: &Service) -> bool {
-        let is_admitted = |id: &str| self.admitted.contains(&(service.name, id.to_owned()));
+    fn can_use(
+        &self,
+        subject: &Subject,
+        service: &'static str,
+        needs: &Needs,
+        is_open: &dyn Fn(&str) -> bool,
+    ) -> bool {
+        let mut actions = needs
+            .actions
+            .iter()
+            .filter(|action| !subject.is_barred_from(action));
         // A session has the ID of its role only in the policy.
-        let is_admitted = subject.kind == Kind::Session
-            || is_admitted("*")
-            || subject.id.as_deref().is_some_and(is_admitted);
-        service.actions.iter().any(|action| {
-            !subject.is_barred_from(action) && (is_admitted || subject.could_have(action))
-        })
+        if actions
+            .clone()
+            .any(|action| subject.kind == Kind::Session || subject.could_have(action))
+        {
+            return is_open(service);
+        }
+        if actions.next().is_none() || ![SECRETS, S3].contains(&service) || !is_open(service) {
+            return false;
+        }
+        self.is_needed.store(true, Ordering::Relaxed);
+        let is_admitted = |id: &str| self.admitted.contains(&(service, id.to_owned()));
+        is_admitted("*") || subject.id.as_deref().is_some_and(is_admitted)
     }
 
     /// Returns whether the caller may read all policies.
@@ -214,8 +149,12 @@ impl Routes {
         let place = (call.caller.account, call.region.clone());
         let mut add = |record| -> Result<bool, Failure> {
             let secret = Secret::load(Stored { version: 0, record })?;
-            self.add_policy(&SECRETS, secret.record.policy.as_deref())?;
-            may_on_secret(call, "secretsmanager:GetResourcePolicy", &secret)
+            self.add_policy(call, SECRETS, secret.record.policy.as_deref())?;
+            may_on(
+                call,
+                "secretsmanager:GetResourcePolicy",
+                &Resource::Secret(Arc::new(secret)),
+            )
         };
         let mut result = Ok(true);
         scan::each(
@@ -253,24 +192,26 @@ impl Routes {
                 )? {
                     return Ok(false);
                 }
-                self.add_policy(&S3, bucket.record.policy.as_deref())?;
+                self.add_policy(call, S3, bucket.record.policy.as_deref())?;
             }
         }
         Ok(true)
     }
 
     /// Adds the principals that a stored policy can admit without an identity-based policy.
-    fn add_policy(&mut self, service: &Service, document: Option<&str>) -> Result<(), Unreadable> {
+    fn add_policy(
+        &mut self,
+        call: &Call<'_>,
+        service: &'static str,
+        document: Option<&str>,
+    ) -> Result<(), Unreadable> {
         let Some(document) = document else {
             return Ok(());
         };
         let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
         let compiled = CompiledPolicy::new(&policy);
-        if !service
-            .actions
-            .iter()
-            .any(|action| compiled.could_allow(action))
-        {
+        let actions = call.kms.catalog.needs(service).actions;
+        if !actions.iter().any(|action| compiled.could_allow(action)) {
             return Ok(());
         }
         let allows = policy
@@ -287,14 +228,14 @@ impl Routes {
                 Principal::Anyone | Principal::Identity { .. } => "*",
                 _ => continue,
             };
-            self.admitted.insert((service.name, id.to_owned()));
+            self.admitted.insert((service, id.to_owned()));
         }
         Ok(())
     }
 }
 
 /// Returns a condition key of the calls through `service`, or of direct calls.
-pub(crate) fn route_values<'v>(
+pub(super) fn route_values<'v>(
     catalog: &Catalog,
     service: Option<&str>,
     region: &Region,
@@ -322,17 +263,7 @@ pub(crate) fn route_values<'v>(
     })
 }
 
-fn own_services(catalog: &Catalog) -> impl Iterator<Item = Service> {
-    let declared = catalog.definitions().filter_map(|definition| {
-        definition.key_use.map(|key_use| Service {
-            name: definition.service.name,
-            actions: key_use.actions,
-            calls: Some(key_use.kms_actions),
-        })
-    });
-    SERVICES.into_iter().chain(declared)
-}
-
+/// Returns whether no service of this server has declared calls of KMS under `name`.
 fn is_external(catalog: &Catalog, name: &str) -> bool {
-    own_services(catalog).all(|service| service.name != name)
+    catalog.needs(name).actions.is_empty()
 }

@@ -1,11 +1,12 @@
-//! A principal, or a class of principals, as the report evaluates it.
+//! A principal, or a class of principals, as the evaluator sees it.
 
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
 use strongroom_base::id::AccountId;
+use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::identity::CallerPolicies;
+use strongroom_core::identity::{self, CallerPolicies, Identity, policies_of};
 use strongroom_core::storage::records::TagRecord;
 use strongroom_policy::{
     Caller, CallerKind, Case, CompiledPolicy, Context, Grammar, Policy, Resource, ResourcePolicy,
@@ -75,6 +76,32 @@ impl Subject {
             tags: None,
             policies: None,
         }
+    }
+
+    /// Returns a subject with the policies of `caller`, including those of its session.
+    pub(crate) fn of(call: &Call<'_>, caller: &identity::Caller) -> Result<Self, Failure> {
+        let (kind, tags) = match &caller.identity {
+            Identity::Root => (Kind::Root, Some(Vec::new())),
+            Identity::User(user) => (Kind::User, Some(user.record.tags.clone())),
+            Identity::Role(..) if caller.session.is_some() => (Kind::Session, None),
+            Identity::Role(..) => (Kind::Role, None),
+            _ => (Kind::FederatedUser, None),
+        };
+        let (arn, id) = (caller.principal_arn(), caller.user_id.split(':').next());
+        let name = if kind == Kind::Session {
+            &caller.arn
+        } else {
+            arn
+        };
+        Ok(Self {
+            principal_arn: Some(arn.to_owned()),
+            id: id
+                .filter(|_| kind != Kind::FederatedUser)
+                .map(str::to_owned),
+            tags,
+            policies: Some(Arc::new(policies_of(&call.kms.records, caller)?)),
+            ..Self::new(kind, name.to_owned(), caller.account)
+        })
     }
 
     /// Returns the ARN of the role, for a role or one of its sessions.
@@ -152,6 +179,8 @@ impl Subject {
         };
         let guardrail = policies.and_then(|policies| policies.guardrail.as_ref()?.0.as_ref());
         let boundary = policies.and_then(|policies| policies.own.boundary.as_ref());
+        let session = policies.and_then(|policies| policies.own.session.as_ref());
+        let session = session.map(|all| Vec::from_iter(all.iter().map(|named| &*named.policy)));
         Ok(evaluate(Case {
             action: "",
             resource,
@@ -161,7 +190,7 @@ impl Subject {
             resource_policy,
             identity: &identity,
             boundary: boundary.map(|named| &*named.policy),
-            session: None,
+            session: session.as_deref(),
             grants: &[],
         }))
     }

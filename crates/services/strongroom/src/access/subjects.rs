@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Serialize, Serializer};
 use strongroom_base::id::AccountId;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
@@ -12,43 +13,69 @@ use strongroom_core::identity::{iam_arn, root_arn};
 use strongroom_core::operation::ResourceKind;
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{IdentityKind, Principal};
+use strongroom_service_kms::actions::Actions;
 
-use super::actions::Actions;
-use super::directory::{Directory, Member, role_of_session};
-use super::evaluation::{Access, Evaluation};
+use super::directory::{Directory, role_of_session};
+use super::evaluator::Evaluator;
 use super::key_policy::{Classes, literal_account};
+use super::level::Level;
+use super::rules::Rules;
 use super::subject::{Kind, Subject};
 
 /// The subjects that are evaluated before other work gets its turn.
 pub(crate) const SUBJECTS_AT_ONCE: usize = 8;
 
-/// Returns the subjects that have access, each with its permissions.
+/// The permissions of one principal on one key.
+#[derive(Serialize)]
+pub(crate) struct Access {
+    pub principal: String,
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    #[serde(rename = "use", serialize_with = "operations")]
+    pub uses: Actions,
+    #[serde(serialize_with = "operations")]
+    pub administer: Actions,
+    /// The actions of both kinds that some requests may be denied.
+    #[serde(serialize_with = "operations")]
+    pub conditional: Actions,
+    pub depends_on: BTreeSet<String>,
+    /// The principals that can get the credentials of a role or a federated user.
+    pub assumable_by: Vec<String>,
+}
+
+/// Returns the subjects that have access to a key, each with its permissions.
 pub(crate) async fn list(
-    call: &Call<'_>,
+    evaluator: &mut Evaluator<'_>,
     directory: &Directory,
-    evaluation: &Evaluation<'_>,
+    rules: &Rules,
 ) -> Result<Vec<(Subject, Access)>, Failure> {
-    let classes = &evaluation.rules.classes;
-    let (mut found, mut evaluated) = (Vec::new(), 0_usize);
+    let (classes, mut found, mut evaluated) = (&rules.classes, Vec::new(), 0_usize);
     for (arn, member) in &directory.members {
-        let actions = match classes.names_anyone || classes.names.contains(arn) {
+        let mut actions = match classes.names_anyone || classes.names.contains(arn) {
             true => Actions::ALL,
             false if member.delegable.is_empty() => continue,
             false => member.delegable,
         };
-        add_member(evaluation, member, actions, &mut found)?;
+        if let Some(access) = access(evaluator, rules, &member.subject, actions).await? {
+            actions = actions - access.uses - access.administer;
+            found.push((member.subject.clone(), access));
+        }
+        // Its federated users are listed if they can do more than the member itself.
+        if let Some(federated) = &member.federated
+            && let Some(mut access) = access(evaluator, rules, federated, actions).await?
+        {
+            access.assumable_by.push(member.subject.name.clone());
+            found.push((federated.clone(), access));
+        }
         evaluated += 1;
         if evaluated.is_multiple_of(SUBJECTS_AT_ONCE) {
             aside().await;
         }
     }
-    for subject in others(call, directory, classes).await? {
+    for subject in others(evaluator.call, directory, classes).await? {
         aside().await;
-        found.extend(
-            evaluation
-                .access(&subject, Actions::ALL)?
-                .map(|access| (subject, access)),
-        );
+        let access = access(evaluator, rules, &subject, Actions::ALL).await?;
+        found.extend(access.map(|access| (subject, access)));
     }
     Ok(found)
 }
@@ -76,68 +103,75 @@ pub(crate) async fn others(
     Ok(others)
 }
 
-/// Returns the subjects that are neither members nor on the access `list` of a key, but have other
-/// operations on it, such as DescribeKey.
+/// Returns the subjects that are neither members nor `listed` as users of a resource, but whom its
+/// policy or grants allow other operations, such as DescribeKey.
 pub(crate) async fn unlisted(
-    call: &Call<'_>,
+    evaluator: &mut Evaluator<'_>,
     directory: &Directory,
-    evaluation: &Evaluation<'_>,
-    list: &[(Subject, Access)],
+    rules: &Rules,
+    listed: BTreeSet<&String>,
 ) -> Result<Vec<(Subject, BTreeSet<String>)>, Failure> {
-    let mut others = others(call, directory, &evaluation.rules.classes).await?;
-    let listed: BTreeSet<&String> = list.iter().map(|(subject, _)| &subject.name).collect();
-    others.retain(|other| !listed.contains(&other.name));
-    with_operations(call, "kms", others, |subject, action| {
-        evaluation.policy_allows(subject, action)
-    })
-    .await
-}
-
-/// Returns those of `subjects` whom a resource `allows` operations of `service`, with these.
-pub(crate) async fn with_operations(
-    call: &Call<'_>,
-    service: &str,
-    subjects: Vec<Subject>,
-    allows: impl Fn(&Subject, &'static str) -> Result<bool, Failure>,
-) -> Result<Vec<(Subject, BTreeSet<String>)>, Failure> {
+    let rows = evaluator.call.kms.catalog.rows().iter().map(|row| &row.op);
+    let (names, actions): (Vec<_>, Vec<_>) = rows
+        .filter(|op| {
+            op.service.name == rules.resource.service() && op.resource != ResourceKind::Account
+        })
+        .filter_map(|op| Some((op.name, *op.actions.first()?)))
+        .unzip();
     let mut found = Vec::new();
-    for subject in subjects {
+    for subject in others(evaluator.call, directory, &rules.classes).await? {
+        if listed.contains(&subject.name) || !rules.has_policy() {
+            continue;
+        }
         aside().await;
-        let mut allowed = BTreeSet::new();
-        for op in call.kms.catalog.rows().iter().map(|row| &row.op) {
-            if op.service.name == service
-                && op.resource != ResourceKind::Account
-                && let Some(action) = op.actions.first()
-                && allows(&subject, action)?
-            {
-                allowed.insert(op.name.to_owned());
-            }
-        }
-        if !allowed.is_empty() {
-            found.push((subject, allowed));
-        }
+        let levels = evaluator
+            .permissions(&subject, rules, &actions, &|_| None)
+            .await?;
+        let allowed = names
+            .iter()
+            .zip(levels)
+            .filter(|(_, level)| *level != Level::Never);
+        let allowed = BTreeSet::from_iter(allowed.map(|(name, _)| (*name).to_owned()));
+        found.extend((!allowed.is_empty()).then_some((subject, allowed)));
     }
     Ok(found)
 }
 
-/// Adds a member, and its federated users if they can do more than the member itself.
-fn add_member(
-    evaluation: &Evaluation<'_>,
-    member: &Member,
-    mut actions: Actions,
-    found: &mut Vec<(Subject, Access)>,
-) -> Result<(), Failure> {
-    if let Some(access) = evaluation.access(&member.subject, actions)? {
-        actions = actions - access.uses - access.administer;
-        found.push((member.subject.clone(), access));
+/// Returns which of `actions` some request of `subject` could be allowed, if there are any.
+async fn access(
+    evaluator: &mut Evaluator<'_>,
+    rules: &Rules,
+    subject: &Subject,
+    actions: Actions,
+) -> Result<Option<Access>, Failure> {
+    let (actions, names): (Vec<_>, Vec<_>) = (actions & rules.in_reach(subject)).iter().unzip();
+    let levels = evaluator
+        .permissions(subject, rules, &names, &|_| None)
+        .await?;
+    let (mut allowed, mut conditional) = (Actions::default(), Actions::default());
+    let mut depends_on = BTreeSet::new();
+    for (action, level) in actions.into_iter().zip(levels) {
+        if level != Level::Never {
+            allowed |= action;
+        }
+        if let Level::Conditional(open) = level {
+            conditional |= action;
+            depends_on.extend(open);
+        }
     }
-    if let Some(federated) = &member.federated
-        && let Some(mut access) = evaluation.access(federated, actions)?
-    {
-        access.assumable_by.push(member.subject.name.clone());
-        found.push((federated.clone(), access));
-    }
-    Ok(())
+    Ok((!allowed.is_empty()).then(|| Access {
+        principal: subject.name.clone(),
+        kind: subject.kind.label(),
+        uses: allowed & Actions::USE,
+        administer: allowed - Actions::USE,
+        conditional,
+        depends_on,
+        assumable_by: Vec::new(),
+    }))
+}
+
+fn operations<S: Serializer>(actions: &Actions, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(actions.operations())
 }
 
 /// Returns the subject for a name in the key policy or a grant.

@@ -10,6 +10,7 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_core::access::authorize::{
     Denied, Keys, Requester, Thing, Verdict, denied_in_bucket, secrets,
 };
+use strongroom_core::access::needs::{KeyNeed, Relation, key_with_arn};
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::access::spelling::known_actions;
 use strongroom_core::call::{Source, Via};
@@ -59,6 +60,7 @@ const MULTIVALUED: &[&str] = &[
 ];
 
 /// What a question is about.
+#[derive(Clone)]
 pub(crate) enum Resource {
     /// Nothing in particular.
     Nothing,
@@ -103,6 +105,56 @@ impl Resource {
             Self::Key(key, _) => &key.record.tags,
             Self::Secret(secret) => &secret.record.tags,
         }
+    }
+
+    /// Returns the signing name of its service.
+    pub(crate) fn service(&self) -> &str {
+        self.arn().split(':').nth(2).unwrap_or_default()
+    }
+
+    /// Adds the condition keys that every request about it has.
+    pub(crate) fn condition_keys(&self, keys: &mut Keys<'_>) {
+        if let Self::Secret(secret) = self {
+            secrets::condition_keys(secret, keys);
+        }
+    }
+
+    /// Returns the call of KMS that its service declares for `action`.
+    pub(crate) fn key_need(&self, kms: &Kms, action: &str) -> Result<Option<KeyNeed>, Failure> {
+        (kms.catalog.needs(self.service()).key_need)(&kms.records, self.arn(), action)
+    }
+
+    /// Returns the keys or secrets that its service declares to give the same access.
+    pub(crate) fn relatives(&self, kms: &Kms) -> Result<Vec<(Self, Relation)>, Failure> {
+        let (records, mut found) = (&kms.records, Vec::new());
+        for relative in (kms.catalog.needs(self.service()).relatives)(records, self.arn())? {
+            let resource = match self {
+                Self::Key(..) => {
+                    key_with_arn(records, &relative.arn)?.map(|key| Self::Key(key, None))
+                }
+                _ => records.secret_with_arn(&relative.arn)?.map(Self::Secret),
+            };
+            found.extend(resource.map(|resource| (resource, relative.relation)));
+        }
+        Ok(found)
+    }
+
+    /// Decides as for a real call, and returns the grant that decided.
+    pub(crate) fn decide<'i>(
+        &self,
+        requester: &Requester<'_>,
+        action: &str,
+        fill: &dyn Fn(&mut Keys<'i>),
+    ) -> Result<(Decision, Option<GrantId>), Failure> {
+        let (mut decision, grant) = requester.explain(action, &self.thing(), fill)?;
+        // A replica is also subject to a Deny that names its primary.
+        if let Self::Secret(secret) = self
+            && let Verdict::Denied(Denied(denial)) =
+                secrets::decide(requester, action, secret, fill)?
+        {
+            decision.outcome = Outcome::Denied(denial);
+        }
+        Ok((decision, grant))
     }
 
     /// It as decisions take it.
@@ -251,9 +303,7 @@ impl Posed {
             if let Resource::Key(_, Some(alias)) = &self.resource {
                 keys.one("kms:requestalias", alias.as_str());
             }
-            if let Resource::Secret(secret) = &self.resource {
-                secrets::condition_keys(secret, keys);
-            }
+            self.resource.condition_keys(keys);
             if !self.pairs.0.is_empty() {
                 keys.encryption_context(Some(&self.pairs));
             }
@@ -389,16 +439,7 @@ impl Posed {
         &self,
         requester: &Requester<'_>,
     ) -> Result<(Decision, Option<GrantId>), Failure> {
-        let (thing, fill) = (self.resource.thing(), self.fill());
-        let (mut decision, grant) = requester.explain(&self.action, &thing, &fill)?;
-        // A replica is also subject to a Deny that names its primary.
-        if let Resource::Secret(secret) = &self.resource
-            && let Verdict::Denied(Denied(denial)) =
-                secrets::decide(requester, &self.action, secret, &fill)?
-        {
-            decision.outcome = Outcome::Denied(denial);
-        }
-        Ok((decision, grant))
+        self.resource.decide(requester, &self.action, &self.fill())
     }
 
     /// Returns whether a real request could give the condition key `key` a value of its own.

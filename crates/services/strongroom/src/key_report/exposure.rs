@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_service_kms::actions::Actions;
 
 use super::findings::{
     ADMINISTERS_AND_USES, Finding, OPEN_ROLE, OPEN_TO_ACCOUNTS, OPEN_TO_EVERYONE,
 };
 use super::model::{joined, short_name};
-use crate::access::actions::Actions;
 use crate::access::directory::{Directory, Trusted};
-use crate::access::evaluation::Access;
 use crate::access::subject::{Kind, Subject};
+use crate::access::subjects::Access;
 
 /// Those outside the account who have access to a resource.
 #[derive(Default)]

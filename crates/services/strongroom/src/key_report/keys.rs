@@ -12,6 +12,7 @@ use strongroom_core::storage::key::{Key, KeyName};
 use strongroom_core::storage::records::{KeyRecord, KeyState};
 use strongroom_core::threads::aside::aside;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
+use strongroom_service_kms::actions::Actions;
 use strongroom_store::Table;
 
 use super::findings::{NEEDED_PENDING_DELETION, NEEDED_UNUSABLE, UNDETERMINED};
@@ -19,11 +20,11 @@ use super::listing::{self, After};
 use super::model::{DependentGroup, KeyEntry, Scope, date_or_never};
 use super::page::Page;
 use super::{exposure, life_cycle};
-use crate::access::actions::Actions;
 use crate::access::directory::Directory;
-use crate::access::evaluation::{Evaluation, PolicyCache, Rules};
-use crate::access::routes::Routes;
+use crate::access::evaluator::{Evaluator, Sight};
+use crate::access::rules::Rules;
 use crate::access::subjects;
+use crate::explain::Resource;
 use crate::needed_keys::{deletion_time, is_pending};
 use crate::permissions::may;
 use crate::search_keys;
@@ -36,8 +37,7 @@ struct KeyReader<'r> {
     call: &'r Call<'r>,
     scope: &'r Scope,
     directory: Directory,
-    routes: Routes,
-    policies: PolicyCache,
+    evaluator: Evaluator<'r>,
 }
 
 /// Fills `page` with keys, and returns the position of the remaining ones.
@@ -73,8 +73,7 @@ pub(super) async fn add(
         call,
         scope: page.scope,
         directory: Directory::read(call).await?,
-        routes: Routes::default(),
-        policies: PolicyCache::default(),
+        evaluator: Evaluator::new(call, Sight::OfCaller)?,
     };
     page.start_timer();
     let mut rest = None;
@@ -123,15 +122,14 @@ impl KeyReader<'_> {
         }
         let mut denied: Vec<&str> = row.denied.0.iter().map(|action| action.as_str()).collect();
         let mut entry = properties(key, &row, &denied);
-        for action in ["kms:GetKeyPolicy", "kms:ListGrants"] {
-            denied.extend((!may(self.call, action, &Thing::Key(key))?).then_some(action));
-        }
+        let rules = self
+            .evaluator
+            .rules(&Resource::Key(Arc::clone(key), None))
+            .await?;
+        let others = Vec::from_iter(rules.hidden.iter().filter(|read| !denied.contains(read)));
+        denied.extend(others);
         if !denied.contains(&"kms:GetKeyPolicy") {
-            let rules = Rules::read(self.call, &mut self.policies, key, &denied).await?;
-            self.add_access(&rules, &mut entry).await?;
-            if self.routes.read_if_needed(self.call).await? {
-                self.add_access(&rules, &mut entry).await?;
-            }
+            self.add_access(key, &rules, &mut entry).await?;
             denied.extend(self.directory.denied.iter().copied());
         }
         if row.metadata.is_some() {
@@ -147,21 +145,22 @@ impl KeyReader<'_> {
         Ok(entry)
     }
 
-    async fn add_access(&self, rules: &Rules, entry: &mut KeyEntry) -> Result<(), Failure> {
-        let requester = Requester::of_call(self.call)?;
-        let evaluation = Evaluation {
-            requester: &requester,
-            rules,
-            routes: &self.routes,
-        };
-        let mut list = subjects::list(self.call, &self.directory, &evaluation).await?;
+    async fn add_access(
+        &mut self,
+        key: &Key,
+        rules: &Rules,
+        entry: &mut KeyEntry,
+    ) -> Result<(), Failure> {
+        let mut list = subjects::list(&mut self.evaluator, &self.directory, rules).await?;
         // Nobody administers an AWS managed key, although its users can revoke grants.
-        let separable = match rules.key.record.managed_for {
+        let separable = match key.record.managed_for {
             Some(_) => Actions::USE,
             None => Actions::ALL,
         };
         entry.findings = exposure::assess(self.call, &self.directory, &mut list, separable).await?;
-        let unlisted = subjects::unlisted(self.call, &self.directory, &evaluation, &list).await?;
+        let listed = list.iter().map(|(subject, _)| &subject.name).collect();
+        let unlisted =
+            subjects::unlisted(&mut self.evaluator, &self.directory, rules, listed).await?;
         entry
             .findings
             .extend(exposure::other_actions(self.call, unlisted));

@@ -7,19 +7,21 @@ use strongroom_core::access::authorize::Thing;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
-use strongroom_policy::{Case, Resource, ResourcePolicy};
 use strongroom_service_iam::credential_report::Credentials;
 use strongroom_service_kmip::inventory::{self, Object};
+use strongroom_store::Cursor;
 
 use super::listing::After;
 use super::model::{ResourceEntry, Section};
 use super::page::Page;
 use super::readers::{self, Readers};
-use crate::access::level::{Level, one};
+use crate::access::evaluator::Evaluator;
+use crate::access::level::Level;
 use crate::access::subject::{Kind, Subject};
+use crate::explain::Resource;
 use crate::permissions::may;
 
-const OPERATIONS: [&str; 2] = ["Get", "Decrypt"];
+const OPERATIONS: [(&str, &str); 2] = [("Get", "kmip:Get"), ("Decrypt", "kmip:Decrypt")];
 
 /// Fills `page` with spaces, and returns the position of the remaining ones.
 pub(super) async fn add(
@@ -31,27 +33,29 @@ pub(super) async fn add(
         return Ok(None);
     }
     let mut spaces: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    let damaged = each_object(call, None, |object| {
-        if Some(object.space.as_str()) > after.and_then(After::name) {
-            spaces
-                .entry(object.space)
-                .or_default()
-                .insert(object.key_arn);
+    let mut cursor = None;
+    loop {
+        let (objects, damaged) = next_objects(call, None, &mut cursor).await?;
+        page.note_damage("KMIP objects", damaged);
+        for object in objects {
+            if Some(object.space.as_str()) > after.and_then(After::name) {
+                spaces
+                    .entry(object.space)
+                    .or_default()
+                    .insert(object.key_arn);
+            }
         }
-        Ok(())
-    })
-    .await?;
-    page.note_damage("KMIP objects", damaged);
+        if cursor.is_none() {
+            break;
+        }
+    }
     if spaces.is_empty() {
         return Ok(None);
     }
-    let mut readers = Readers::new(call, "kmip").await?;
+    let mut readers = Readers::new(call).await?;
     page.start_timer();
     for (name, keys) in spaces {
-        for key in &keys {
-            readers.load(key).await?;
-        }
-        page.add_resource(Section::KmipSpaces, &read(&readers, &name, keys).await?);
+        page.add_resource(Section::KmipSpaces, &read(&mut readers, &name, keys).await?);
         if page.is_full() {
             return Ok(Some(After::Name { name }));
         }
@@ -60,51 +64,36 @@ pub(super) async fn add(
 }
 
 async fn read(
-    readers: &Readers<'_>,
+    readers: &mut Readers<'_>,
     name: &str,
     keys: BTreeSet<String>,
 ) -> Result<ResourceEntry, Failure> {
-    let (call, mut access) = (readers.call, Vec::new());
+    let (call, mut access) = (readers.evaluator.call, Vec::new());
     for member in readers.directory.members.values() {
         let subject = &member.subject;
-        if space_of(subject) != Some(name) {
-            continue;
+        if space_of(subject) == Some(name) {
+            let levels = levels(&mut readers.evaluator, subject, name).await?;
+            let certificate = certificate(call, subject).await?;
+            let levels = levels
+                .into_iter()
+                .map(|(name, level)| (name, level.and(certificate.clone())));
+            access.extend(readers::row(subject, levels));
         }
-        let mut levels = [None::<Level>, None];
-        each_object(call, Some(name), |object| {
-            for (known, operation) in levels.iter_mut().zip(OPERATIONS) {
-                let level = level(readers, subject, operation, &object)?;
-                *known = Some(match known.take() {
-                    Some(known) => known.beside(level, "the object"),
-                    None => level,
-                });
-            }
-            Ok(())
-        })
-        .await?;
-        let certificate = certificate(call, subject).await?;
-        let levels = levels.map(|level| level.unwrap_or(Level::Never).and(certificate.clone()));
-        access.extend(readers::row(subject, OPERATIONS.into_iter().zip(levels)));
     }
     let (account, region) = (call.caller.account, &call.region);
-    let lost = keys
-        .iter()
-        .filter(|key| readers.is_deleted(key))
-        .cloned()
-        .collect();
-    Ok(ResourceEntry {
+    let mut entry = ResourceEntry {
         arn: format!(
             "arn:{}:kmip:{region}:{account}:object/{name}/*",
             region.partition()
         ),
         name: name.to_owned(),
-        findings: readers::loss(lost)
-            .into_iter()
-            .chain(readers.gap(&keys, None))
-            .collect(),
-        keys: Some(keys),
         access: (readers.directory.denied.is_empty() || !access.is_empty()).then_some(access),
-    })
+        ..ResourceEntry::default()
+    };
+    let versions = Vec::from_iter(keys.into_iter().map(|key| vec![key]));
+    let keys = readers.add_keys(&mut entry, &versions).await?;
+    readers.add_gap(&mut entry, &keys);
+    Ok(entry)
 }
 
 /// Only a user can be a client, and it sees no other space, whatever its policies allow.
@@ -120,26 +109,37 @@ fn space_of(subject: &Subject) -> Option<&str> {
         .or(subject.name.rsplit('/').next())
 }
 
-fn level(
-    readers: &Readers<'_>,
+/// Returns the level of each operation on the objects of `space`.
+async fn levels(
+    evaluator: &mut Evaluator<'_>,
     subject: &Subject,
-    operation: &str,
-    object: &Object,
-) -> Result<Level, Failure> {
-    let (call, action) = (readers.call, &format!("kmip:{operation}"));
-    let resource = Resource {
-        arn: Some(&object.arn),
-        owner: call.caller.account,
-    };
-    let permission = subject.with_case(resource, ResourcePolicy::None, |case| {
-        Level::of(&Case { action, ..case }, &[], &|key| match key {
-            "aws:requestedregion" => Some(one(call.region.as_str())),
-            "aws:resourceaccount" => Some(one(call.caller.account.as_str())),
-            _ => None,
-        })
-    })?;
-    let context = [("aws:kmip:arn", Some(object.arn.as_str()))];
-    Ok(permission.and(readers.decryption(subject, &object.key_arn, &context)?))
+    space: &str,
+) -> Result<Vec<(&'static str, Level)>, Failure> {
+    let (mut levels, mut cursor) = (Vec::<(_, Level)>::new(), None);
+    loop {
+        for object in next_objects(evaluator.call, Some(space), &mut cursor)
+            .await?
+            .0
+        {
+            let on_key = evaluator
+                .key_use(subject, "kmip", &object.key_need(), &|_| None)
+                .await?;
+            let resource = Resource::Own(object.arn, Vec::new());
+            for (index, (operation, action)) in OPERATIONS.into_iter().enumerate() {
+                let level = evaluator
+                    .level(subject, &resource, action, &|_| None)
+                    .await?;
+                let level = level.and(on_key.clone());
+                match levels.get_mut(index) {
+                    Some((_, known)) => *known = known.clone().beside(level, "the object"),
+                    None => levels.push((operation, level)),
+                }
+            }
+        }
+        if cursor.is_none() {
+            return Ok(levels);
+        }
+    }
 }
 
 async fn certificate(call: &Call<'_>, subject: &Subject) -> Result<Level, Failure> {
@@ -163,22 +163,15 @@ async fn certificate(call: &Call<'_>, subject: &Subject) -> Result<Level, Failur
     Ok(Level::depending_on("an active certificate"))
 }
 
-/// Visits the objects of one space or all, and returns the number of damaged records.
-async fn each_object(
+/// Returns some objects of one space or all, and the number of damaged records. Advances `cursor`.
+async fn next_objects(
     call: &Call<'_>,
     space: Option<&str>,
-    mut visit: impl FnMut(Object) -> Result<(), Failure>,
-) -> Result<usize, Failure> {
+    cursor: &mut Option<Cursor>,
+) -> Result<(Vec<Object>, usize), Failure> {
+    aside().await;
     let place = (call.caller.account, call.region.clone());
-    let (mut after, mut damaged) = (None, 0);
-    loop {
-        aside().await;
-        let (listed, skipped) =
-            inventory::objects(&call.kms.records, &place, space, after.as_ref())?;
-        listed.records.into_iter().try_for_each(&mut visit)?;
-        (after, damaged) = (listed.next, damaged + skipped);
-        if after.is_none() {
-            return Ok(damaged);
-        }
-    }
+    let (listed, damaged) = inventory::objects(&call.kms.records, &place, space, cursor.as_ref())?;
+    *cursor = listed.next;
+    Ok((listed.records, damaged))
 }

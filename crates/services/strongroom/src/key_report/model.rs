@@ -8,11 +8,11 @@ use strongroom_aws::strongroom::{GetKeyReportRequest, ReportDays};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
+use strongroom_service_kms::actions::Actions;
 
 use super::findings::{Finding, UNDETERMINED, counted};
 use super::overview::Cause;
-use crate::access::actions::Actions;
-use crate::access::evaluation::Access;
+use crate::access::subjects::Access;
 use crate::list_key_dependents::NOT_CHECKED;
 
 pub(super) const UNKNOWN: &str = "unknown";

@@ -1,239 +1,179 @@
 //! What secrets, parameters and KMIP spaces share: their service decrypts with the reader's own
 //! permissions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use strongroom_core::access::authorize::{Requester, Thing};
-use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
-use strongroom_policy::{Values, folds_to};
 
-use super::exposure::Outsiders;
-use super::findings::{Finding, NEEDED_UNUSABLE, UNDETERMINED};
-use super::model::{Reader, joined};
-use crate::access::actions::Actions;
+use super::exposure::{self, Outsiders};
+use super::findings::{NEEDED_UNUSABLE, UNDETERMINED};
+use super::model::{Reader, ResourceEntry, joined};
 use crate::access::directory::Directory;
-use crate::access::evaluation::{Evaluation, PolicyCache, Rules};
+use crate::access::evaluator::{Evaluator, NeededKey, Sight};
 use crate::access::key_policy::Classes;
-use crate::access::level::{Level, one};
-use crate::access::routes::{Routes, route_values};
-use crate::access::subject::{Kind, Subject};
-use crate::access::subjects::SUBJECTS_AT_ONCE;
-use crate::permissions::may;
+use crate::access::level::Level;
+use crate::access::subject::Subject;
+use crate::access::subjects::{self, SUBJECTS_AT_ONCE};
+use crate::explain::Resource;
 
 /// The principals and keys of one page.
 pub(super) struct Readers<'r> {
-    pub call: &'r Call<'r>,
-    pub requester: Requester<'r>,
+    pub evaluator: Evaluator<'r>,
     pub directory: Directory,
-    /// The service that calls KMS.
-    service: &'static str,
-    keys: BTreeMap<String, KeyRules>,
-    policies: PolicyCache,
 }
 
-enum KeyRules {
-    Known(Rules),
-    /// With what the caller lacks to read them.
-    Unknown(&'static str),
-    Deleted,
+/// What the keys of a resource mean for its entry.
+#[derive(Default)]
+pub(super) struct Keys {
+    pub has_aws_managed: bool,
+    /// The principals that they tell apart.
+    classes: Classes,
+    /// What the caller lacks to know the readers exactly.
+    missing: BTreeSet<&'static str>,
 }
 
 impl<'r> Readers<'r> {
-    pub(super) async fn new(call: &'r Call<'r>, service: &'static str) -> Result<Self, Failure> {
+    pub(super) async fn new(call: &'r Call<'r>) -> Result<Self, Failure> {
         Ok(Self {
-            call,
-            requester: Requester::of_call(call)?,
+            evaluator: Evaluator::new(call, Sight::OfCaller)?,
             directory: Directory::read(call).await?,
-            service,
-            keys: BTreeMap::new(),
-            policies: PolicyCache::default(),
         })
     }
 
-    /// Reads the rules of a key, which the other methods need.
-    pub(super) async fn load(&mut self, key_arn: &str) -> Result<(), Failure> {
-        if !self.keys.contains_key(key_arn) {
-            let rules = match self.read(key_arn).await {
-                Err(failure) if failure.is_damage() => {
-                    KeyRules::Unknown("a damaged record of its key")
+    /// Returns the entry of a secret or parameter, whose value `actions` read.
+    pub(super) async fn entry(
+        &mut self,
+        name: String,
+        resource: &Resource,
+        actions: &[&'static str],
+    ) -> Result<(ResourceEntry, Keys), Failure> {
+        let (call, rules) = (self.evaluator.call, self.evaluator.rules(resource).await?);
+        let hides = |end: &str| rules.hidden.iter().find(|read| read.ends_with(end));
+        let (policy, versions) = (hides("GetResourcePolicy"), hides("VersionIds"));
+        let arn = resource.arn().to_owned();
+        let (mut entry, mut keys) = (
+            ResourceEntry {
+                arn,
+                name,
+                ..ResourceEntry::default()
+            },
+            Keys::default(),
+        );
+        if let (None, Some(action)) = (versions, actions.first())
+            && let Some(need) = self.evaluator.need(resource, action)?
+        {
+            keys = self.add_keys(&mut entry, &need.versions).await?;
+        }
+        keys.missing.extend(policy.or(versions));
+        if policy.is_none() {
+            keys.classes.refine(&rules.classes);
+            let others = subjects::others(call, &self.directory, &keys.classes).await?;
+            self.add_readers(&mut entry, &others, resource, actions)
+                .await?;
+            let listed = entry
+                .access
+                .iter()
+                .flatten()
+                .map(|reader| &reader.principal)
+                .collect();
+            let unlisted =
+                subjects::unlisted(&mut self.evaluator, &self.directory, &rules, listed).await?;
+            entry
+                .findings
+                .extend(exposure::other_actions(call, unlisted));
+        }
+        self.add_gap(&mut entry, &keys);
+        Ok((entry, keys))
+    }
+
+    /// Adds the keys of `versions`, and a finding if a version has only deleted ones.
+    pub(super) async fn add_keys(
+        &mut self,
+        entry: &mut ResourceEntry,
+        versions: &[Vec<String>],
+    ) -> Result<Keys, Failure> {
+        let (mut keys, mut lost) = (Keys::default(), BTreeSet::new());
+        for arns in versions {
+            let mut is_lost = true;
+            for arn in arns {
+                match self.evaluator.needed_key(arn).await? {
+                    NeededKey::Deleted => continue,
+                    NeededKey::Unknown(missing) => _ = keys.missing.insert(missing),
+                    NeededKey::Known(rules) => {
+                        keys.classes.refine(&rules.classes);
+                        keys.has_aws_managed |= matches!(&rules.resource, Resource::Key(key, _) if key.record.managed_for.is_some());
+                    }
                 }
-                rules => rules?,
-            };
-            self.keys.insert(key_arn.to_owned(), rules);
-        }
-        Ok(())
-    }
-
-    /// Returns the principals that `keys` tell apart.
-    pub(super) fn classes(&self, keys: &BTreeSet<String>) -> Classes {
-        let mut classes = Classes::default();
-        for key in keys {
-            if let Some(KeyRules::Known(rules)) = self.keys.get(key) {
-                classes.refine(&rules.classes);
+                is_lost = false;
             }
+            lost.extend(arns.iter().filter(|_| is_lost).cloned());
         }
-        classes
+        entry.keys = Some(versions.iter().flatten().cloned().collect());
+        let loss = NEEDED_UNUSABLE.naming("It has data under a deleted key", Vec::from_iter(lost));
+        entry.findings.extend(loss);
+        Ok(keys)
     }
 
-    /// Returns the `row` of each user and role of the account, or else that of its federated users.
-    pub(super) async fn members(
-        &self,
-        row: impl Fn(&Subject) -> Result<Option<Reader>, Failure>,
-    ) -> Result<Vec<(&Subject, Reader)>, Failure> {
-        let mut list = Vec::new();
-        for (index, member) in self.directory.members.values().enumerate() {
+    /// Adds a finding if the readers are not exact.
+    pub(super) fn add_gap(&self, entry: &mut ResourceEntry, keys: &Keys) {
+        let missing = keys.missing.union(&self.directory.denied);
+        let missing = BTreeSet::from_iter(missing.map(|read| (*read).to_owned()));
+        if !missing.is_empty() {
+            let text = format!(
+                "Its readers are not exactly known without {}.",
+                joined(&missing)
+            );
+            entry.findings.push(UNDETERMINED.with(text));
+        }
+    }
+
+    /// Adds the row of each member, or else of its federated users, and those of `others`.
+    async fn add_readers(
+        &mut self,
+        entry: &mut ResourceEntry,
+        others: &[Subject],
+        resource: &Resource,
+        actions: &[&'static str],
+    ) -> Result<(), Failure> {
+        let (call, mut outsiders, mut rows) =
+            (self.evaluator.call, Outsiders::default(), Vec::new());
+        let members = self.directory.members.values();
+        let mut all =
+            Vec::from_iter(members.map(|member| (&member.subject, member.federated.as_ref())));
+        all.extend(others.iter().map(|subject| (subject, None)));
+        for (index, (own, federated)) in all.into_iter().enumerate() {
             if index.is_multiple_of(SUBJECTS_AT_ONCE) {
                 aside().await;
             }
-            if let Some(reader) = row(&member.subject)? {
-                list.push((&member.subject, reader));
-            } else if let Some(federated) = &member.federated
-                && let Some(mut reader) = row(federated)?
-            {
-                reader.assumable_by.push(member.subject.name.clone());
-                list.push((federated, reader));
+            for subject in [own].into_iter().chain(federated) {
+                let mut levels = Vec::new();
+                for action in actions {
+                    let level = self
+                        .evaluator
+                        .level(subject, resource, action, &|_| None)
+                        .await?;
+                    levels.push((action.rsplit(':').next().unwrap_or_default(), level));
+                }
+                let Some(mut reader) = row(subject, levels) else {
+                    continue;
+                };
+                reader
+                    .assumable_by
+                    .extend((subject.name != own.name).then(|| own.name.clone()));
+                let trusted = outsiders
+                    .add(call, &self.directory, subject, &reader.depends_on)
+                    .await?;
+                reader.assumable_by.extend(trusted.names());
+                rows.push(reader);
+                break;
             }
         }
-        Ok(list)
+        entry.findings.extend(outsiders.findings());
+        entry.access = Some(rows);
+        Ok(())
     }
-
-    /// Returns the rows of `list`, with who can assume each role, and the findings about outsiders.
-    pub(super) async fn finish(
-        &self,
-        mut list: Vec<(&Subject, Reader)>,
-    ) -> Result<(Vec<Reader>, Vec<Finding>), Failure> {
-        let mut outsiders = Outsiders::default();
-        for (subject, reader) in &mut list {
-            let trusted = outsiders
-                .add(self.call, &self.directory, subject, &reader.depends_on)
-                .await?;
-            reader.assumable_by.extend(trusted.names());
-        }
-        let rows = list.into_iter().map(|(_, reader)| reader).collect();
-        Ok((rows, Vec::from_iter(outsiders.findings())))
-    }
-
-    /// Returns whether the service can decrypt for `subject` with this encryption `context`, in which
-    /// `None` stands for a value that varies.
-    pub(super) fn decryption(
-        &self,
-        subject: &Subject,
-        key_arn: &str,
-        context: &[(&'static str, Option<&str>)],
-    ) -> Result<Level, Failure> {
-        self.decryption_through(Some(self.service), subject, key_arn, context)
-    }
-
-    /// As [`Self::decryption`], for a call through `service` or a direct one.
-    pub(super) fn decryption_through(
-        &self,
-        service: Option<&str>,
-        subject: &Subject,
-        key_arn: &str,
-        context: &[(&'static str, Option<&str>)],
-    ) -> Result<Level, Failure> {
-        let rules = match self.keys.get(key_arn) {
-            Some(KeyRules::Known(rules)) => rules,
-            Some(KeyRules::Deleted) => return Ok(Level::Never),
-            Some(KeyRules::Unknown(_)) | None => return Ok(unknown_key()),
-        };
-        let stated = |key: &str| {
-            if let Some(wanted) = key.strip_prefix("kms:encryptioncontext:") {
-                let pair = context.iter().find(|(name, _)| folds_to(name, wanted));
-                return pair.map_or(Some(Values::Absent), |(_, value)| value.map(one));
-            }
-            match key {
-                "kms:encryptioncontextkeys" => Some(Values::Many(
-                    context.iter().map(|(name, _)| (*name).into()).collect(),
-                )),
-                "aws:securetransport" => Some(one("true")),
-                // A service that reads for itself has no route.
-                _ if subject.kind == Kind::Service => None,
-                _ => route_values(self.call.kms.catalog, service, &self.call.region, key),
-            }
-        };
-        let evaluation = Evaluation {
-            requester: &self.requester,
-            rules,
-            routes: &Routes::default(),
-        };
-        evaluation.level(subject, Actions::named("kms:Decrypt"), &stated)
-    }
-
-    pub(super) fn is_aws_managed(&self, key_arn: &str) -> bool {
-        match self.keys.get(key_arn) {
-            Some(KeyRules::Known(rules)) => rules.key.record.managed_for.is_some(),
-            _ => false,
-        }
-    }
-
-    pub(super) fn is_deleted(&self, key_arn: &str) -> bool {
-        matches!(self.keys.get(key_arn), Some(KeyRules::Deleted))
-    }
-
-    /// Returns the finding about a resource under `keys` whose readers are not exact.
-    pub(super) fn gap(&self, keys: &BTreeSet<String>, denied: Option<&str>) -> Option<Finding> {
-        let of_keys = keys.iter().filter_map(|key| match self.keys.get(key)? {
-            KeyRules::Unknown(missing) => Some(*missing),
-            _ => None,
-        });
-        let missing: BTreeSet<_> = denied
-            .into_iter()
-            .chain(of_keys)
-            .chain(self.directory.denied.iter().copied())
-            .map(str::to_owned)
-            .collect();
-        (!missing.is_empty()).then(|| {
-            UNDETERMINED.with(format!(
-                "Its readers are not exactly known without {}.",
-                joined(&missing)
-            ))
-        })
-    }
-
-    async fn read(&mut self, key_arn: &str) -> Result<KeyRules, Failure> {
-        let call = self.call;
-        let reference = Reference::parse(key_arn, Naming::Key, &call.caller, &call.region);
-        let Some(reference) = reference
-            .ok()
-            .filter(|key| key.account() == call.caller.account)
-        else {
-            return Ok(KeyRules::Unknown("the policy of another account's key"));
-        };
-        let key = match resolve::key(&call.kms.records, &reference) {
-            Err(Failure::Refused(_)) => return Ok(KeyRules::Deleted),
-            key => key?,
-        };
-        let thing = Thing::Key(&key);
-        for action in ["kms:GetKeyPolicy", "kms:ListGrants"] {
-            if !may(call, action, &thing)? {
-                return Ok(KeyRules::Unknown(action));
-            }
-        }
-        let mut denied = Vec::new();
-        for (action, thing) in [
-            ("kms:DescribeKey", thing),
-            ("kms:ListResourceTags", thing),
-            ("kms:ListAliases", Thing::Own("*", &[])),
-        ] {
-            denied.extend((!may(call, action, &thing)?).then_some(action));
-        }
-        Rules::read(call, &mut self.policies, &key, &denied)
-            .await
-            .map(KeyRules::Known)
-    }
-}
-
-/// Returns the finding about data that only these deleted keys could decrypt, if there are any.
-pub(super) fn loss(keys: BTreeSet<String>) -> Option<Finding> {
-    NEEDED_UNUSABLE.naming("It has data under a deleted key", Vec::from_iter(keys))
-}
-
-pub(super) fn unknown_key() -> Level {
-    Level::depending_on("permission on its KMS key")
 }
 
 /// Returns the row of `subject`, if it has any of these operations.

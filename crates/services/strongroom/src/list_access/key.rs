@@ -5,36 +5,30 @@ use std::sync::Arc;
 use strongroom_aws::strongroom::{
     AccessLevel, ActionResult, ContextEntryList, OtherPrincipal, OtherPrincipalList,
 };
-use strongroom_core::access::authorize::{Requester, Thing};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::key::Key;
 use strongroom_policy::Values;
+use strongroom_service_kms::actions::Actions;
 
-use crate::access::actions::Actions;
-use crate::access::directory::{Directory, Member};
-use crate::access::evaluation::{Evaluation, PolicyCache, Rules};
+use crate::access::directory::{Directory, subject_with_id};
+use crate::access::evaluator::{Evaluator, Sight};
 use crate::access::level::{Level, one};
-use crate::access::routes::Routes;
+use crate::access::rules::Rules;
 use crate::access::subjects;
+use crate::explain::Resource;
 use crate::permissions;
 use crate::question::text_list;
 
 pub(super) struct KeyAccess<'k> {
-    call: &'k Call<'k>,
-    requester: Requester<'k>,
-    rules: Rules,
-    routes: Routes,
+    evaluator: Evaluator<'k>,
+    rules: Arc<Rules>,
 }
 
 impl<'k> KeyAccess<'k> {
-    pub(super) async fn read(call: &'k Call<'k>, key: &Arc<Key>) -> Result<Self, Failure> {
-        Ok(Self {
-            call,
-            requester: Requester::of_call(call)?,
-            rules: Rules::read(call, &mut PolicyCache::default(), key, &[]).await?,
-            routes: Routes::default(),
-        })
+    pub(super) async fn read(call: &'k Call<'k>, key: &Resource) -> Result<Self, Failure> {
+        let mut evaluator = Evaluator::new(call, Sight::All)?;
+        let rules = evaluator.rules(key).await?;
+        Ok(Self { evaluator, rules })
     }
 
     /// Completes the results of the root, user or role with this ID.
@@ -44,23 +38,18 @@ impl<'k> KeyAccess<'k> {
         context: Option<&ContextEntryList>,
         results: &mut [ActionResult],
     ) -> Result<(), Failure> {
-        let Some(Member { subject, .. }) = Member::with_id(self.call, id)? else {
+        let Some(subject) = subject_with_id(self.evaluator.call, id)? else {
             return Ok(());
         };
+        let stated = |key: &str| stated(context?, key);
         for result in results {
-            let action = Actions::named(result.action.as_str());
-            if action.is_empty() {
+            let Some((_, action)) = Actions::named(result.action.as_str()).iter().next() else {
                 continue;
-            }
-            let evaluate = |access: &Self| {
-                access
-                    .evaluation()
-                    .level(&subject, action, &|key| stated(context?, key))
             };
-            let mut level = evaluate(self)?;
-            if self.routes.read_if_needed(self.call).await? {
-                level = evaluate(self)?;
-            }
+            let level = self
+                .evaluator
+                .permission(&subject, &self.rules, action, &stated)
+                .await?;
             let (access, open) = match level {
                 Level::Always => (AccessLevel::Always, Vec::new()),
                 Level::Conditional(open) => (AccessLevel::Conditional, Vec::from_iter(open)),
@@ -73,16 +62,14 @@ impl<'k> KeyAccess<'k> {
 
     /// Returns the rest of the report's access list, which reveals the key's policy and grants.
     pub(super) async fn others(&mut self) -> Result<OtherPrincipalList, Failure> {
-        let key = &self.rules.key;
+        let (call, rules) = (self.evaluator.call, &self.rules);
         for action in ["kms:GetKeyPolicy", "kms:ListGrants"] {
-            permissions::require(self.call, action, &Thing::Key(key), &key.arn)?;
+            permissions::require(call, action, &rules.resource.thing(), rules.resource.arn())?;
         }
-        let directory = Directory::read(self.call).await?;
-        let mut list = subjects::list(self.call, &directory, &self.evaluation()).await?;
-        if self.routes.read_if_needed(self.call).await? {
-            list = subjects::list(self.call, &directory, &self.evaluation()).await?;
-        }
-        let unlisted = subjects::unlisted(self.call, &directory, &self.evaluation(), &list).await?;
+        let directory = Directory::read(call).await?;
+        let list = subjects::list(&mut self.evaluator, &directory, rules).await?;
+        let listed = list.iter().map(|(subject, _)| &subject.name).collect();
+        let unlisted = subjects::unlisted(&mut self.evaluator, &directory, rules, listed).await?;
         let unlisted = unlisted
             .into_iter()
             .map(|(subject, operations)| OtherPrincipal {
@@ -106,14 +93,6 @@ impl<'k> KeyAccess<'k> {
                 depends_on: text_list(Vec::from_iter(access.depends_on)),
             });
         Ok(OtherPrincipalList(others.chain(unlisted).collect()))
-    }
-
-    fn evaluation(&self) -> Evaluation<'_> {
-        Evaluation {
-            requester: &self.requester,
-            rules: &self.rules,
-            routes: &self.routes,
-        }
     }
 }
 

@@ -7,26 +7,26 @@ use strongroom_aws::strongroom::{AssetReference, AssetType, EventTime, HeldPermi
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::secrets::{UNKNOWN_SUFFIX, look_up};
 use strongroom_core::access::authorize::{Requester, Thing, Verdict};
+use strongroom_core::access::needs::Relation;
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::access::spelling::nearest;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{KeyState, Stored};
-use strongroom_core::storage::replicas;
 use strongroom_core::storage::scan::{self, Listed};
 use strongroom_core::storage::secrets::{Place, Secret, SecretName};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{ArnParts, matches_pattern};
+use strongroom_service_kms::actions::Actions;
 use strongroom_service_ssm::name::{ParameterName, relative};
 use strongroom_service_ssm::queries::{PARAMETERS, parameter};
 use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::Cursor;
 
 use super::policy::Permission;
-use super::rights::list_action;
+use super::rights::{Right, list_action};
 use super::{invalid, not_found};
-use crate::access::actions::Actions;
 use crate::explain::Resource;
 use crate::permissions::may;
 
@@ -130,21 +130,9 @@ impl Asset {
 
     /// Returns its copies in other Regions, each of which gives the same keys or values.
     fn replicas(&self, call: &Call<'_>) -> Result<Vec<Self>, Failure> {
-        let records = &call.kms.records;
-        let copies = match &self.resource {
-            Resource::Key(key, _) => Vec::from_iter(
-                replicas::of_key(records, key)?
-                    .into_iter()
-                    .map(|key| Resource::Key(key, None)),
-            ),
-            Resource::Secret(secret) => Vec::from_iter(
-                replicas::of_secret(records, secret)?
-                    .into_iter()
-                    .map(Resource::Secret),
-            ),
-            _ => Vec::new(),
-        };
-        let assets = copies.into_iter().map(|resource| Self {
+        let relatives = self.resource.relatives(call.kms)?.into_iter();
+        let copies = relatives.filter(|(_, relation)| matches!(relation, Relation::Replica));
+        let assets = copies.map(|(resource, _)| Self {
             kind: self.kind,
             name: format!("{} in {}", self.name, resource.region(call)),
             resource,
@@ -232,6 +220,12 @@ impl Scope {
             resource,
         }));
         Ok(scope)
+    }
+
+    /// Returns false for a key that is gone, or whose type has none of the uses of `right`.
+    pub(super) fn supports(&self, right: &Right) -> bool {
+        let is_meant = |asset: &Asset| right.main.iter().any(|action| asset.is_meant_for(action));
+        self.assets.first().is_some_and(is_meant)
     }
 
     pub(super) fn is_prefix(&self) -> bool {
@@ -396,6 +390,8 @@ pub(super) fn describe(
         level: right.level,
         expires: end.map(EventTime),
         holder: None,
+        given_by: None,
+        shared_by: None,
         is_removable: None,
     })
 }

@@ -224,6 +224,7 @@ impl<'c> Change<'c> {
             policy: document.map(Into::into),
             added: difference(call, &self.new, &self.old)?,
             removed: difference(call, &self.old, &self.new)?,
+            orphaned: None,
             problems: text_list(problems),
             notes: text_list(self.notes),
         })
@@ -253,11 +254,7 @@ impl<'c> Change<'c> {
 }
 
 fn require_supported(key: &Scope, right: &Right) -> Result<(), Failure> {
-    if key
-        .assets
-        .iter()
-        .all(|asset| right.main.iter().any(|action| asset.is_meant_for(action)))
-    {
+    if key.supports(right) {
         return Ok(());
     }
     Err(invalid(format!(

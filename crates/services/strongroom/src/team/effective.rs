@@ -1,7 +1,6 @@
 //! ListEffectiveAccess: what a principal can use, or who can use a resource, by any policy or grant.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use strongroom_aws::strongroom::{
     AssetReference, AssetType, EffectiveAccess, EffectiveAccessList, HeldPermission,
@@ -18,13 +17,13 @@ use super::assets::{self, Asset, Scope};
 use super::given::Given;
 use super::holder::{self, Holder, SIMULATE};
 use super::iam::Iam;
-use super::paging::Position;
-use super::probe::Actor;
+use super::probe::{Actor, Certainty};
 use super::rights::{RIGHTS, Right, list_action};
-use super::{invalid, is_on, outsiders, relatives, trust};
+use super::{invalid, is_on, outsiders, trust};
 use crate::access::directory::Directory;
-use crate::access::routes::Routes;
-use crate::explain::Resource;
+use crate::access::evaluator::{Evaluator, Sight};
+use crate::access::level::Level;
+use crate::paging::Position;
 use crate::permissions::may_evaluate;
 use crate::question::text_list;
 use strongroom_core::identity::role_arn;
@@ -38,6 +37,7 @@ pub(crate) struct ListEffectiveAccess;
 
 struct Page<'p> {
     iam: &'p Iam<'p>,
+    evaluator: Evaluator<'p>,
     marker: Option<&'p Marker>,
     pairs_max: usize,
     rows: Vec<EffectiveAccess>,
@@ -65,6 +65,7 @@ impl Operation for ListEffectiveAccess {
         }
         let mut page = Page {
             iam: &iam,
+            evaluator: Evaluator::new(call, Sight::All)?,
             marker: input.marker.as_ref(),
             pairs_max: limit.unwrap_or(PAIRS_PER_PAGE),
             rows: Vec::new(),
@@ -96,6 +97,7 @@ impl Operation for ListEffectiveAccess {
         Ok(ListEffectiveAccessResponse {
             access: EffectiveAccessList(page.rows),
             resource_arns: text_list(arns),
+            is_owner: None,
             notes: text_list(Vec::from_iter(page.notes)),
             next_marker,
         })
@@ -150,7 +152,6 @@ impl Page<'_> {
         let call = self.iam.call;
         let mut scope = Scope::find(call, reference).await?;
         scope.require_known(call, "").await?;
-        scope.assets.extend(relatives::governing(call, &scope)?);
         self.notes.extend(scope.add_replicas(call).await?);
         if self.marker.is_none() {
             self.notes.extend(scope.gap(call)?);
@@ -167,9 +168,7 @@ impl Page<'_> {
                 self.notes.extend(outsiders::notes(call, asset).await?);
             }
             match Actor::root(call)? {
-                Some(root) if may_evaluate(call, &root.id)? => {
-                    self.add(&root, &scope.assets).await?
-                }
+                root if may_evaluate(call, &root.id)? => self.add(&root, &scope.assets).await?,
                 _ => self.note_omission(),
             }
         }
@@ -184,20 +183,12 @@ impl Page<'_> {
             Holder::list(call, kind, after, limit)
         })
         .await?;
-        // The policy of an AWS managed key admits everyone who can use its service.
-        let routes = match scope.assets.first().map(|asset| &asset.resource) {
-            Some(Resource::Key(key, _)) if key.record.managed_for.is_some() => {
-                Some(Arc::new(Routes::read(call).await?))
-            }
-            _ => None,
-        };
         for holder in &listed.records {
             let known = self.rows.len();
             if !holder.is_visible(iam)? {
                 self.note_omission();
             } else if let Some(actor) = Actor::of(call, holder)? {
-                self.add(&actor.with_routes(routes.as_ref()), &scope.assets)
-                    .await?;
+                self.add(&actor, &scope.assets).await?;
             }
             if self.rows.len() > known && holder.kind() == HolderType::Role {
                 self.add_assumers(holder, known).await?;
@@ -261,7 +252,7 @@ impl Page<'_> {
         for asset in assets {
             aside().await;
             for right in Right::broadest(asset.kind) {
-                rows.extend(row(actor, asset, right)?);
+                rows.extend(row(&mut self.evaluator, actor, asset, right).await?);
             }
         }
         if rows.is_empty() {
@@ -291,15 +282,23 @@ impl Page<'_> {
 }
 
 /// Describes the part of `broad` that `actor` has, by the narrowest level that covers it.
-fn row(
+async fn row(
+    evaluator: &mut Evaluator<'_>,
     actor: &Actor<'_>,
     asset: &Asset,
     broad: &'static Right,
 ) -> Result<Option<EffectiveAccess>, Failure> {
     let (mut actions, mut reasons) = (Vec::new(), Vec::new());
-    for action in broad.evidence().filter(|action| asset.supports(action)) {
-        let answer = actor.ask(action, &asset.resource)?;
-        if answer.is_possible() {
+    for action in broad.evidence() {
+        if evaluator
+            .level(&actor.subject, &asset.resource, action, &|_| None)
+            .await?
+            == Level::Never
+        {
+            continue;
+        }
+        let answer = actor.ask(evaluator, action, &asset.resource).await?;
+        if answer.certainty != Certainty::Denied {
             actions.push(action);
             if !reasons.contains(&answer.reason) {
                 reasons.push(answer.reason);

@@ -140,6 +140,15 @@ impl Holder {
         self.parts().1
     }
 
+    /// Returns the unique IDs of the holders whose policies apply to it: its groups, and itself.
+    pub(super) fn source_ids(&self) -> Vec<String> {
+        let groups = match self {
+            Self::User(user) => user.group_ids.as_slice(),
+            Self::Group(_) | Self::Role(_) => &[],
+        };
+        groups.iter().chain([&self.entity().id]).cloned().collect()
+    }
+
     /// Returns a name such as `user/dave`.
     pub(super) fn label(&self) -> String {
         format!("{}/{}", self.kind().as_str(), self.entity().name)

@@ -13,13 +13,14 @@ use strongroom_core::threads::aside::aside;
 use strongroom_policy::{Effect, Grammar, Listed, Policy, Statement, matches_pattern};
 use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_service_iam::credential_report::Credentials;
+use strongroom_service_ssm::hiding::BY_PATH;
 
 use super::assets::describe;
 use super::holder::Holder;
 use super::iam::Iam;
-use super::paging::Position;
-use super::rights::{BY_PATH, RIGHTS, Right};
+use super::rights::{RIGHTS, Right};
 use super::trust;
+use crate::paging::Position;
 use crate::question::text_list;
 
 const PAGE_SIZE: usize = 100;
@@ -65,6 +66,7 @@ impl Operation for ListPrincipals {
         Ok(ListPrincipalsResponse {
             principals: PrincipalSummaryList(principals),
             levels: LevelDefinitionList(RIGHTS.iter().map(definition).collect()),
+            has_names_only: None,
             next_marker,
         })
     }
@@ -112,29 +114,8 @@ fn summary(
     access_keys: Option<AccessKeySummaryList>,
 ) -> Result<PrincipalSummary, Failure> {
     let (call, entity) = (iam.call, holder.entity());
-    let generated = holder.access_policy();
-    let (mut policies, mut statements) = (Vec::new(), Vec::new());
-    let mut add = |name: &str, document: &str| -> Result<(), Unreadable> {
-        let policy = Policy::parse_kept(document, Grammar::Identity).map_err(|_| Unreadable)?;
-        for (index, statement) in policy.statements().iter().enumerate() {
-            statements.extend(written(
-                format!("statement {} of {name}", index + 1),
-                statement,
-            ));
-        }
-        policies.push(name.to_owned());
-        Ok(())
-    };
-    for policy in &holder.policies().inline {
-        if generated.is_none() || !policy.name.eq_ignore_ascii_case(ACCESS_POLICY) {
-            add(&policy.name, &policy.document)?;
-        }
-    }
-    for reference in &holder.policies().attached {
-        let policy = account_policy(&call.kms.records, &iam.home.caller, reference)?;
-        add(policy.name(), policy.document()?)?;
-    }
-    let mut generated = generated.unwrap_or_default();
+    let (policies, statements) = written_policies(iam, holder)?;
+    let mut generated = holder.access_policy().unwrap_or_default();
     generated.prune(call.kms.access_time());
     let permissions = generated
         .0
@@ -153,6 +134,35 @@ fn summary(
         permissions: HeldPermissionList(permissions.collect::<Result<_, _>>()?),
         statements: WrittenStatementList(statements),
     })
+}
+
+/// Returns the names of the policies that `allow` did not write, and their Allow statements.
+pub(super) fn written_policies(
+    iam: &Iam<'_>,
+    holder: &Holder,
+) -> Result<(Vec<String>, Vec<WrittenStatement>), Failure> {
+    let (mut policies, mut statements) = (Vec::new(), Vec::new());
+    let mut add = |name: &str, document: &str| -> Result<(), Unreadable> {
+        let policy = Policy::parse_kept(document, Grammar::Identity).map_err(|_| Unreadable)?;
+        for (index, statement) in policy.statements().iter().enumerate() {
+            statements.extend(written(
+                format!("statement {} of {name}", index + 1),
+                statement,
+            ));
+        }
+        policies.push(name.to_owned());
+        Ok(())
+    };
+    for policy in &holder.policies().inline {
+        if !policy.name.eq_ignore_ascii_case(ACCESS_POLICY) || holder.access_policy().is_none() {
+            add(&policy.name, &policy.document)?;
+        }
+    }
+    for reference in &holder.policies().attached {
+        let policy = account_policy(&iam.call.kms.records, &iam.home.caller, reference)?;
+        add(policy.name(), policy.document()?)?;
+    }
+    Ok((policies, statements))
 }
 
 /// Describes an Allow of some access to keys, secrets or parameters. The patterns may cover more

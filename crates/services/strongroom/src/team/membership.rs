@@ -26,7 +26,7 @@ impl Operation for AddGroupMember {
         let (group, user) = find(&iam, request.input()).await?;
         iam.run(&group.step("AddUserToGroup", &[("UserName", &user.entity().name)]))
             .await?;
-        Ok(GroupMemberResponse {})
+        Ok(GroupMemberResponse { orphaned: None })
     }
 }
 
@@ -60,7 +60,7 @@ impl Operation for RemoveGroupMember {
         .await?;
         iam.run(&group.step("RemoveUserFromGroup", &[("UserName", &user.entity().name)]))
             .await?;
-        Ok(GroupMemberResponse {})
+        Ok(GroupMemberResponse { orphaned: None })
     }
 }
 

@@ -24,11 +24,13 @@ use super::assets::Scope;
 use super::given::Given;
 use super::holder;
 use super::iam::Iam;
-use super::probe::Actor;
 use super::rights::Right;
+use crate::access::evaluator::{Evaluator, Sight};
+use crate::access::level::Level;
+use crate::access::subject::Subject;
 use crate::describe_cluster_status::is_account_listed;
 use crate::explain::Resource;
-use crate::permissions::{may, may_on_secret};
+use crate::permissions::{may, may_on};
 use crate::question::text_list;
 
 const NAMES_PER_PAGE: usize = 100;
@@ -75,7 +77,7 @@ impl Operation for DescribeOwnAccess {
         let (call, input) = (request.call(), request.input());
         aside().await;
         let denied = match (&input.resource, &input.actions) {
-            (Some(arn), Some(actions)) => denied_on(call, arn.as_str(), actions)?,
+            (Some(arn), Some(actions)) => denied_on(call, arn.as_str(), actions).await?,
             (None, None) => denied_actions(call)?,
             _ => {
                 return Err(super::invalid(
@@ -230,11 +232,7 @@ fn is_usable(call: &Call<'_>, scope: &Scope, rights: &[&'static Right]) -> Resul
         return Ok(false);
     };
     for action in rights.iter().flat_map(|right| right.main) {
-        let is_allowed = match &asset.resource {
-            Resource::Secret(secret) => may_on_secret(call, action, secret)?,
-            other => asset.supports(action) && may(call, action, &other.thing())?,
-        };
-        if is_allowed {
+        if asset.supports(action) && may_on(call, action, &asset.resource)? {
             return Ok(true);
         }
     }
@@ -243,7 +241,11 @@ fn is_usable(call: &Call<'_>, scope: &Scope, rights: &[&'static Right]) -> Resul
 
 /// Returns those of `actions` that no request of the caller could have on a key, secret or parameter.
 /// It reveals no more about the resource's existence than those requests would.
-fn denied_on(call: &Call<'_>, arn: &str, actions: &ActionList) -> Result<Vec<String>, Failure> {
+async fn denied_on(
+    call: &Call<'_>,
+    arn: &str,
+    actions: &ActionList,
+) -> Result<Vec<String>, Failure> {
     let kind = match arn.split(':').nth(2) {
         Some("kms") => AssetType::Key,
         Some("secretsmanager") => AssetType::Secret,
@@ -259,17 +261,26 @@ fn denied_on(call: &Call<'_>, arn: &str, actions: &ActionList) -> Result<Vec<Str
         Err(Failure::Refused(_)) => None,
         Err(failure) => return Err(failure),
     };
-    let (subject, mut denied) = (asset.zip(Actor::of_caller(call)?), Vec::new());
-    for action in actions.0.iter().map(|action| action.as_str()) {
+    let (subject, mut denied) = (Subject::of(call, &call.caller)?, Vec::new());
+    let mut evaluator = Evaluator::new(call, Sight::All)?;
+    for action in &actions.0 {
+        let action = action.as_str();
         let is_on_resource = call.kms.catalog.rows().iter().any(|Row { op, .. }| {
             arn.split(':').nth(2) == Some(op.service.name)
                 && !matches!(op.resource, ResourceKind::Account | ResourceKind::Nothing)
                 && op.actions.contains(&action)
         });
-        match subject.as_ref().filter(|_| is_on_resource) {
-            Some((asset, actor)) if actor.ask_directly(action, &asset.resource)?.is_possible() => {}
-            _ => denied.push(action.to_owned()),
+        if let Some(asset) = asset.as_ref().filter(|_| is_on_resource) {
+            let rules = evaluator.rules(&asset.resource).await?;
+            if evaluator
+                .permission(&subject, &rules, action, &|_| None)
+                .await?
+                != Level::Never
+            {
+                continue;
+            }
         }
+        denied.push(action.to_owned());
     }
     Ok(denied)
 }
@@ -284,12 +295,8 @@ fn can_write_policies(call: &Call<'_>, action: &str) -> Result<bool, Failure> {
     let mut needed = verbs
         .iter()
         .flat_map(|verb| ["User", "Group", "Role"].map(|kind| format!("iam:{verb}{kind}Policy")));
-    let actor = Actor::of_caller(call)?;
-    Ok(needed.any(|action| {
-        actor
-            .as_ref()
-            .is_some_and(|actor| actor.could_have(&action))
-    }))
+    let subject = Subject::of(call, &call.caller)?;
+    Ok(needed.any(|action| subject.could_have(&action)))
 }
 
 fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {

@@ -6,8 +6,16 @@ use serde_json::{Map, Value, json};
 use strongroom_aws::strongroom::{AssetType, PermissionLevel};
 use strongroom_aws::time::{iso8601, parse_iso8601};
 use strongroom_base::UnixMillis;
+use strongroom_policy::{CompiledPolicy, Grammar, Policy};
+use strongroom_service_ssm::hiding::BY_PATH;
 
-use super::rights::{BY_PATH, RIGHTS, Right, list_action};
+use super::rights::{RIGHTS, Right, list_action};
+
+/// Neither has a resource. A batch also needs GetSecretValue on each secret.
+pub(super) const SECRET_TOOLS: [&str; 2] = [
+    "secretsmanager:BatchGetSecretValue",
+    "secretsmanager:GetRandomPassword",
+];
 
 /// A right on the resources whose ARNs match a pattern.
 pub(super) type Permission = (&'static Right, String);
@@ -46,6 +54,12 @@ impl AccessPolicy {
                 .flat_map(|((right, end), patterns)| statements(right, *end, patterns)),
         );
         (!all.is_empty()).then(|| json!({"Version": "2012-10-17", "Statement": all}))
+    }
+
+    /// Compiles its statements as IAM would.
+    pub(super) fn compile(&self) -> Option<CompiledPolicy> {
+        let policy = Policy::parse_kept(&self.document()?.to_string(), Grammar::Identity);
+        Some(CompiledPolicy::new(&policy.ok()?))
     }
 
     /// Drops the permissions that have ended.
@@ -100,17 +114,8 @@ fn statements(right: &Right, end: Option<UnixMillis>, patterns: &[&str]) -> Vec<
         &["*"],
         Some(json!({"StringLike": route})),
     ));
-    if right.kind == AssetType::Secret {
-        // Neither has a resource. A batch also needs GetSecretValue on each secret.
-        all.push(statement(
-            "Tools",
-            &[
-                "secretsmanager:BatchGetSecretValue",
-                "secretsmanager:GetRandomPassword",
-            ],
-            &["*"],
-            None,
-        ));
+    if right.has_tools() {
+        all.push(statement("Tools", &SECRET_TOOLS, &["*"], None));
     }
     if (right.kind, right.level) == (AssetType::Secret, PermissionLevel::Write) {
         // The Vault port sets this tag on a new secret. Any other could change who has access.

@@ -5,15 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strongroom_aws::strongroom::AssetType;
-use strongroom_aws::transit::named_alias;
 use strongroom_base::UnixMillis;
-use strongroom_core::access::key_versions;
+use strongroom_core::access::needs::Relation;
 use strongroom_core::access::resolve::{Naming, Reference};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, log_failure};
 use strongroom_core::storage::key::{Key, alias_arn};
 use strongroom_core::storage::repository::AliasName;
-use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_cloudtrail::search::{AliasHistory, alias_history};
 
 use super::assets::{Asset, Scope, key_reference};
@@ -35,59 +33,35 @@ pub(super) async fn find(
     kept: &AccessPolicy,
     doubts: &mut Doubts<'_>,
 ) -> Result<Vec<Asset>, Failure> {
-    let Some(Resource::Key(key, _)) = scope.assets.first().map(|asset| &asset.resource) else {
+    let Some(resource @ Resource::Key(key, _)) = scope.assets.first().map(|asset| &asset.resource)
+    else {
         return Ok(Vec::new());
     };
-    let (records, mut found) = (&call.kms.records, BTreeMap::new());
+    let mut found = BTreeMap::new();
     if let Reference::Alias(alias) = key_reference(call, &scope.name)? {
         for (former, relation) in former_keys(call, &alias, key, kept, doubts).await? {
-            found.insert(former.arn.clone(), (former, relation));
+            found.insert(former.name.id.as_str().to_owned(), (former, relation));
         }
     }
-    if key_versions::number(key).is_some() {
-        for alias in records
-            .list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?
-            .records
-        {
-            for (number, version) in key_versions::earlier(records, key, &alias.name)? {
-                let relation = format!("version {number} of {}", alias.name);
-                found.insert(version.arn.clone(), (version, relation));
+    for (relative, relation) in resource.relatives(call.kms)? {
+        let relation = match relation {
+            Relation::Replica => continue,
+            Relation::Version(number, alias) => format!("version {number} of {alias}"),
+            Relation::Governor(alias) => {
+                format!("{alias}, which governs its versions on the Vault port")
             }
+        };
+        if let Resource::Key(other, _) = relative {
+            found.insert(other.name.id.as_str().to_owned(), (other, relation));
         }
     }
-    found.remove(&key.arn);
-    let assets = found.into_values().map(related);
-    Ok(assets.chain(governing(call, scope)?).collect())
-}
-
-/// Returns the key through whose name the Vault port uses the key of `scope` as an earlier version.
-pub(super) fn governing(call: &Call<'_>, scope: &Scope) -> Result<Option<Asset>, Failure> {
-    let Some(Resource::Key(key, _)) = scope.assets.first().map(|asset| &asset.resource) else {
-        return Ok(None);
-    };
-    let (records, Some(own)) = (&call.kms.records, key_versions::number(key)) else {
-        return Ok(None);
-    };
-    let aliases = records.list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?;
-    for alias in aliases.records {
-        if let Some(name) = named_alias(&alias.name)
-            && let Some(named) = key_versions::with_alias(records, key, name)?
-            && named.arn != key.arn
-            && key_versions::find(records, &named, name, own)?.is_some()
-        {
-            let relation = format!("{name}, which governs its versions on the Vault port");
-            return Ok(Some(related((named, relation))));
-        }
-    }
-    Ok(None)
-}
-
-fn related((key, relation): (Arc<Key>, String)) -> Asset {
-    Asset {
+    found.remove(key.name.id.as_str());
+    let assets = found.into_iter().map(|(id, (key, relation))| Asset {
         kind: AssetType::Key,
-        name: format!("{} ({relation})", key.name.id.as_str()),
+        name: format!("{id} ({relation})"),
         resource: Resource::Key(key, None),
-    }
+    });
+    Ok(assets.collect())
 }
 
 /// Where the audit log does not reach, any key in `kept` may have lost an alias that has moved, and

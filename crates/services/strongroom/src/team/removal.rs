@@ -89,6 +89,7 @@ impl Operation for RemovePrincipal {
             created: EventTime(entity.created.into()),
             holdings: text_list(plan.holdings),
             regions: text_list(Vec::from_iter(plan.regions)),
+            orphaned: None,
             notes: text_list(notes),
         })
     }

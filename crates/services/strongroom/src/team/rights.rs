@@ -5,10 +5,9 @@
 
 use strongroom_aws::strongroom::{AssetType, PermissionLevel};
 use strongroom_core::failure::Failure;
+use strongroom_service_ssm::hiding::BY_PATH;
 
 use super::invalid;
-
-pub(super) const BY_PATH: &str = "ssm:GetParametersByPath";
 
 /// One level of access to one type of resource.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -218,6 +217,20 @@ impl Right {
     /// Returns the actions of its statement.
     pub(super) fn actions(&self) -> impl Iterator<Item = &'static str> + use<> {
         self.main.iter().chain(self.auxiliary).copied()
+    }
+
+    /// Returns whether it gives all that `other` does.
+    pub(super) fn includes(&self, other: &Self) -> bool {
+        let lists = other.level != PermissionLevel::List || self.level == other.level;
+        lists
+            && other
+                .actions()
+                .all(|action| self.actions().any(|own| own == action))
+    }
+
+    /// Returns whether it gives the actions of Secrets Manager that have no resource.
+    pub(super) fn has_tools(&self) -> bool {
+        self.kind == AssetType::Secret && !self.on_key.is_empty()
     }
 
     /// Returns the actions of which any one means that a principal has some of this right.

@@ -7,12 +7,14 @@ use strongroom_aws::strongroom::{AssetType, HolderType, PermissionLevel};
 use strongroom_base::Instant;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
+use strongroom_service_ssm::hiding::BY_PATH;
 
 use super::assets::{Asset, Scope};
 use super::holder::{Holder, SIMULATE};
 use super::iam::Iam;
 use super::probe::{Actor, Certainty};
-use super::rights::{BY_PATH, Right, list_action};
+use super::rights::{Right, list_action};
+use crate::access::evaluator::{Evaluator, Sight};
 use crate::explain::Resource;
 
 const PROBLEMS_MAX: usize = 20;
@@ -50,7 +52,7 @@ pub(super) async fn problems(
 ) -> Result<Vec<String>, Failure> {
     let call = iam.call;
     let mut check = Check {
-        iam,
+        evaluator: Evaluator::new(call, Sight::All)?,
         selections,
         goal,
         start: call.kms.env.clock.monotonic(),
@@ -94,7 +96,7 @@ pub(super) async fn problems(
 }
 
 struct Check<'c> {
-    iam: &'c Iam<'c>,
+    evaluator: Evaluator<'c>,
     selections: &'c [Selection],
     goal: Goal,
     start: Instant,
@@ -118,7 +120,13 @@ impl Check<'_> {
                 .iter()
                 .any(|right| right.level == PermissionLevel::List)
             {
-                let answer = actor.ask(list_action(scope.kind), &Resource::Nothing)?;
+                let answer = actor
+                    .ask(
+                        &mut self.evaluator,
+                        list_action(scope.kind),
+                        &Resource::Nothing,
+                    )
+                    .await?;
                 if let Some(verb) = self.goal.defeat(answer.certainty) {
                     self.problems
                         .insert(format!("{label} {verb} list: {}.", answer.reason));
@@ -132,15 +140,16 @@ impl Check<'_> {
                 if self.must_stop() {
                     return Ok(());
                 }
-                if let Some(problem) = self.asset(actor, asset, &actions)? {
+                if let Some(problem) = self.asset(actor, asset, &actions).await? {
                     self.problems.insert(format!("{label} {problem}."));
                     // The first stands for the whole prefix.
                     if index == 0 && scope.is_prefix() {
                         break;
                     }
                 } else if self.goal == Goal::NoAccess {
-                    for session in actor.named_sessions(&asset.resource).await? {
-                        let problem = self.asset(&session, asset, &actions)?;
+                    let rules = self.evaluator.rules(&asset.resource).await?;
+                    for session in actor.named_sessions(&rules)? {
+                        let problem = self.asset(&session, asset, &actions).await?;
                         self.problems.extend(
                             problem
                                 .map(|problem| format!("{label} as {} {problem}.", session.label)),
@@ -174,18 +183,19 @@ impl Check<'_> {
         Ok(actions)
     }
 
-    fn asset(
-        &self,
+    async fn asset(
+        &mut self,
         actor: &Actor<'_>,
         asset: &Asset,
-        actions: &[&str],
+        actions: &[&'static str],
     ) -> Result<Option<String>, Failure> {
-        let applies = |action: &&&str| match self.goal {
-            Goal::Access => asset.is_meant_for(action),
-            Goal::NoAccess => asset.supports(action),
-        };
-        for action in actions.iter().filter(applies) {
-            let answer = actor.ask(action, &asset.resource)?;
+        for action in actions {
+            if self.goal == Goal::Access && !asset.is_meant_for(action) || !asset.supports(action) {
+                continue;
+            }
+            let answer = actor
+                .ask(&mut self.evaluator, action, &asset.resource)
+                .await?;
             let Some(verb) = self.goal.defeat(answer.certainty) else {
                 continue;
             };
@@ -198,7 +208,15 @@ impl Check<'_> {
     }
 
     fn must_stop(&mut self) -> bool {
-        let is_late = self.iam.call.kms.env.clock.monotonic().since(self.start) > DURATION_MAX;
+        let is_late = self
+            .evaluator
+            .call
+            .kms
+            .env
+            .clock
+            .monotonic()
+            .since(self.start)
+            > DURATION_MAX;
         let must_stop = is_late || self.problems.len() >= PROBLEMS_MAX;
         if must_stop {
             self.problems.insert(

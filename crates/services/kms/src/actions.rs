@@ -2,7 +2,6 @@
 
 use std::ops::{BitAnd, BitOr, BitOrAssign, Sub};
 
-use serde::{Serialize, Serializer};
 use strongroom_core::storage::records::{KeyRecord, KeySpec, KeyUsage};
 
 const USE: [&str; 15] = [
@@ -46,23 +45,23 @@ const CHANGES: [&str; 18] = [
 
 /// One bit for each action of the lists above, in their order.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Actions(u64);
+pub struct Actions(u64);
 
 impl Actions {
-    pub(crate) const ALL: Self = Self((1 << (USE.len() + GRANTS.len() + CHANGES.len())) - 1);
-    pub(crate) const USE: Self = Self((1 << USE.len()) - 1);
-    pub(crate) const ADMINISTRATION: Self = Self(Self::ALL.0 - Self::USE.0);
+    pub const ALL: Self = Self((1 << (USE.len() + GRANTS.len() + CHANGES.len())) - 1);
+    pub const USE: Self = Self((1 << USE.len()) - 1);
+    pub const ADMINISTRATION: Self = Self(Self::ALL.0 - Self::USE.0);
     /// The only administration that other accounts can do.
-    pub(crate) const GRANTS: Self = Self(((1 << GRANTS.len()) - 1) << USE.len());
+    pub const GRANTS: Self = Self(((1 << GRANTS.len()) - 1) << USE.len());
 
     /// Returns all administration, and the uses that `key` supports on any port.
-    pub(crate) fn of_key(key: &KeyRecord) -> Self {
-        let has_macs = strongroom_service_kms::transit::derives_macs(key);
+    pub fn of_key(key: &KeyRecord) -> Self {
+        let has_macs = crate::transit::derives_macs(key);
         Self::in_kms_api(key) | Self::USE.filter(|action| has_macs && action.ends_with("Mac"))
     }
 
     /// As [`Self::of_key`], without the uses that only the Vault port offers.
-    pub(crate) fn in_kms_api(key: &KeyRecord) -> Self {
+    pub fn in_kms_api(key: &KeyRecord) -> Self {
         let uses = Self::USE.filter(|action| match action {
             // No policy allows signing with the key of a certificate authority.
             "kms:Sign" if key.certificate_authority.is_some() => false,
@@ -77,34 +76,34 @@ impl Actions {
     }
 
     /// Returns the set of one action, which is empty if that neither uses nor administers a key.
-    pub(crate) fn named(name: &str) -> Self {
+    pub fn named(name: &str) -> Self {
         Self::ALL.filter(|action| action.eq_ignore_ascii_case(name))
     }
 
-    pub(crate) fn is_empty(self) -> bool {
+    pub fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    pub(crate) fn intersects(self, other: Self) -> bool {
+    pub fn intersects(self, other: Self) -> bool {
         !(self & other).is_empty()
     }
 
     /// Returns each action as a set of one, with its name.
-    pub(crate) fn iter(self) -> impl Iterator<Item = (Self, &'static str)> {
+    pub fn iter(self) -> impl Iterator<Item = (Self, &'static str)> {
         let names = USE.iter().chain(&GRANTS).chain(&CHANGES).enumerate();
         names
             .map(|(bit, name)| (Self(1 << bit), *name))
             .filter(move |(action, _)| self.intersects(*action))
     }
 
-    pub(crate) fn filter(self, keep: impl Fn(&str) -> bool) -> Self {
+    pub fn filter(self, keep: impl Fn(&str) -> bool) -> Self {
         self.iter()
             .filter(|(_, name)| keep(name))
             .fold(Self::default(), |kept, (action, _)| kept | action)
     }
 
     /// Returns a text such as "Encrypt, and conditionally Decrypt". The set `all` is abbreviated.
-    pub(crate) fn describe(self, conditional: Self, all: Self) -> String {
+    pub fn describe(self, conditional: Self, all: Self) -> String {
         let list = |actions: Self| match actions == all && all.0.count_ones() > 1 {
             true => "all".to_owned(),
             false => actions.operations().collect::<Vec<_>>().join(", "),
@@ -118,15 +117,9 @@ impl Actions {
         }
     }
 
-    pub(crate) fn operations(self) -> impl Iterator<Item = &'static str> {
+    pub fn operations(self) -> impl Iterator<Item = &'static str> {
         self.iter()
             .map(|(_, name)| name.strip_prefix("kms:").unwrap_or(name))
-    }
-}
-
-impl Serialize for Actions {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.operations())
     }
 }
 
@@ -161,34 +154,4 @@ impl Sub for Actions {
 }
 
 #[cfg(test)]
-mod tests {
-    use strongroom_core::operation::ResourceKind;
-
-    use super::Actions;
-
-    #[test]
-    fn every_operation_that_uses_or_changes_a_key_is_reported() {
-        let rows = strongroom_service_kms::DEFINITION
-            .tables
-            .iter()
-            .copied()
-            .flatten();
-        for op in rows.map(|row| &row.op) {
-            let is_read = ["Describe", "Get", "List"]
-                .iter()
-                .any(|verb| op.name.starts_with(verb));
-            if is_read || matches!(op.resource, ResourceKind::Account | ResourceKind::Grant) {
-                continue;
-            }
-            let action = Actions::ALL.filter(|action| action == op.actions[0]);
-            assert!(!action.is_empty(), "{}", op.name);
-            let is_shared = action.intersects(Actions::USE | Actions::GRANTS);
-            assert_eq!(
-                is_shared,
-                op.resource.reaches_other_accounts(),
-                "{}",
-                op.name
-            );
-        }
-    }
-}
+mod tests;

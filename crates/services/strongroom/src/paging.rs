@@ -8,7 +8,7 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::page_tokens;
 use strongroom_store::Cursor;
 
-pub(super) struct Position<'p, L> {
+pub(crate) struct Position<'p, L> {
     /// The list that the page reads.
     pub list: L,
     pub after: Option<Cursor>,
@@ -17,7 +17,7 @@ pub(super) struct Position<'p, L> {
 }
 
 impl<'p, L: Copy> Position<'p, L> {
-    pub(super) fn parse(
+    pub(crate) fn parse(
         call: &Call<'_>,
         lists: &'p [L],
         marker: Option<&Marker>,
@@ -46,7 +46,7 @@ impl<'p, L: Copy> Position<'p, L> {
     }
 
     /// Returns the marker of the `rest` of this list, or else of the next list.
-    pub(super) fn next(&self, call: &Call<'_>, rest: Option<&Cursor>) -> Option<Marker> {
+    pub(crate) fn next(&self, call: &Call<'_>, rest: Option<&Cursor>) -> Option<Marker> {
         let index = self.index + usize::from(rest.is_none());
         let cursor = hex::encode(rest.map(Cursor::as_bytes).unwrap_or_default());
         (index < self.lists.len())

@@ -1,0 +1,138 @@
+//! What a service declares about the access to its resources: the keys that they need, the other
+//! resources that give the same access, and the permissions that its calls check without a record.
+//!
+//! Every answer to "who can use this?" and "what is unused?" comes from these declarations.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::resolve::{self, Naming, Reference};
+use crate::failure::Failure;
+use crate::identity::Caller;
+use crate::storage::key::Key;
+use crate::storage::repository::Repository;
+use crate::storage::secrets::Place;
+
+/// The declaration of one service.
+#[derive(Clone, Copy)]
+pub struct Needs {
+    /// Its actions that can lead to a call of KMS with the caller's permissions.
+    pub actions: &'static [&'static str],
+    /// The actions of those calls, or `None` if another process chooses them.
+    pub kms_actions: Option<&'static [&'static str]>,
+    /// Returns the call of KMS that an action makes on the resource with an ARN.
+    pub key_need: fn(&Repository, arn: &str, action: &str) -> Result<Option<KeyNeed>, Failure>,
+    /// Returns the resources that give access to the same keys or values as the one with an ARN.
+    pub relatives: fn(&Repository, arn: &str) -> Result<Vec<Relative>, Failure>,
+    /// The permissions that its calls check, or that a cache spares them, without an audit record.
+    pub unrecorded: &'static [Unrecorded],
+    /// How long the result of one of its calls of KMS can serve later calls.
+    pub cache_time: Duration,
+}
+
+/// A call of KMS that a service makes with its caller's permissions.
+pub struct KeyNeed {
+    /// The action, such as `kms:Decrypt`.
+    pub action: &'static str,
+    /// The ARNs of the keys of each distinct version, beginning with the current one. Any key of a
+    /// version suffices, and a version without keys needs none.
+    pub versions: Vec<Vec<String>>,
+    /// The encryption context for the current version.
+    pub context: Vec<(&'static str, String)>,
+    /// The key of the context whose value differs between versions.
+    pub varying: Option<&'static str>,
+    /// Whether the caller can get the ciphertext instead, and call KMS itself.
+    pub returns_ciphertext: bool,
+    /// Whether the caller can choose another key.
+    pub is_key_chosen: bool,
+}
+
+/// A resource that gives access to the same keys or values as another.
+pub struct Relative {
+    /// Its ARN.
+    pub arn: String,
+    /// What it is to the other.
+    pub relation: Relation,
+}
+
+/// How two resources are related.
+pub enum Relation {
+    /// A copy in another Region.
+    Replica,
+    /// An earlier version, with its number, of the transit key that has this alias.
+    Version(u32, String),
+    /// The transit key with this alias, whose permissions decide on the other on the Vault port.
+    Governor(String),
+}
+
+/// A permission that a recorded call may have needed too.
+pub struct Unrecorded {
+    /// The action of the audit record.
+    pub recorded: &'static str,
+    /// The action of KMS that was checked with it.
+    pub checked: &'static str,
+    /// Whether it was checked on the recorded key. Otherwise the record does not name the key.
+    pub is_on_same_key: bool,
+}
+
+impl Needs {
+    /// The declaration of a service that gives its callers no use of a key.
+    pub const NONE: Self = Self {
+        actions: &[],
+        kms_actions: Some(&[]),
+        key_need: |_, _, _| Ok(None),
+        relatives: |_, _| Ok(Vec::new()),
+        unrecorded: &[],
+        cache_time: Duration::ZERO,
+    };
+}
+
+impl KeyNeed {
+    /// Returns a call of `action` with one of the keys of `versions`, whose repetitions it drops.
+    pub fn new(
+        action: &'static str,
+        versions: impl IntoIterator<Item = Vec<String>>,
+        context: Vec<(&'static str, String)>,
+    ) -> Self {
+        let mut distinct = Vec::new();
+        for keys in versions {
+            if !distinct.contains(&keys) {
+                distinct.push(keys);
+            }
+        }
+        Self {
+            action,
+            versions: distinct,
+            context,
+            varying: None,
+            returns_ciphertext: false,
+            is_key_chosen: false,
+        }
+    }
+}
+
+/// Looks up the key that an ID, alias or ARN names at `place`, unless there is none.
+pub fn key_named(
+    records: &Repository,
+    (account, region): &Place,
+    name: &str,
+) -> Result<Option<Arc<Key>>, Failure> {
+    let owner = Caller::root(*account, String::new(), region);
+    let reference = Reference::parse(name, Naming::KeyOrAlias, &owner, region);
+    let reference = reference.map_err(Failure::from);
+    match reference.and_then(|reference| resolve::key(records, &reference)) {
+        Err(Failure::Refused(_)) => Ok(None),
+        key => key.map(Some),
+    }
+}
+
+/// Looks up a key by its ARN, in any account and Region.
+pub fn key_with_arn(records: &Repository, arn: &str) -> Result<Option<Arc<Key>>, Failure> {
+    let mut parts = arn.split(':').skip(3);
+    let region = parts.next().and_then(|region| region.parse().ok());
+    let account = parts.next().and_then(|account| account.parse().ok());
+    match account.zip(region) {
+        Some(place) => key_named(records, &place, arn),
+        None => Ok(None),
+    }
+}

@@ -1,0 +1,137 @@
+//! Finds the few statements of a long policy that can match a request, so that a principal with a
+//! hundred permissions is authorized about as fast as one with a single permission.
+//!
+//! INVARIANT: a statement is left out only if it cannot match. Every Deny is a candidate.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{CompiledStatement, Question, Resources};
+use crate::context::{Undetermined, Values};
+use crate::document::{Effect, Listed};
+use crate::pattern::ActionPattern;
+use crate::resource::ResourcePattern;
+
+/// A shorter policy is scanned faster.
+const STATEMENTS_MIN: usize = 16;
+
+#[derive(Debug, Default)]
+pub(super) struct Index {
+    denials: Vec<usize>,
+    /// The Allow statements that require no literal beginning.
+    general: Vec<usize>,
+    /// By the last part of the resource's ARN.
+    by_resource: Prefixes,
+    /// By the value of a condition key.
+    by_key: BTreeMap<Box<str>, Prefixes>,
+}
+
+/// Statements by the literal beginnings that they require of one text.
+#[derive(Debug, Default)]
+struct Prefixes {
+    /// Those of all its statements, so that the text is looked up only if one of them asks for it.
+    actions: Vec<ActionPattern>,
+    lengths: BTreeSet<usize>,
+    statements: BTreeMap<Box<str>, Vec<usize>>,
+}
+
+impl Index {
+    /// Returns `None` for a short policy.
+    pub(super) fn new(statements: &[CompiledStatement]) -> Option<Self> {
+        let mut index = (statements.len() >= STATEMENTS_MIN).then(Self::default)?;
+        for (number, statement) in statements.iter().enumerate() {
+            if statement.effect == Effect::Deny {
+                index.denials.push(number);
+            } else if index.add_allow(number, statement).is_none() {
+                index.general.push(number);
+            }
+        }
+        Some(index)
+    }
+
+    /// Returns the numbers of the statements with `effect` that can match, in their order.
+    pub(super) fn candidates<'q>(&'q self, effect: Effect, question: &Question<'q>) -> Vec<usize> {
+        if effect == Effect::Deny {
+            return self.denials.clone();
+        }
+        let mut found = self.general.clone();
+        if let Some([.., last]) = question.resource
+            && self.by_resource.has_action(question.action)
+        {
+            self.by_resource.find(last, &mut found);
+        }
+        for (key, prefixes) in &self.by_key {
+            if !prefixes.has_action(question.action) {
+                continue;
+            }
+            match question.answers.context().values(key) {
+                Ok(Values::One(value)) => prefixes.find(&value, &mut found),
+                Ok(Values::Absent | Values::Many(_)) => {}
+                Ok(Values::Spellings(_)) | Err(Undetermined) => {
+                    found.extend(prefixes.statements.values().flatten());
+                }
+            }
+        }
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+
+    /// Returns `None` unless the statement requires a literal beginning.
+    fn add_allow(&mut self, number: usize, statement: &CompiledStatement) -> Option<()> {
+        let Some(Listed::These(actions)) = &statement.actions else {
+            return None;
+        };
+        let (list, prefixes) = match resource_prefixes(&statement.resources) {
+            Some(prefixes) => (&mut self.by_resource, prefixes),
+            None => {
+                let clauses = statement.clauses.iter();
+                let required = clauses.filter_map(|clause| clause.required_prefixes());
+                let shortest = |prefixes: &[&str]| prefixes.iter().map(|text| text.len()).min();
+                let (key, prefixes) = required.max_by_key(|(_, prefixes)| shortest(prefixes))?;
+                (self.by_key.entry(key.into()).or_default(), prefixes)
+            }
+        };
+        for action in actions.iter() {
+            if !list.actions.contains(action) {
+                list.actions.push(action.clone());
+            }
+        }
+        for prefix in prefixes {
+            list.lengths.insert(prefix.len());
+            list.statements
+                .entry(prefix.into())
+                .or_default()
+                .push(number);
+        }
+        Some(())
+    }
+}
+
+impl Prefixes {
+    fn has_action(&self, action: &str) -> bool {
+        self.actions.iter().any(|pattern| pattern.matches(action))
+    }
+
+    fn find(&self, text: &str, found: &mut Vec<usize>) {
+        let starts = self.lengths.iter().filter_map(|length| text.get(..*length));
+        found.extend(
+            starts
+                .filter_map(|start| self.statements.get(start))
+                .flatten(),
+        );
+    }
+}
+
+fn resource_prefixes(resources: &Resources) -> Option<Vec<&str>> {
+    let Resources::Listed(Listed::These(patterns)) = resources else {
+        return None;
+    };
+    let prefixes = patterns.iter().map(|pattern| match pattern {
+        ResourcePattern::Arn { last, .. } => last.literal_prefix(),
+        ResourcePattern::Everything | ResourcePattern::Nothing => None,
+    });
+    prefixes.collect()
+}
+
+#[cfg(test)]
+mod tests;

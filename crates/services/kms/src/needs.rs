@@ -1,0 +1,45 @@
+//! The keys that give the same access as another: its replicas, and the versions of a transit key.
+
+use strongroom_aws::transit::named_alias;
+use strongroom_core::access::key_versions;
+use strongroom_core::access::needs::{Needs, Relation, Relative, key_with_arn};
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::key::Key;
+use strongroom_core::storage::replicas;
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
+
+pub(crate) const NEEDS: Needs = Needs {
+    relatives,
+    ..Needs::NONE
+};
+
+fn relatives(records: &Repository, arn: &str) -> Result<Vec<Relative>, Failure> {
+    let Some(key) = key_with_arn(records, arn)? else {
+        return Ok(Vec::new());
+    };
+    let mut found = Vec::new();
+    let mut add = |other: &Key, relation| {
+        let arn = other.arn.clone();
+        found.push(Relative { arn, relation });
+    };
+    for replica in replicas::of_key(records, &key)? {
+        add(&replica, Relation::Replica);
+    }
+    let Some(own) = key_versions::number(&key) else {
+        return Ok(found);
+    };
+    let aliases = records.list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?;
+    for alias in aliases.records {
+        for (number, version) in key_versions::earlier(records, &key, &alias.name)? {
+            add(&version, Relation::Version(number, alias.name.clone()));
+        }
+        if let Some(name) = named_alias(&alias.name)
+            && let Some(named) = key_versions::with_alias(records, &key, name)?
+            && key_versions::find(records, &named, name, own)?.is_some_and(|found| found.arn == arn)
+        {
+            add(&named, Relation::Governor(name.to_owned()));
+        }
+    }
+    Ok(found)
+}

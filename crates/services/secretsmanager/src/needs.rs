@@ -1,0 +1,89 @@
+//! What the access to a secret needs and implies: the keys of its versions, and its replicas.
+
+use strongroom_core::access::needs::{KeyNeed, Needs, Relation, Relative, Unrecorded, key_named};
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::replicas;
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::storage::secrets::{DEFAULT_KEY, Secret};
+
+use crate::dependents::version_keys;
+
+const VERSION_KEY: &str = "SecretVersionId";
+
+pub(crate) const NEEDS: Needs = Needs {
+    actions: &[
+        "secretsmanager:AssociateCrossAccountReplica",
+        "secretsmanager:CreateSecret",
+        "secretsmanager:GetSecretValue",
+        "secretsmanager:PutSecretValue",
+        "secretsmanager:ReplicateSecretToRegions",
+        "secretsmanager:RotateSecret",
+        "secretsmanager:UpdateSecret",
+        "secretsmanager:UpdateSecretVersionStage",
+    ],
+    kms_actions: Some(&["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"]),
+    key_need,
+    relatives,
+    unrecorded: &[
+        checks_keys("secretsmanager:ReplicateSecretToRegions"),
+        checks_keys("secretsmanager:UpdateSecret"),
+        checks_keys("secretsmanager:UpdateSecretVersionStage"),
+    ],
+    ..Needs::NONE
+};
+
+/// Declares a call that must be able to decrypt the secret's versions, even if it decrypts none.
+const fn checks_keys(recorded: &'static str) -> Unrecorded {
+    Unrecorded {
+        recorded,
+        checked: "kms:Decrypt",
+        is_on_same_key: false,
+    }
+}
+
+fn key_need(records: &Repository, arn: &str, action: &str) -> Result<Option<KeyNeed>, Failure> {
+    let on_key = match action {
+        "secretsmanager:GetSecretValue" => "kms:Decrypt",
+        "secretsmanager:PutSecretValue" => "kms:GenerateDataKey",
+        _ => return Ok(None),
+    };
+    let Some(secret) = records.secret_with_arn(arn)? else {
+        return Ok(None);
+    };
+    let current = secret.record.labelled("AWSCURRENT").unwrap_or_default();
+    let mut versions = Vec::new();
+    if on_key == "kms:Decrypt" {
+        versions = version_keys(records, &secret.record)?;
+        versions.sort_by_key(|(id, _)| id != current);
+    }
+    if versions.is_empty() {
+        versions.push((String::new(), next_key(records, &secret)?));
+    }
+    let context = vec![
+        ("SecretARN", arn.to_owned()),
+        (VERSION_KEY, current.to_owned()),
+    ];
+    Ok(Some(KeyNeed {
+        varying: Some(VERSION_KEY),
+        ..KeyNeed::new(on_key, versions.into_iter().map(|(_, keys)| keys), context)
+    }))
+}
+
+/// Returns the key of the next version, unless it is yet to be created.
+fn next_key(records: &Repository, secret: &Secret) -> Result<Vec<String>, Failure> {
+    let name = secret.record.kms_key_id.as_deref().unwrap_or(DEFAULT_KEY);
+    let key = key_named(records, &secret.record.full_name().place(), name)?;
+    Ok(Vec::from_iter(key.map(|key| key.arn.clone())))
+}
+
+fn relatives(records: &Repository, arn: &str) -> Result<Vec<Relative>, Failure> {
+    let Some(secret) = records.secret_with_arn(arn)? else {
+        return Ok(Vec::new());
+    };
+    let copies = replicas::of_secret(records, &secret)?.into_iter();
+    let relatives = copies.map(|copy| Relative {
+        arn: copy.record.arn(),
+        relation: Relation::Replica,
+    });
+    Ok(relatives.collect())
+}

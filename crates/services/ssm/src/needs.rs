@@ -1,0 +1,49 @@
+//! What the access to a parameter needs: the keys of its versions.
+
+use strongroom_core::access::needs::{KeyNeed, Needs};
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::repository::Repository;
+
+use crate::encryption::CONTEXT_KEY;
+use crate::name::ParameterName;
+use crate::queries::parameter;
+
+const PUT: &str = "ssm:PutParameter";
+
+pub(crate) const NEEDS: Needs = Needs {
+    actions: &[
+        "ssm:GetParameter",
+        "ssm:GetParameterHistory",
+        "ssm:GetParameters",
+        "ssm:GetParametersByPath",
+        PUT,
+    ],
+    kms_actions: Some(&["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"]),
+    key_need,
+    ..Needs::NONE
+};
+
+fn key_need(records: &Repository, arn: &str, action: &str) -> Result<Option<KeyNeed>, Failure> {
+    let name = ParameterName::of_arn(arn).filter(|_| NEEDS.actions.contains(&action));
+    let Some(found) = name
+        .map(|name| parameter(records, &name))
+        .transpose()?
+        .flatten()
+    else {
+        return Ok(None);
+    };
+    let (record, context) = (&found.record, vec![(CONTEXT_KEY, arn.to_owned())]);
+    let mut versions = vec![Vec::from_iter(record.latest.key_arn().map(str::to_owned))];
+    if action == PUT {
+        return Ok(Some(KeyNeed {
+            is_key_chosen: true,
+            ..KeyNeed::new("kms:Encrypt", versions, context)
+        }));
+    }
+    versions.extend(record.keys.keys().map(|key| vec![key.clone()]));
+    versions.extend(record.has_plain_version().then(Vec::new));
+    Ok(Some(KeyNeed {
+        returns_ciphertext: true,
+        ..KeyNeed::new("kms:Decrypt", versions, context)
+    }))
+}

@@ -1,0 +1,291 @@
+//! The policy, grants and properties of one resource, and the permissions of a subject on it.
+
+use std::sync::Arc;
+
+use strongroom_base::id::{AccountId, Region};
+use strongroom_core::access::authorize::documents::key_policy_document;
+use strongroom_core::access::authorize::{Keys, Requester, secrets};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, Unreadable};
+use strongroom_core::identity::show;
+use strongroom_policy::{
+    self as policy, Case, Context, Effect, Grammar, Policy, ResourcePolicy, Values,
+};
+use strongroom_service_kms::actions::Actions;
+use strongroom_service_ssm::hiding::{BY_PATH, TAG_PREFIXES, is_hidden, paths_above};
+
+use super::grants::Grants;
+use super::key_policy::{Classes, KeyPolicy};
+use super::level::{Known, Level, one, owned};
+use super::routes::{Routes, route_values};
+use super::subject::Subject;
+use crate::explain::Resource;
+
+/// Returns the values of a condition key, if the question sets them.
+pub(crate) type Stated<'s> = &'s (dyn Fn(&str) -> Option<Values<'static>> + Sync);
+
+/// The beginnings of the condition keys that a resource decides, and the action that reveals each.
+const FIXED_KEYS: [(&str, &str); 12] = [
+    ("aws:resourceaccount", ""),
+    ("aws:resourcetag/", READ_TAGS),
+    ("kms:keyorigin", "kms:DescribeKey"),
+    ("kms:keyspec", "kms:DescribeKey"),
+    ("kms:keyusage", "kms:DescribeKey"),
+    ("kms:multiregion", "kms:DescribeKey"),
+    ("kms:resourcealiases", "kms:ListAliases"),
+    ("secretsmanager:resource", ""),
+    ("secretsmanager:secretid", ""),
+    ("secretsmanager:secretprimaryregion", ""),
+    ("ssm:recursive", ""),
+    ("ssm:resourcetag/", READ_TAGS),
+];
+/// Is part of the name of each service's action that lists tags.
+const READ_TAGS: &str = "Tags";
+
+/// A resource with everything that decides on it, as far as the caller may read that.
+pub(crate) struct Rules {
+    pub resource: Resource,
+    /// The principals that its policy and grants tell apart.
+    pub classes: Classes,
+    /// The reads that the caller lacks, whose results are treated as unknown.
+    pub hidden: Vec<&'static str>,
+    /// The alias and rules of the transit key whose earlier version it is.
+    pub governor: Option<(String, Arc<Self>)>,
+    pub owner: AccountId,
+    pub region: Region,
+    policy: Option<Arc<KeyPolicy>>,
+    grants: Grants,
+}
+
+/// The policy of the previous key and its document. Many keys have the same one.
+#[derive(Default)]
+pub(super) struct PolicyCache(Option<(String, Arc<KeyPolicy>)>);
+
+/// What all evaluations of one call share.
+pub(super) struct Setting<'s> {
+    /// The caller, whose context supplies the condition keys of a resource.
+    pub requester: Requester<'s>,
+    pub routes: Routes,
+    pub period: [i64; 2],
+}
+
+impl Rules {
+    pub(super) async fn read(
+        call: &Call<'_>,
+        cache: &mut PolicyCache,
+        resource: &Resource,
+        hidden: Vec<&'static str>,
+    ) -> Result<Self, Failure> {
+        let region = resource.region(call).clone();
+        let (mut policy, mut grants, mut owner) = (None, Grants::default(), call.caller.account);
+        if let Resource::Key(key, _) = resource {
+            let document = key_policy_document(call.kms, key)?;
+            let analysed = match cache.0.take() {
+                Some((previous, policy)) if previous == document => policy,
+                _ => Arc::new(KeyPolicy::new(&document, region.partition())?),
+            };
+            cache.0 = Some((document, Arc::clone(&analysed)));
+            (policy, owner) = (Some(analysed), key.name.account);
+            if !hidden.contains(&"kms:ListGrants") {
+                grants = Grants::read(call, key).await?;
+            }
+        } else if let Resource::Secret(secret) = resource
+            && let Some(document) = &secret.record.policy
+        {
+            let stored = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
+            let shown = show(&call.kms.records, &stored, region.partition())?;
+            policy = Some(Arc::new(KeyPolicy::of(&shown, region.partition())));
+        }
+        let classes = policy.as_ref().map(|policy| policy.classes.clone());
+        let mut classes = classes.unwrap_or_default();
+        classes.names.extend(grants.grantees().cloned());
+        Ok(Self {
+            resource: resource.clone(),
+            classes,
+            hidden,
+            governor: None,
+            owner,
+            region,
+            policy,
+            grants,
+        })
+    }
+
+    pub(crate) fn has_policy(&self) -> bool {
+        self.policy.is_some()
+    }
+
+    /// Returns the actions of a key that any call of `subject` could use.
+    pub(crate) fn in_reach(&self, subject: &Subject) -> Actions {
+        let actions = match &self.resource {
+            Resource::Key(..) if self.hidden.contains(&"kms:DescribeKey") => Actions::ALL,
+            Resource::Key(key, _) => Actions::of_key(&key.record),
+            _ => Actions::default(),
+        };
+        match subject.account == self.owner {
+            true => actions,
+            false => actions & (Actions::USE | Actions::GRANTS),
+        }
+    }
+
+    /// Returns the level of each action on the resource itself, in the requests that have the
+    /// `stated` values.
+    pub(super) fn permissions(
+        &self,
+        setting: &Setting<'_>,
+        subject: &Subject,
+        actions: &[&str],
+        stated: Stated<'_>,
+    ) -> Result<Vec<Level>, Failure> {
+        let resource = policy::Resource {
+            arn: Some(self.resource.arn()),
+            owner: self.owner,
+        };
+        subject.with_case(resource, ResourcePolicy::None, |case| {
+            let levels = actions.iter().map(|&action| {
+                let level = self.permission(setting, subject, &Case { action, ..case }, stated);
+                level.and(subject.unread_policies())
+            });
+            levels.collect()
+        })
+    }
+
+    fn permission(
+        &self,
+        setting: &Setting<'_>,
+        subject: &Subject,
+        case: &Case<'_>,
+        stated: Stated<'_>,
+    ) -> Level {
+        let (action, period) = (case.action, setting.period);
+        let fill = |keys: &mut Keys<'_>| self.resource.condition_keys(keys);
+        let of_resource = setting
+            .requester
+            .context(action, &self.resource.thing(), &fill);
+        let values = |name: &str| match stated(name) {
+            // That call is also authorized on the key in the other Region.
+            None if name == "aws:requestedregion" && action != "kms:UpdatePrimaryRegion" => {
+                Some(one(self.region.as_str()))
+            }
+            None if self.fixes(name) => of_resource.values(name).ok().map(owned),
+            values => values,
+        };
+        let known = Known {
+            values: &values,
+            period,
+        };
+        // Only identity-based policies decide on the actions of Strongroom's own API.
+        let policy = self
+            .policy
+            .as_ref()
+            .filter(|_| !action.starts_with("strongroom:"));
+        match (&self.resource, policy) {
+            (Resource::Key(..), Some(policy)) => {
+                let (grants, unconstrained) = self.grants.matches(subject, action, &self.region);
+                let case = Case {
+                    resource_policy: ResourcePolicy::Sole(&policy.compiled),
+                    grants: &grants,
+                    ..*case
+                };
+                let catalog = setting.requester.kms.catalog;
+                let by_route = |service: Option<&str>| {
+                    let on_route = |name: &str| route_values(catalog, service, &self.region, name);
+                    let values = |name: &str| values(name).or_else(|| on_route(name));
+                    Level::of(
+                        &case,
+                        &unconstrained,
+                        Known {
+                            values: &values,
+                            period,
+                        },
+                    )
+                };
+                let level = Level::of(&case, &unconstrained, known);
+                setting
+                    .routes
+                    .filter(catalog, subject, action, level, &by_route)
+            }
+            (Resource::Secret(secret), Some(policy)) => {
+                let case = Case {
+                    resource_policy: ResourcePolicy::Beside(&policy.compiled),
+                    ..*case
+                };
+                let origins = secrets::policy_origins(secret);
+                let levels = origins.map(|arn| not_denied_as(arn, policy, &case, known));
+                levels.fold(Level::of(&case, &[], known), Level::and)
+            }
+            _ if action == BY_PATH => by_any_path(case, known),
+            _ => Level::of(case, &[], known),
+        }
+    }
+
+    fn fixes(&self, name: &str) -> bool {
+        FIXED_KEYS.iter().any(|(start, read)| {
+            let is_hidden = || !read.is_empty() && self.hidden.iter().any(|it| it.contains(read));
+            name.starts_with(start) && !is_hidden()
+        })
+    }
+}
+
+/// Applies the Deny statements of a replica's policy that name its primary, `arn`.
+fn not_denied_as(arn: &str, policy: &KeyPolicy, case: &Case<'_>, known: Known<'_>) -> Level {
+    let values = |name: &str| match name {
+        "secretsmanager:secretid" => Some(one(arn)),
+        _ => (known.values)(name),
+    };
+    let case = Case {
+        resource: policy::Resource {
+            arn: Some(arn),
+            ..case.resource
+        },
+        boundary: None,
+        ..*case
+    };
+    Level::unless(
+        &case,
+        Known {
+            values: &values,
+            ..known
+        },
+        |case| Ok(policy.compiled.first_match(Effect::Deny, case)?.is_some()),
+    )
+}
+
+/// Evaluates the reads of each path above the parameter of `case`.
+fn by_any_path(case: &Case<'_>, known: Known<'_>) -> Level {
+    let levels = [false, true].map(|is_recursive| {
+        let of_request = |name: &str| match name {
+            "ssm:recursive" => Some(one(is_recursive.to_string())),
+            _ => (known.values)(name),
+        };
+        let of_path = |name: &str| match TAG_PREFIXES.iter().any(|start| name.starts_with(start)) {
+            true => Some(Values::Absent),
+            false => of_request(name),
+        };
+        let paths = paths_above(case.resource.arn.unwrap_or_default(), is_recursive);
+        let levels = paths.map(|path| {
+            let resource = policy::Resource {
+                arn: Some(path),
+                ..case.resource
+            };
+            Level::of(
+                &Case { resource, ..*case },
+                &[],
+                Known {
+                    values: &of_path,
+                    ..known
+                },
+            )
+        });
+        let is_shown = Level::unless(
+            case,
+            Known {
+                values: &of_request,
+                ..known
+            },
+            is_hidden,
+        );
+        levels.fold(Level::Never, Level::or).and(is_shown)
+    });
+    levels.into_iter().fold(Level::Never, Level::or)
+}

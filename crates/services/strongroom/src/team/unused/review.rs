@@ -1,0 +1,230 @@
+//! Attributes each use in the audit log, and each permission that its service declares it to have
+//! checked, to the permissions of its caller.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strongroom_aws::strongroom::{
+    EventTime, HolderType, ListUnusedAccessRequest, ListUnusedAccessResponse, Marker, RecordCount,
+    ResourceUse, SearchEventsRequest, Switch, UnusedPermissionList, is_use,
+};
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_core::call::Call;
+use strongroom_core::failure::Failure;
+use strongroom_core::threads::aside::aside;
+use strongroom_service_cloudtrail::search;
+
+use super::advice::Entry;
+use crate::question::text_list;
+use crate::team::holder::Holder;
+use crate::team::iam::Iam;
+
+const NOT_REVIEWED: [&str; 3] = [
+    "key policies, resource policies and grants",
+    "who can assume a role",
+    "calls of other services, and in other Regions",
+];
+const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
+
+#[derive(Default)]
+pub(super) struct Review {
+    start: i64,
+    search: SearchEventsRequest,
+    /// The ID and label of the user that the review is about.
+    member: Option<(String, String)>,
+    entries: Vec<Entry>,
+    /// The entries of each user and role by its ID. Those of a group count for all its members.
+    by_caller: BTreeMap<String, Vec<usize>>,
+    /// The callers that needed an action on a resource that no record names, and for which call.
+    unnamed: BTreeSet<(String, String, String)>,
+    warnings: BTreeSet<String>,
+    record_count: i32,
+}
+
+impl Review {
+    /// Reads the permissions of the principal and its groups, or of everyone.
+    pub(super) async fn begin(
+        iam: &Iam<'_>,
+        input: &ListUnusedAccessRequest,
+    ) -> Result<Self, Failure> {
+        let (call, EventTime(start)) = (iam.call, input.start_time);
+        let mut review = Self {
+            start: start.seconds(),
+            ..Self::default()
+        };
+        let caches = call
+            .kms
+            .catalog
+            .definitions()
+            .map(|definition| definition.needs.cache_time);
+        let cache_millis = UnixMillis(0).plus(caches.max().unwrap_or_default()).0;
+        review.search.summarize = Some(Switch(true));
+        review.search.start_time =
+            Some(EventTime(UnixMillis(start.0.saturating_sub(cache_millis))));
+        let mut wanted = None;
+        if let Some(name) = &input.principal {
+            let only = Holder::find(iam, HolderType::ALL, name.as_str()).await?;
+            review.member =
+                matches!(only, Holder::User(_)).then(|| (only.entity().id.clone(), only.label()));
+            wanted = Some(only.source_ids());
+        }
+        // Groups come first, because their members refer to their entries.
+        for kind in [HolderType::Group, HolderType::User, HolderType::Role] {
+            for holder in Holder::all(call, kind).await? {
+                aside().await;
+                let (id, first) = (&holder.entity().id, review.entries.len());
+                if wanted.as_ref().is_none_or(|ids| ids.contains(id)) {
+                    review
+                        .entries
+                        .extend(Entry::all(iam, &holder, &mut review.warnings)?);
+                }
+                let sources = holder.source_ids();
+                let groups = sources.iter().filter_map(|id| review.by_caller.get(id));
+                let own =
+                    Vec::from_iter(groups.flatten().copied().chain(first..review.entries.len()));
+                review
+                    .by_caller
+                    .extend((!own.is_empty()).then(|| (id.clone(), own)));
+            }
+        }
+        Ok(review)
+    }
+
+    /// Counts the uses of one page of the log, and returns whether there are more.
+    pub(super) async fn read_page(&mut self, call: &Call<'_>) -> Result<bool, Failure> {
+        let page = search::page(call, &self.search, |_, _| {
+            Box::pin(async { Ok(Vec::new()) })
+        })
+        .await?;
+        for used in page.uses.iter().flat_map(|list| &list.0) {
+            self.add_use(call, used);
+        }
+        let reasons = page.incomplete_reasons.iter().flat_map(|list| &list.0);
+        self.warnings
+            .extend(reasons.map(|reason| reason.as_str().to_owned()));
+        // Only the first page covers the logs of all nodes.
+        if let (None, Some(EventTime(reach))) = (&self.search.marker, page.history_start)
+            && Some(reach) > self.search.start_time.map(|EventTime(start)| start)
+        {
+            self.warnings.insert(format!(
+                "The audit log reaches back only to {}.",
+                iso8601(reach)
+            ));
+        }
+        self.record_count = self
+            .record_count
+            .saturating_add(page.record_count.map_or(0, |count| count.0));
+        self.search.marker = page.next_marker;
+        Ok(self.search.marker.is_some())
+    }
+
+    pub(super) fn progress(&self, marker: Marker) -> ListUnusedAccessResponse {
+        ListUnusedAccessResponse {
+            record_count: RecordCount(self.record_count),
+            warnings: text_list(Vec::new()),
+            not_reviewed: text_list(Vec::new()),
+            findings: UnusedPermissionList(Vec::new()),
+            next_marker: Some(marker),
+        }
+    }
+
+    pub(super) async fn finish(
+        mut self,
+        call: &Call<'_>,
+    ) -> Result<ListUnusedAccessResponse, Failure> {
+        for (caller, action, cause) in &self.unnamed {
+            let own = self.by_caller.get(caller).map_or(&[][..], Vec::as_slice);
+            let mut entries = own.iter().filter_map(|index| self.entries.get(*index));
+            if entries.any(|entry| entry.keeps_anywhere(action)) {
+                continue;
+            }
+            for index in own {
+                self.entries
+                    .get_mut(*index)
+                    .into_iter()
+                    .for_each(|entry| entry.spare(action, cause));
+            }
+        }
+        let (member, mut findings) = (self.member.map(|(_, label)| label), Vec::new());
+        for entry in &self.entries {
+            aside().await;
+            findings.extend(entry.finding(call, member.as_deref())?);
+        }
+        let omitted = NOT_REVIEWED
+            .into_iter()
+            .chain(member.is_none().then_some(MEMBERS));
+        Ok(ListUnusedAccessResponse {
+            record_count: RecordCount(self.record_count),
+            warnings: text_list(Vec::from_iter(self.warnings)),
+            not_reviewed: text_list(omitted.map(str::to_owned).collect()),
+            findings: UnusedPermissionList(findings),
+            next_marker: None,
+        })
+    }
+
+    fn add_use(&mut self, call: &Call<'_>, used: &ResourceUse) {
+        let (action, resource) = (used.action.as_str(), used.resource.as_str());
+        let caller = used
+            .service
+            .as_ref()
+            .map_or(action, |service| service.as_str());
+        let needs = call
+            .kms
+            .catalog
+            .needs(caller.split(['.', ':']).next().unwrap_or_default());
+        if used.time.0.plus(needs.cache_time).seconds() < self.start {
+            return;
+        }
+        self.add_need(
+            used,
+            action,
+            resource,
+            used.through.as_ref().map(|arn| arn.as_str()),
+        );
+        for check in needs
+            .unrecorded
+            .iter()
+            .filter(|check| check.recorded == action)
+        {
+            match check.is_on_same_key {
+                true => self.add_need(used, check.checked, resource, None),
+                false => self.add_need(used, check.checked, "*", Some(resource)),
+            }
+        }
+    }
+
+    /// Counts an action on a resource, or on its key `through` a secret or parameter.
+    fn add_need(
+        &mut self,
+        used: &ResourceUse,
+        action: &str,
+        resource: &str,
+        through: Option<&str>,
+    ) {
+        let id = used.principal_id.as_str();
+        let Some(own) = self.by_caller.get(id) else {
+            return;
+        };
+        // A key's own permission is not needed while that of the secret or parameter gives the key.
+        let mut entries = own.iter().filter_map(|index| self.entries.get(*index));
+        let is_included = through
+            .is_some_and(|arn| entries.any(|entry| entry.lasts() && entry.gives_key(action, arn)));
+        let is_member = self.member.as_ref().is_some_and(|(member, _)| member == id);
+        for index in own {
+            let Some(entry) = self.entries.get_mut(*index) else {
+                continue;
+            };
+            match through {
+                Some(arn) if entry.gives_key(action, arn) => entry.add(action, arn),
+                _ if !is_included && entry.gives(action, resource) => entry.add(action, resource),
+                _ => continue,
+            }
+            entry.is_used_by_member |= is_member && is_use(action);
+        }
+        if resource == "*" && !is_included {
+            let cause = used.action.as_str().to_owned();
+            self.unnamed
+                .insert((id.to_owned(), action.to_owned(), cause));
+        }
+    }
+}
