@@ -1,8 +1,10 @@
 """Measures `strongroom access` among many principals and over a long audit log, and prints one finding on each line.
 
-The arguments are an empty folder, the program that fills a log, the number of events, and the number of rounds.
+The arguments are an empty folder, the program that fills a log, the number of events, the number of rounds, the program
+that generates load, and optionally an earlier `strongroom` to compare with.
 """
 
+import contextlib
 import json
 import os
 import pty
@@ -14,6 +16,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 import dev_server
 from workstation import Workstation
@@ -60,6 +63,51 @@ def measure_principals(folder: Path, rounds: int) -> None:
                 assert sum(row["Principal"] != "root" for row in rows) == size // 10
     few, many = (statistics.median(seconds[size]) for size in SIZES)
     report("access: time among 10,000 principals, of 1,000", many / few, 11, f"{many:.2f} of {few:.2f} s")
+
+
+def compare_with_earlier(folder: Path, earlier: str, rounds: int) -> None:
+    accounts = []
+    with contextlib.ExitStack() as stack:
+        for name, program in [("before", earlier), ("after", os.environ["STRONGROOM"])]:
+            (folder / name).mkdir(parents=True)
+            (folder / name / "quotas.toml").write_text(f"[quotas]\niam = {{ users = {max(SIZES)} }}\n")
+            with mock.patch.dict(os.environ, STRONGROOM=program):
+                endpoint = stack.enter_context(dev_server.running(folder / name, "--faults", folder / name / "quotas.toml"))
+                accounts.append(account_with(folder / name, endpoint, max(SIZES)))
+            accounts[-1].run("key create --alias orders")
+            accounts[-1].run("allow shop --key orders")
+        for command in ("access --secret shop/db", "access --key orders", "report"):
+            seconds: list[list[float]] = [[], []]
+            for _ in range(rounds):
+                for times, me in zip(seconds, accounts, strict=True):
+                    start = time.monotonic()
+                    me.json(command)
+                    times.append(time.monotonic() - start)
+            before, after = map(statistics.median, seconds)
+            report(f"{command}: time among 10,000 principals / before", after / before, 1, f"{after:.2f} of {before:.2f} s")
+
+
+def measure_permissions(folder: Path, load: str, rounds: int) -> None:
+    """Each permission has an end of its own, and the one that is used comes last."""
+    folder.mkdir()
+    with dev_server.running(folder) as endpoint:
+        me, commands = Workstation(folder, endpoint), []
+        me.run("key create --alias values")
+        me.client("secretsmanager").create_secret(Name="shop/db", SecretString="value", KmsKeyId="alias/values")
+        for count in (1, 100):
+            me.client("iam").create_user(UserName=f"holds-{count}")
+            for number in range(1, count):
+                me.run(f"allow holds-{count} --secret shop/db-{number} --write --future --for {number}h")
+            me.run(f"allow holds-{count} --secret shop/db --write --for 200h")
+            key = me.client("iam").create_access_key(UserName=f"holds-{count}")["AccessKey"]
+            call = ["--service=secretsmanager", "--operation=GetSecretValue", '--body={"SecretId":"shop/db"}', "--expect=value"]
+            credentials = [f"--access-key={key['AccessKeyId']}", f"--secret-key={key['SecretAccessKey']}"]
+            commands.append([load, f"--endpoint={endpoint}", *call, *credentials])
+        runs = [[json.loads(subprocess.check_output(command)) for command in commands] for _ in range(rounds)]
+    assert not any(run["errors_total"] for pair in runs for run in pair)
+    ratios = sorted(one["good"] / many["good"] for one, many in runs)
+    basis = f"the rounds range from {ratios[0]:.2f} to {ratios[-1]:.2f}"
+    report("GetSecretValue: rate with one permission / with 100", statistics.median(ratios), 1 / 0.9, basis)
 
 
 def peak_mib(process: int) -> float:
@@ -110,3 +158,6 @@ def measure_unused(folder: Path, filler: str, events: int) -> None:
 if __name__ == "__main__":
     measure_principals(Path(sys.argv[1]) / "principals", int(sys.argv[4]))
     measure_unused(Path(sys.argv[1]) / "unused", sys.argv[2], int(sys.argv[3]))
+    measure_permissions(Path(sys.argv[1]) / "permissions", sys.argv[5], int(sys.argv[4]))
+    if sys.argv[6:]:
+        compare_with_earlier(Path(sys.argv[1]) / "earlier", sys.argv[6], int(sys.argv[4]))

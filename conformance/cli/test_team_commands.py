@@ -157,8 +157,10 @@ def test_a_prefix_serves_batches_and_on_request_lists(me: Workstation) -> None:
     secrets.create_secret(Name="shop/new", SecretString="x", Tags=[keep])
     with pytest.raises(ClientError, match="AccessDenied"):
         secrets.tag_resource(SecretId="shop/new", Tags=[keep, {"Key": "team", "Value": "all"}])
-    assert "ListSecrets" in me.refused("run --prefix shop/ -- true", **settings(me))
+    with pytest.raises(ClientError, match="AccessDenied"):
+        secrets.list_secrets()
     me.run("allow dave --secret shop/* --list")
+    assert secrets.list_secrets()["SecretList"]
     assert me.run("run --prefix shop/ -- printenv db", **settings(me)) == b"shop/db\n"
     status, _, notes = me.attempt("revoke dave --secret other --list")
     assert (status, "can still list" in notes) == (1, True), notes

@@ -81,11 +81,7 @@ def check_access(findings: Findings, real: dict[tuple[str, str], list[Use]], rol
             for name in MEMBERS:
                 subject = f"access {resource.option}, for {name} in {copy.region}"
                 listed = actions(answer["Access"], name, copy)
-                uses = real[name, copy.arn]
-                findings.compare(subject, listed, {use.action for use in uses if not use.is_governed_elsewhere})
-                if governed := {use.action for use in uses if use.is_governed_elsewhere}:
-                    [named] = copy.relatives
-                    findings.compare(f"{subject} omits", governed - actions(answer["Access"], name, named), set())
+                findings.compare(subject, listed, {use.action for use in real[name, copy.arn]})
                 findings.compare(f"{subject}, by name", actions(by_name[name, copy.region], name, copy), listed)
                 for role in MEMBERS:
                     expected = actions(answer["Access"], role, copy) if role in roles[name] else set()
@@ -106,8 +102,7 @@ def check_report(findings: Findings, real: dict[tuple[str, str], list[Use]], rol
             subject, uses = f"report on {resource.option}, for {name}", real[name, resource.arn]
             row = rows.get(world.arn(name), {"use": [], "conditional": [], "assumable_by": []})
             listed = {f"{service}:{operation}" for operation in row["use"] + row.get("administer", [])}
-            # The report shows the users of an earlier transit version under the named key.
-            allowed = {use.action for use in uses if not use.is_governed_elsewhere}
+            allowed = {use.action for use in uses}
             if name == GUEST:
                 # The other account's policies are unknown, so the report may list more.
                 findings.compare(f"{subject} omits", allowed - listed, set())
@@ -174,11 +169,10 @@ def test_the_advice_of_unused_breaks_no_call_of_the_period(new_world: NewWorld, 
         findings.compare(subject, use.call(world.callers[name]), True)
     for region in (HOME, AWAY):
         left = world.me.json(f"access --unused 90d --region {region}")["Findings"]
-        # The wider permission stays if a Deny or a boundary blocks the narrower one, and on an AES
-        # key that only computed HMACs, for which `allow` refuses --sign.
+        # The wider permission stays if a Deny or a boundary blocks the narrower one.
         for line in (line for finding in left for line in finding["Commands"] if not line.startswith("#")):
             notes = shell(world, line)
-            is_blocked = "remove the obstacle" in notes or "does not support 'sign'" in notes
+            is_blocked = "remove the obstacle" in notes
             findings.compare(f"{line} printed {notes!r}, and is blocked", is_blocked, True)
     findings.require_none()
     assert workload and "\nstrongroom revoke" in scripts

@@ -185,7 +185,7 @@ class World:
         key = self._add_key(
             name,
             arn,
-            ("use", "use", "encrypt-only"),
+            ("use", "use", "encrypt-only", "decrypt-only"),
             aws("kms", "kms:Encrypt", region, "encrypt", Plaintext=TEXT, **request),
             aws("kms", "kms:Decrypt", region, "decrypt", CiphertextBlob=ciphertext, **request),
             aws("kms", "kms:GenerateDataKey", region, "generate_data_key", NumberOfBytes=1, **request),

@@ -3,6 +3,7 @@
 
 mod advice;
 mod data_keys;
+mod own_names;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::{Failed, confirmation, output};
 pub use advice::Asked;
+pub(crate) use own_names::Listing;
 pub(crate) use strongroom_credentials::element;
 use strongroom_credentials::selection::{Context, Selection};
 pub use strongroom_credentials::settings::{Destination, Selected, development_endpoint};
@@ -46,7 +48,7 @@ const IAM_VERSION: &str = "2010-05-08";
 /// The pages that one list is read in, at most.
 const PAGES_MAX: usize = 10_000;
 /// The names of the token of the next page in a response and in a request of KMS.
-const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
+pub(crate) const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
 /// The first words of the operations after which a command names the server that it has changed.
 const DESTRUCTIVE: [&str; 5] = ["Delete", "Disable", "Remove", "Revoke", "Schedule"];
 /// The pause before a call is repeated.

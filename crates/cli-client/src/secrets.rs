@@ -17,10 +17,11 @@ use std::collections::BTreeSet;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+use strongroom_aws::strongroom::AssetType;
 use strongroom_base::{Env, Secret, hex};
 use strongroom_client::NotDone;
 
-use crate::customer::{Asked, Customer};
+use crate::customer::{Asked, Customer, Listing};
 use crate::json::{blob, member, text};
 use crate::table::printable;
 use crate::{Failed, input};
@@ -34,6 +35,7 @@ pub(crate) const CURRENT: &str = "AWSCURRENT";
 pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 pub(crate) const TOKENS: [&str; 2] = ["NextToken"; 2];
+const LIST: (&str, &str) = ("ListSecrets", "SecretList");
 
 /// The value of one version.
 pub(crate) enum Content {
@@ -196,15 +198,25 @@ impl Secrets {
 
     /// Returns the descriptions of the secrets below `prefix`, sorted by name.
     pub(crate) fn list(&mut self, prefix: &str) -> Result<Vec<Value>, Failed> {
-        let filters = (!prefix.is_empty()).then(|| json!([{ "Key": "name", "Values": [prefix] }]));
-        let input = json!({ "Filters": filters, "MaxResults": 100 });
         self.0.go_to_own_region(prefix)?;
-        let mut found =
-            self.0
-                .list_pages(&Asked::of("ListSecrets"), "SecretList", input, TOKENS)?;
-        found.retain(|secret| text(secret, "Name").starts_with(prefix));
-        found.sort_by(|one, other| text(one, "Name").cmp(text(other, "Name")));
-        Ok(found)
+        let found = self
+            .0
+            .list_pages(&Asked::of(LIST.0), LIST.1, below(prefix), TOKENS)?;
+        Ok(sorted(found, prefix))
+    }
+
+    /// As [`Self::list`], but a caller who may not list secrets gets its own names.
+    pub(crate) fn list_or_own(&mut self, prefix: &str) -> Result<Listing, Failed> {
+        self.0.go_to_own_region(prefix)?;
+        Ok(
+            match self
+                .0
+                .list_or_own(LIST, below(prefix), TOKENS, (AssetType::Secret, prefix))?
+            {
+                Listing::All(found) => Listing::All(sorted(found, prefix)),
+                own @ Listing::Own(_) => own,
+            },
+        )
     }
 
     /// Returns the current values below `prefix`, under the rest of their names. There is at least one.
@@ -214,7 +226,11 @@ impl Secrets {
         without_value: fn(&str) -> Result<(), Failed>,
     ) -> Result<Vec<(String, Content)>, Failed> {
         let mut values = Vec::new();
-        for secret in self.list(prefix)? {
+        for secret in self
+            .list_or_own(prefix)?
+            .noted(AssetType::Secret)
+            .into_items("Name")
+        {
             let name = text(&secret, "Name");
             let rest = name.strip_prefix(prefix).unwrap_or(name).to_owned();
             match self.find_version(name, None)? {
@@ -305,6 +321,18 @@ fn refuse_placeholder(name: &str, content: Content) -> Result<Content, Failed> {
         }
         false => Ok(content),
     }
+}
+
+/// Returns the input of ListSecrets.
+fn below(prefix: &str) -> Value {
+    let filters = (!prefix.is_empty()).then(|| json!([{ "Key": "name", "Values": [prefix] }]));
+    json!({ "Filters": filters, "MaxResults": 100 })
+}
+
+fn sorted(mut secrets: Vec<Value>, prefix: &str) -> Vec<Value> {
+    secrets.retain(|secret| text(secret, "Name").starts_with(prefix));
+    secrets.sort_by(|one, other| text(one, "Name").cmp(text(other, "Name")));
+    secrets
 }
 
 #[cfg(test)]

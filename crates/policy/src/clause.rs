@@ -112,11 +112,16 @@ impl Clause {
         effect: Effect,
         answers: &Answers<'a>,
     ) -> Result<bool, Undetermined> {
+        if let Test::Date(relation, _) | Test::Number(relation, _) = &self.test
+            && let Some(period) = answers.context().period()
+            && let Some(holds) = self.holds_throughout(*relation, period, answers.context())
+        {
+            return Ok(holds);
+        }
         answers
             .test(&self.key, |values| {
                 self.holds_of_values(values, answers.context())
             })
-            .or_else(|Undetermined| self.holds_throughout(answers.context()))
             .or_else(|Undetermined| {
                 let variables = self.test.templates().iter().flat_map(Template::variables);
                 let keys = std::iter::once(&*self.written_key).chain(variables);
@@ -137,22 +142,23 @@ impl Clause {
         Some((&self.key, prefixes.collect::<Option<_>>()?))
     }
 
-    /// Tests an order of the time at both ends of the context's period.
+    /// Returns the result of an order of the time, if it is the same at both ends of `period`.
     #[cold]
-    fn holds_throughout(&self, context: &dyn Context) -> Result<bool, Undetermined> {
-        let relation = match (&*self.key, &self.test) {
-            ("aws:currenttime" | "aws:epochtime", Test::Date(relation, _))
-            | ("aws:epochtime", Test::Number(relation, _)) => *relation,
-            _ => return Err(Undetermined),
-        };
-        let period = context.period().filter(|_| relation != Relation::Equals);
-        let ends = period.ok_or(Undetermined)?;
-        let [first, last] = ends.map(|seconds| self.holds_of(&seconds.to_string(), context));
-        if first == last {
-            first
-        } else {
-            Err(Undetermined)
+    fn holds_throughout(
+        &self,
+        relation: Relation,
+        period: [i64; 2],
+        context: &dyn Context,
+    ) -> Option<bool> {
+        let is_time = matches!(
+            (&*self.key, &self.test),
+            ("aws:currenttime", Test::Date(..)) | ("aws:epochtime", _)
+        );
+        if !is_time || relation == Relation::Equals {
+            return None;
         }
+        let [first, last] = period.map(|seconds| self.holds_of(&seconds.to_string(), context).ok());
+        first.filter(|_| first == last)
     }
 
     fn holds_of_values(

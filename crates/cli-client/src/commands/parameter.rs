@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 use strongroom_audit::cloudtrail::without_controls;
+use strongroom_aws::strongroom::AssetType;
 use strongroom_client::NotDone;
 
 use super::key::shown;
@@ -198,12 +199,17 @@ fn list(List { path, api, json }: &List) -> Result<(), Failed> {
         .as_ref()
         .map(|path| json!([{ "Key": "Path", "Option": "Recursive", "Values": [path] }]));
     let input = json!({ "ParameterFilters": filters, "MaxResults": 50 });
-    let found = api.open_parameters()?.list_pages(
-        &Asked::of("DescribeParameters"),
-        "Parameters",
+    let folder = path
+        .as_ref()
+        .map(|path| format!("{}/", path.trim_end_matches('/')));
+    let own = (AssetType::Parameter, folder.as_deref().unwrap_or_default());
+    let found = api.open_parameters()?.list_or_own(
+        ("DescribeParameters", "Parameters"),
         input,
         TOKENS,
+        own,
     )?;
+    let found = found.noted(AssetType::Parameter).into_items("Name");
     if *json {
         return Ok(json::print(&found.into())?);
     }
@@ -211,7 +217,10 @@ fn list(List { path, api, json }: &List) -> Result<(), Failed> {
         [
             text(parameter, "Name").to_owned(),
             text(parameter, "Type").to_owned(),
-            member(parameter, "Version").to_string(),
+            member(parameter, "Version")
+                .as_u64()
+                .map(|number| number.to_string())
+                .unwrap_or_default(),
             shown(member(parameter, "LastModifiedDate")),
         ]
     };

@@ -11,6 +11,7 @@ use std::io::Write;
 
 use serde_json::{Value, json};
 use strongroom_audit::cloudtrail::without_controls;
+use strongroom_aws::strongroom::AssetType;
 
 use super::key::shown;
 use crate::confirmation::Confirmation;
@@ -137,8 +138,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Action::Versions(target) => versions::list(target),
         Action::Rollback(arguments) => versions::roll_back(arguments),
         Action::List { prefix, api, json } => {
-            let found =
-                Secrets(api.open_secrets("")?).list(prefix.as_deref().unwrap_or_default())?;
+            let found = Secrets(api.open_secrets("")?)
+                .list_or_own(prefix.as_deref().unwrap_or_default())?;
+            let found = found.noted(AssetType::Secret).into_items("Name");
             if *json {
                 return Ok(json::print(&found.into())?);
             }

@@ -3,6 +3,7 @@
 pub(super) mod access;
 mod access_keys;
 pub(super) mod change;
+mod orphans;
 pub(super) mod principals;
 mod removal;
 mod unused;
@@ -29,10 +30,12 @@ pub(super) fn call<Response: Shape>(
         Ok(output) => shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected()),
         // These messages include their remedy.
         Err(NotDone::Refused { code, message })
-            if matches!(
-                code.trim_end_matches("Exception"),
-                "Conflict" | "LimitExceeded" | "NotFound" | "Validation"
-            ) =>
+            if message.ends_with("Nothing was changed.")
+                && !message.contains(" is not authorized ")
+                || matches!(
+                    code.trim_end_matches("Exception"),
+                    "Conflict" | "LimitExceeded" | "NotFound" | "Validation"
+                ) =>
         {
             Err(printable(&message).into())
         }

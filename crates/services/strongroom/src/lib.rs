@@ -88,7 +88,7 @@ pub(crate) static SERVICE: Service = Service {
 table! {
     "AddGroupMember" json::<team::membership::AddGroupMember>, Account ["strongroom:AddGroupMember"], Mutation;
     "AddPrincipal" json::<team::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation;
-    "AllowAccess" json::<team::change::AllowAccess>, Account ["strongroom:AllowAccess"], Mutation;
+    "AllowAccess" json::<team::change::AllowAccess>, Named(OWNED) ["strongroom:AllowAccess", "strongroom:ShareAccess"], Mutation;
     "CheckPolicy" json::<check_policy::CheckPolicy>, Nothing [], Read;
     "DescribeClusterStatus" json::<describe_cluster_status::DescribeClusterStatus>, Account ["strongroom:DescribeClusterStatus"], Read;
     "DescribeDiskListener" json::<describe_disk_listener::DescribeDiskListener>, Account ["strongroom:DescribeDiskListener"], Read;
@@ -98,20 +98,22 @@ table! {
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("all users and roles; the resource") ["iam:ListUsers", "iam:ListRoles", "strongroom:ListAccess", "iam:SimulatePrincipalPolicy"], Read;
-    "ListEffectiveAccess" json::<team::effective::ListEffectiveAccess>, Account ["strongroom:ListEffectiveAccess"], Read;
+    "ListEffectiveAccess" json::<team::effective::ListEffectiveAccess>, Named(OWNED) ["strongroom:ListEffectiveAccess", "strongroom:ShareAccess"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
     "ListOwnNames" json::<team::own::ListOwnNames>, Nothing [], Read;
-    "ListPrincipals" json::<team::listing::ListPrincipals>, Account ["strongroom:ListPrincipals"], Read;
+    "ListPrincipals" json::<team::listing::ListPrincipals>, Named(OWNED) ["strongroom:ListPrincipals", "strongroom:ShareAccess"], Read;
+    "ListResourceUses" json::<team::uses::ListResourceUses>, Named(OWNED) ["cloudtrail:LookupEvents", "strongroom:ShareAccess"], Read;
     "ListUnusedAccess" json::<team::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
     "RemoveGroupMember" json::<team::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation;
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation;
     "RemovePrincipal" json::<team::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation;
-    "RevokeAccess" json::<team::change::RevokeAccess>, Account ["strongroom:RevokeAccess"], Mutation;
+    "RevokeAccess" json::<team::change::RevokeAccess>, Named(OWNED) ["strongroom:RevokeAccess", "strongroom:ShareAccess"], Mutation;
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
 }
 
+const OWNED: &str = "the account; or else, for an owner, the resource";
 const NOT_IN_AWS: &str =
     "AWS has no such operation. See [Explain access decisions](../explain.md#api).";
 const OF_TEAMS: &str =
@@ -152,6 +154,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     ("ListOwnNames", OF_TEAMS),
     ("ListPrincipals", OF_TEAMS),
+    ("ListResourceUses", OF_TEAMS),
     ("ListUnusedAccess", OF_TEAMS),
     ("RemoveGroupMember", OF_TEAMS),
     (

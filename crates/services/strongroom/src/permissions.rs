@@ -160,6 +160,7 @@ pub(super) fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bo
 
 /// As [`may`], with the condition keys of a secret.
 pub(super) fn may_on(call: &Call<'_>, action: &str, resource: &Resource) -> Result<bool, Failure> {
+    let resource = resource.for_action(action);
     let fill = |keys: &mut Keys<'_>| resource.condition_keys(keys);
     let (decision, _) = resource.decide(&Requester::of_call(call)?, action, &fill)?;
     Ok(decision.is_allowed())

@@ -1,7 +1,8 @@
 //! Users, groups, roles and their access, for callers who do not write policies
 //! (docs/design/authorization.md, "Access commands").
 //!
-//! INVARIANT: every change of permissions is an ordinary call of IAM or KMS with the caller's permissions.
+//! INVARIANT: every change of permissions is an ordinary call of IAM or KMS with the caller's
+//! permissions. The only exception is the policy that an [`owner`] writes.
 
 mod administrators;
 mod assets;
@@ -13,16 +14,21 @@ mod holder;
 mod iam;
 pub(crate) mod listing;
 pub(crate) mod membership;
+mod orphans;
 mod outsiders;
 pub(crate) mod own;
+mod own_access_key;
+mod owner;
 mod policy;
 mod probe;
 mod relatives;
 pub(crate) mod removal;
 mod rights;
 mod sessions;
+mod sharing;
 mod trust;
 pub(crate) mod unused;
+pub(crate) mod uses;
 mod verification;
 
 use strongroom_aws::error::KmsException;

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use clap::{ArgMatches, FromArgMatches};
 use serde_json::json;
+use strongroom_aws::strongroom::AssetType;
 use strongroom_client::Service;
 
-use crate::customer::{Api, Asked};
+use crate::customer::{Api, MARKERS};
 use crate::json::text;
 use crate::secrets::{Secrets, TOKENS, is_valid_name};
 use crate::{Failed, input, output};
@@ -74,26 +75,28 @@ fn list(api: &Api, kind: &Kind, start: &str) -> Result<String, Failed> {
             let mut client = api.open()?;
             // This fails without an endpoint, so that a key press calls no default one.
             client.switch_to(Service::KMS)?;
+            let (aliases, own) = (("ListAliases", "Aliases"), (AssetType::Key, ""));
             (
-                client.list(&Asked::of("ListAliases"), "Aliases")?,
+                client.list_or_own(aliases, json!({}), MARKERS, own)?,
                 "AliasName",
             )
         }
-        Kind::Secret => (Secrets(api.open_secrets("")?).list(start)?, "Name"),
+        Kind::Secret => (Secrets(api.open_secrets("")?).list_or_own(start)?, "Name"),
         Kind::Parameter => {
             let filter = json!({ "Key": "Name", "Option": "BeginsWith", "Values": [start] });
             let input = json!({ "ParameterFilters": (!start.is_empty()).then_some([filter]), "MaxResults": 50 });
+            let (parameters, own) = (
+                ("DescribeParameters", "Parameters"),
+                (AssetType::Parameter, start),
+            );
             (
-                api.open_parameters()?.list_pages(
-                    &Asked::of("DescribeParameters"),
-                    "Parameters",
-                    input,
-                    TOKENS,
-                )?,
+                api.open_parameters()?
+                    .list_or_own(parameters, input, TOKENS, own)?,
                 "Name",
             )
         }
     };
+    let found = found.into_items(member);
     let names = found.iter().filter_map(|entry| {
         let name = text(entry, member);
         match kind {

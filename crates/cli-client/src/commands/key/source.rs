@@ -1,12 +1,13 @@
 //! Reads pages of keys from SearchKeys, or from the KMS API of AWS and of older servers.
 
 use serde_json::{Value, json};
+use strongroom_aws::strongroom::AssetType;
 use strongroom_client::{NotDone, Service};
 
 use super::{metadata, names_by_key, shown, text, with_names};
 use crate::Failed;
 use crate::commands::alias;
-use crate::customer::{Asked, Customer};
+use crate::customer::{Asked, Customer, Listing, unexpected};
 use crate::table::printable;
 
 const OPERATION: &str = "SearchKeys";
@@ -48,7 +49,7 @@ pub(super) fn search_or_list(customer: &mut Customer, input: &Value) -> Result<P
             Err(NotDone::Refused { code, .. }) if !FINAL_ERRORS.contains(&&*code) => {
                 customer.switch_to(Service::KMS)?
             }
-            Err(error) => return Err(customer.explained(&error, &Asked::of(OPERATION))),
+            Err(error) => return own(customer, &error),
         }
     }
     let (keys, failure) = list(customer)?;
@@ -57,6 +58,28 @@ pub(super) fn search_or_list(customer: &mut Customer, input: &Value) -> Result<P
         failure,
         ..Page::default()
     })
+}
+
+/// Describes the keys that `allow` gave a caller who may not list keys. Any other `error` is final.
+fn own(customer: &mut Customer, error: &NotDone) -> Result<Page, Failed> {
+    let listing = customer.own_after(error, OPERATION, AssetType::Key, "")?;
+    let (Listing::Own(names), mut page) = (listing.noted(AssetType::Key), Page::default()) else {
+        return Err(unexpected());
+    };
+    customer.switch_to(Service::KMS)?;
+    for own in names {
+        let arn = own.key_arn.unwrap_or_default();
+        // An owner who only shares a key may not describe it.
+        let described = match customer.try_call("DescribeKey", &json!({ "KeyId": arn })) {
+            Err(NotDone::Refused { code, .. }) if code == "AccessDeniedException" => {
+                json!({ "KeyId": arn.rsplit('/').next(), "Arn": arn })
+            }
+            described => metadata(described?),
+        };
+        let alias = Some(own.name).filter(|name| name.starts_with("alias/"));
+        page.keys.push(with_names(described, Vec::from_iter(alias)));
+    }
+    Ok(page)
 }
 
 fn parse(mut output: Value) -> Page {

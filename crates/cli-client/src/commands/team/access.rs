@@ -61,6 +61,8 @@ struct Report {
     role_uses: BTreeMap<[String; 3], UnixMillis>,
     notes: BTreeSet<String>,
     has_uses: bool,
+    /// The resource of the question, if the caller may review it only as its owner.
+    owned: Option<AssetReference>,
 }
 
 struct Row {
@@ -102,6 +104,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         let mut page: ListEffectiveAccessResponse =
             call(&mut customer, "ListEffectiveAccess", &request)?;
         request.marker = page.next_marker.take();
+        report.owned = page.is_owner.and(request.resource.clone());
         report.add_page(page);
         if request.marker.is_none() {
             break;
@@ -198,7 +201,15 @@ impl Report {
             principal: principal.and_then(|name| name.rsplit('/').next()),
             resource: resource.as_deref(),
         };
-        search.run(customer, |used| {
+        // Only the Region of the question need have the alias of a key.
+        let owned = self.owned.clone().map(|owned| match &resource {
+            Some(arn) if owned.kind == AssetType::Key => AssetReference {
+                name: arn.as_str().into(),
+                ..owned
+            },
+            _ => owned,
+        });
+        search.run_within(customer, owned.as_ref(), |used| {
             if principal.is_some() || self.arns.contains(used.resource.as_str()) {
                 self.add_role_use(&used);
             }
@@ -280,7 +291,7 @@ impl Report {
                     (None, Some(_)) => "see the role".to_owned(),
                     (None, None) => no_use.to_owned(),
                 },
-                access.reason.as_str().to_owned(),
+                reason(access),
             ]
         }));
         output::print(&table(
@@ -330,4 +341,17 @@ impl Report {
             omitted => say(&format!("  and {omitted} earlier ones, which --json lists")),
         }
     }
+}
+
+/// Adds the owners who shared the access.
+fn reason(access: &EffectiveAccess) -> String {
+    let permissions = access.permissions.iter().flat_map(|list| &list.0);
+    let shared = permissions.filter(|permission| permission.shared_by.is_some());
+    let owners = BTreeSet::from_iter(shared.filter_map(|permission| permission.given_by.as_ref()));
+    let owners = String::from_iter(
+        owners
+            .iter()
+            .map(|owner| format!("; shared by {}", owner.as_str())),
+    );
+    format!("{}{owners}", access.reason.as_str())
 }

@@ -6,9 +6,10 @@ use strongroom_aws::strongroom::{
     PermissionLevel, RevokeAccessRequest, Switch,
 };
 
+use super::orphans::Orphans;
 use super::{call, duration, note, say, texts, to_json};
 use crate::commands::audit::source;
-use crate::customer::Api;
+use crate::customer::{Api, Customer};
 use crate::export::printable_lines;
 use crate::input::identifier;
 use crate::{Failed, output};
@@ -18,7 +19,7 @@ pub struct Allow {
     #[command(flatten)]
     selection: Selection,
     /// End the access after this time, such as 8h or 30d
-    #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
+    #[arg(long = "for", value_name = "DURATION", value_parser = duration, conflicts_with = "own_access_key")]
     seconds: Option<u32>,
     /// Accept the names of secrets and parameters that do not exist yet
     #[arg(long)]
@@ -32,10 +33,15 @@ pub struct Revoke {
     /// Succeed even if other permissions still give some of the access
     #[arg(long)]
     keep_others: bool,
+    /// Remove only what this owner shared; it may be the ID of a removed user
+    #[arg(long, value_name = "NAME", value_parser = identifier, conflicts_with = "own_access_key")]
+    shared_by: Option<String>,
+    #[command(flatten)]
+    orphans: Orphans,
 }
 
 #[derive(clap::Args)]
-#[command(group(clap::ArgGroup::new("resources").args(["key", "secret", "parameter"]).required(true).multiple(true)))]
+#[command(group(clap::ArgGroup::new("resources").args(["key", "secret", "parameter", "own_access_key"]).required(true).multiple(true)))]
 #[command(group(clap::ArgGroup::new("values").args(["secret", "parameter"]).multiple(true)))]
 struct Selection {
     /// A user, group or role; write role/NAME if the name is ambiguous
@@ -56,15 +62,21 @@ struct Selection {
     /// Read, create and change them
     #[arg(long, requires = "values")]
     write: bool,
-    /// Read them, and list the names of all in the Region, as `run --prefix` must
+    /// Delete and restore the secrets, always with the recovery window
+    #[arg(long, requires = "secret", conflicts_with = "parameter")]
+    delete: bool,
+    /// Read them, and list the names of all others in the Region too
     #[arg(long, requires = "values")]
     list: bool,
     /// Use the keys for all cryptographic operations
-    #[arg(long = "use", requires = "key", conflicts_with = "encrypt_only")]
+    #[arg(long = "use", requires = "key", conflicts_with_all = ["encrypt_only", "decrypt_only"])]
     full_use: bool,
     /// Encrypt, but not decrypt
     #[arg(long, requires = "key")]
     encrypt_only: bool,
+    /// Decrypt, but not encrypt
+    #[arg(long, requires = "key")]
+    decrypt_only: bool,
     /// Create signatures or MACs
     #[arg(long, requires = "key")]
     sign: bool,
@@ -74,6 +86,12 @@ struct Selection {
     /// Rotate, disable and delete the keys, but not use them
     #[arg(long, requires = "key")]
     administer: bool,
+    /// Give, revoke and review the other levels as their owner, without any IAM permission
+    #[arg(long)]
+    share: bool,
+    /// Replace one's own access key with `user rotate-key`
+    #[arg(long, conflicts_with_all = ["key", "secret", "parameter", "share"])]
+    own_access_key: bool,
     /// Print the resulting policy, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -94,12 +112,12 @@ pub(crate) fn allow(
     let input = AllowAccessRequest {
         principal: selection.name.as_str().into(),
         resources: selection.resources(),
-        own_access_key: None,
+        own_access_key: selection.own_access_key.then_some(Switch(true)),
         duration_seconds: seconds.map(i32::try_from).transpose()?.map(AccessSeconds),
         is_future: Some(Switch(*future)),
         is_dry_run: Some(Switch(selection.dry_run)),
     };
-    match selection.send("AllowAccess", &input)?.problems.0.is_empty() {
+    match selection.send(&mut selection.open()?, "AllowAccess", &input)?.problems.0.is_empty() {
         true => Ok(()),
         false => Err("the permission is saved, but may not take full effect; remove the obstacle, or undo it with `strongroom revoke`".into()),
     }
@@ -109,22 +127,21 @@ pub(crate) fn revoke(
     Revoke {
         selection,
         keep_others,
+        shared_by,
+        orphans,
     }: &Revoke,
 ) -> Result<(), Failed> {
     let input = RevokeAccessRequest {
         principal: selection.name.as_str().into(),
         resources: selection.resources(),
-        own_access_key: None,
-        shared_by: None,
+        own_access_key: selection.own_access_key.then_some(Switch(true)),
+        shared_by: shared_by.as_deref().map(Into::into),
         is_dry_run: Some(Switch(selection.dry_run)),
     };
-    match selection
-        .send("RevokeAccess", &input)?
-        .problems
-        .0
-        .is_empty()
-        || *keep_others
-    {
+    let mut customer = selection.open()?;
+    let response = selection.send(&mut customer, "RevokeAccess", &input)?;
+    orphans.offer(&mut customer, response.orphaned.as_ref(), !selection.json)?;
+    match response.problems.0.is_empty() || *keep_others {
         true => Ok(()),
         false => Err(
             "access may remain; remove the permissions above too, or accept them with --keep-others"
@@ -138,7 +155,9 @@ impl Selection {
         let of_values = [
             (self.read, PermissionLevel::Read),
             (self.write, PermissionLevel::Write),
+            (self.delete, PermissionLevel::Delete),
             (self.list, PermissionLevel::List),
+            (self.share, PermissionLevel::Share),
         ];
         let of_keys = [
             (self.full_use, PermissionLevel::Use),
@@ -146,6 +165,8 @@ impl Selection {
             (self.sign, PermissionLevel::Sign),
             (self.verify, PermissionLevel::Verify),
             (self.administer, PermissionLevel::Administer),
+            (self.decrypt_only, PermissionLevel::DecryptOnly),
+            (self.share, PermissionLevel::Share),
         ];
         let mut all = Vec::new();
         for (kind, names, flags) in [
@@ -170,15 +191,23 @@ impl Selection {
         AssetList(all)
     }
 
-    fn send(&self, operation: &str, input: &impl Shape) -> Result<ChangeAccessResponse, Failed> {
+    fn open(&self) -> Result<Customer, Failed> {
         let first = self
             .key
             .iter()
             .chain(&self.secret)
             .chain(&self.parameter)
             .next();
-        let mut customer = source::open(&self.api, first.map(String::as_str))?;
-        let response: ChangeAccessResponse = call(&mut customer, operation, input)?;
+        source::open(&self.api, first.map(String::as_str))
+    }
+
+    fn send(
+        &self,
+        customer: &mut Customer,
+        operation: &str,
+        input: &impl Shape,
+    ) -> Result<ChangeAccessResponse, Failed> {
+        let response: ChangeAccessResponse = call(customer, operation, input)?;
         let principal = response.principal.as_str();
         if self.json {
             crate::json::print(&to_json(&response)?)?;
@@ -191,23 +220,44 @@ impl Selection {
                     ));
                     output::print(&printable_lines(&format!("{}\n", policy.as_str())))?;
                 }
+                // The policy may name other resources, so an owner gets only the difference.
+                None if !self.own_access_key => {
+                    print_difference(&response, ["Would remove from", "Would add to"])?
+                }
                 None => note(&format!("{principal} would have no inline policy {name}.")),
             }
-        } else if response.added.0.is_empty() && response.removed.0.is_empty() {
-            say(&format!("The permissions of {principal} are unchanged."))?;
+        } else if self.own_access_key {
+            let verb = if response.policy.is_some() {
+                "Added to"
+            } else {
+                "Removed from"
+            };
+            say(&format!(
+                "{verb} {principal}: replacing one's own access key"
+            ))?;
         } else {
-            for (verb, permissions) in [
-                ("Removed from", &response.removed),
-                ("Added to", &response.added),
-            ] {
-                for permission in &permissions.0 {
-                    say(&format!("{verb} {principal}: {permission}"))?;
-                }
-            }
+            print_difference(&response, ["Removed from", "Added to"])?;
         }
         texts(&response.notes)
             .chain(texts(&response.problems))
             .for_each(note);
         Ok(response)
     }
+}
+
+/// Prints the removed and the added permissions, each with its verb.
+fn print_difference(response: &ChangeAccessResponse, verbs: [&str; 2]) -> Result<(), Failed> {
+    let (principal, lists) = (
+        response.principal.as_str(),
+        [&response.removed.0, &response.added.0],
+    );
+    if lists.iter().all(|list| list.is_empty()) {
+        return say(&format!("The permissions of {principal} are unchanged."));
+    }
+    for (verb, permissions) in verbs.into_iter().zip(lists) {
+        for permission in permissions {
+            say(&format!("{verb} {principal}: {permission}"))?;
+        }
+    }
+    Ok(())
 }

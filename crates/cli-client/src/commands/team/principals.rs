@@ -8,6 +8,7 @@ use strongroom_aws::strongroom::{
 use strongroom_aws::time::iso8601;
 
 use super::access_keys::{self, Destination, Rotate};
+use super::orphans::Orphans;
 use super::removal::{self, Remove};
 use super::{call, note, say, texts, to_json};
 use crate::commands::audit::source;
@@ -54,7 +55,13 @@ enum UserAction {
     /// Replace a user's access key without an outage
     RotateKey(Rotate),
     /// Delete a user, end its sessions, and list the secrets to rotate
-    Remove(Remove),
+    Remove {
+        #[command(flatten)]
+        arguments: Remove,
+        /// The person has no user, and signs in through an identity provider under this name
+        #[arg(long, conflicts_with = "revoke_shared")]
+        sso: bool,
+    },
 }
 
 #[derive(clap::Subcommand)]
@@ -66,7 +73,12 @@ enum GroupAction {
     /// Put a user into a group
     Join(Member),
     /// Take a user out of a group
-    Leave(Member),
+    Leave {
+        #[command(flatten)]
+        member: Member,
+        #[command(flatten)]
+        orphans: Orphans,
+    },
     /// Delete a group, but not its members
     Remove(Remove),
 }
@@ -164,7 +176,11 @@ pub(crate) fn user(User { action }: &User) -> Result<(), Failed> {
         }
         UserAction::List(arguments) => arguments.print(HolderType::User),
         UserAction::RotateKey(arguments) => access_keys::rotate(arguments),
-        UserAction::Remove(arguments) => removal::run(HolderType::User, arguments),
+        UserAction::Remove {
+            arguments,
+            sso: true,
+        } => removal::person(arguments),
+        UserAction::Remove { arguments, .. } => removal::run(HolderType::User, arguments),
     }
 }
 
@@ -180,8 +196,11 @@ pub(crate) fn group(Group { action }: &Group) -> Result<(), Failed> {
             say(added.arn.as_str())
         }
         GroupAction::List(arguments) => arguments.print(HolderType::Group),
-        GroupAction::Join(member) => member.change("AddGroupMember", "is in"),
-        GroupAction::Leave(member) => member.change("RemoveGroupMember", "has left"),
+        GroupAction::Join(member) => member.change("AddGroupMember", "is in").map(drop),
+        GroupAction::Leave { member, orphans } => {
+            let (mut customer, response) = member.change("RemoveGroupMember", "has left")?;
+            orphans.offer(&mut customer, response.orphaned.as_ref(), true)
+        }
         GroupAction::Remove(arguments) => removal::run(HolderType::Group, arguments),
     }
 }
@@ -239,8 +258,11 @@ pub(crate) fn find(
     page.principals.0.pop().ok_or_else(unexpected)
 }
 
-/// Returns the principals of one type, in the order of their names.
-fn list(customer: &mut Customer, kind: HolderType) -> Result<Vec<PrincipalSummary>, Failed> {
+/// Returns the principals of one type, in the order of their names, and whether only those are known.
+fn list(
+    customer: &mut Customer,
+    kind: HolderType,
+) -> Result<(Vec<PrincipalSummary>, bool), Failed> {
     let mut input = ListPrincipalsRequest {
         kind: Some(kind),
         principal: None,
@@ -253,7 +275,7 @@ fn list(customer: &mut Customer, kind: HolderType) -> Result<Vec<PrincipalSummar
         input.marker = page.next_marker;
         if input.marker.is_none() {
             all.sort_by(|one, other| one.name.cmp(&other.name));
-            return Ok(all);
+            return Ok((all, page.has_names_only.is_some()));
         }
     }
 }
@@ -279,25 +301,38 @@ impl New {
 }
 
 impl Member {
-    fn change(&self, operation: &str, result: &str) -> Result<(), Failed> {
+    fn change(
+        &self,
+        operation: &str,
+        result: &str,
+    ) -> Result<(Customer, GroupMemberResponse), Failed> {
         let input = GroupMemberRequest {
             group: self.group.as_str().into(),
             user: self.user.as_str().into(),
         };
-        let _: GroupMemberResponse = call(&mut source::open(&self.api, None)?, operation, &input)?;
-        say(&format!("{} {result} {}.", self.user, self.group))
+        let mut customer = source::open(&self.api, None)?;
+        let response = call(&mut customer, operation, &input)?;
+        say(&format!("{} {result} {}.", self.user, self.group))?;
+        Ok((customer, response))
     }
 }
 
 impl List {
     fn print(&self, kind: HolderType) -> Result<(), Failed> {
         let mut customer = source::open(&self.api, None)?;
-        let all = list(&mut customer, kind)?;
+        let (all, has_names_only) = list(&mut customer, kind)?;
+        if has_names_only {
+            note("You may learn only the names, not the groups or permissions.");
+        }
         if self.json {
             return Ok(crate::json::print(&to_json(&PrincipalSummaryList(all))?)?);
         }
         let name = |holder: &PrincipalSummary| holder.name.as_str().to_owned();
         let text = match kind {
+            _ if has_names_only => table(
+                ["NAME"],
+                &Vec::from_iter(all.iter().map(|holder| [name(holder)])),
+            ),
             HolderType::User => {
                 let rows = all.iter().map(|user| {
                     [
@@ -313,7 +348,7 @@ impl List {
                 )
             }
             HolderType::Group => {
-                let users = list(&mut customer, HolderType::User)?;
+                let (users, _) = list(&mut customer, HolderType::User)?;
                 let rows = all.iter().map(|group| {
                     let members = users
                         .iter()

@@ -1,6 +1,7 @@
 //! `user remove`, `group remove` and `role remove`.
 
 mod left_behind;
+mod sign_ins;
 
 use std::collections::BTreeMap;
 
@@ -11,6 +12,7 @@ use strongroom_aws::strongroom::{
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 
+use super::orphans::Orphans;
 use super::uses::Search;
 use super::{call, note, say, texts};
 use crate::commands::audit::source;
@@ -37,7 +39,15 @@ const CONFIRMATION: Confirmation = Confirmation {
     action: "remove it",
 };
 
+const SIGN_OUT: Confirmation = Confirmation {
+    warning: "This ends all sessions of the person at once. Disable them at the identity provider first, or they can sign in again.",
+    question: "End the sessions?",
+    declined: "no session was ended",
+    action: "end them",
+};
+
 #[derive(clap::Args)]
+#[group(skip)]
 pub(super) struct Remove {
     /// Its name
     #[arg(value_parser = identifier)]
@@ -45,6 +55,8 @@ pub(super) struct Remove {
     /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    orphans: Orphans,
     #[command(flatten)]
     api: Api,
 }
@@ -65,7 +77,16 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
         is_single_sign_on: None,
         is_dry_run: Some(Switch(true)),
     };
-    let plan: RemovePrincipalResponse = call(&mut customer, "RemovePrincipal", &input)?;
+    let plan: RemovePrincipalResponse =
+        call(&mut customer, "RemovePrincipal", &input).map_err(|error| {
+            match kind == HolderType::User && error.to_string().starts_with("There is no user") {
+                true => format!(
+                    "{error}\n  for a person who signs in through an identity provider, pass --sso"
+                )
+                .into(),
+                false => error,
+            }
+        })?;
     note(&format!(
         "{} holds{}",
         plan.arn.as_str(),
@@ -98,19 +119,55 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
             false => format!("Removed {principal}."),
         },
     )?;
-    match kind {
+    let shared = arguments
+        .orphans
+        .offer(&mut customer, removed.orphaned.as_ref(), !arguments.yes);
+    let rest = match kind {
         HolderType::Group => Ok(()),
         HolderType::Role => say("Sessions of other roles that it has assumed stay valid."),
-        HolderType::User => {
-            let values = list_known_values(&mut customer, &removed).map_err(|error| {
-                format!("the user is removed, but the secrets to rotate are unknown: {error}")
-            });
-            let access = left_behind::list(&mut customer, &removed).map_err(|error| {
-                format!("the user is removed, but the access that they gave is unknown: {error}")
-            });
-            Ok(values.and(access)?)
-        }
+        HolderType::User => list_legacy(&mut customer, &removed),
+    };
+    rest.and(shared)
+}
+
+/// Ends the sessions of a person who signs in through an identity provider.
+pub(super) fn person(arguments: &Remove) -> Result<(), Failed> {
+    let (mut customer, name) = (source::open(&arguments.api, None)?, arguments.name.as_str());
+    if !arguments.yes {
+        SIGN_OUT.require()?;
     }
+    let input = RemovePrincipalRequest {
+        principal: name.into(),
+        id: None,
+        is_single_sign_on: Some(Switch(true)),
+        is_dry_run: Some(Switch(true)),
+    };
+    // An earlier server ignores the option, and would remove a user of this name.
+    let plan: RemovePrincipalResponse = call(&mut customer, "RemovePrincipal", &input)?;
+    if plan.id.as_str() != name {
+        return Err("this server cannot end the sessions of a person; upgrade it".into());
+    }
+    let input = RemovePrincipalRequest {
+        is_dry_run: None,
+        ..input
+    };
+    let removed: RemovePrincipalResponse = call(&mut customer, "RemovePrincipal", &input)?;
+    sign_ins::require_known(&mut customer, &removed)?;
+    say(&format!(
+        "Ended the sessions of {name}. They can sign in again until the identity provider refuses them."
+    ))?;
+    list_legacy(&mut customer, &removed)
+}
+
+/// Lists the values that a person knows, and the access that they gave.
+fn list_legacy(customer: &mut Customer, removed: &RemovePrincipalResponse) -> Result<(), Failed> {
+    let values = list_known_values(customer, removed).map_err(|error| {
+        format!("the user is removed, but the secrets to rotate are unknown: {error}")
+    });
+    let access = left_behind::list(customer, removed).map_err(|error| {
+        format!("the user is removed, but the access that they gave is unknown: {error}")
+    });
+    Ok(values.and(access)?)
 }
 
 fn list_known_values(

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use strongroom_aws::strongroom::{
-    EventOutcome, EventTime, ResourceUse, SearchEventsRequest, SearchEventsResponse, Switch,
+    AssetReference, EventOutcome, EventTime, ListResourceUsesRequest, ResourceUse,
+    SearchEventsRequest, SearchEventsResponse, Switch,
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Env, UnixMillis};
@@ -28,6 +29,16 @@ impl Search<'_> {
     pub(crate) fn run(
         &self,
         customer: &mut Customer,
+        take: impl FnMut(ResourceUse),
+    ) -> Result<BTreeSet<String>, Failed> {
+        self.run_within(customer, None, take)
+    }
+
+    /// As [`Self::run`]. With `owned`, it finds only the successful uses of that, as its owner may.
+    pub(crate) fn run_within(
+        &self,
+        customer: &mut Customer,
+        owned: Option<&AssetReference>,
         mut take: impl FnMut(ResourceUse),
     ) -> Result<BTreeSet<String>, Failed> {
         let mut request = SearchEventsRequest {
@@ -42,7 +53,21 @@ impl Search<'_> {
         let mut meter = Meter::counting("audit events", None, &Env::system());
         let (mut gaps, mut history_start) = (BTreeSet::new(), None);
         loop {
-            let page: SearchEventsResponse = call(customer, "SearchEvents", &request)?;
+            let page: SearchEventsResponse = match owned.cloned() {
+                None => call(customer, "SearchEvents", &request)?,
+                Some(resource) => {
+                    let (start_time, marker) = (request.start_time, request.marker.take());
+                    call(
+                        customer,
+                        "ListResourceUses",
+                        &ListResourceUsesRequest {
+                            resource,
+                            start_time,
+                            marker,
+                        },
+                    )?
+                }
+            };
             let Some(uses) = page.uses else {
                 gaps.insert("A node runs an earlier version, which reports no uses.".to_owned());
                 break;

@@ -79,6 +79,22 @@ impl Directory {
         Ok(directory)
     }
 
+    /// Reads all principals, whatever the caller may see.
+    pub(crate) async fn read_all(call: &Call<'_>) -> Result<Self, Failure> {
+        let (mut ids, mut directory) = (ids_of::<UserRecord>(call).await?, Self::default());
+        ids.extend(ids_of::<RoleRecord>(call).await?);
+        for id in ids {
+            aside().await;
+            if let Some(caller) = caller_with_id(call, &id)? {
+                let member = Member::read(call, &caller)?;
+                directory
+                    .members
+                    .insert(member.subject.name.clone(), member);
+            }
+        }
+        Ok(directory)
+    }
+
     /// Returns who can assume the role `arn`, directly or through other roles of the account.
     pub(crate) async fn trusted_by(&self, call: &Call<'_>, arn: &str) -> Result<Trusted, Failure> {
         let mut all = Trusted::default();
@@ -133,7 +149,7 @@ impl Directory {
         action: &'static str,
         path: &str,
     ) -> Result<Vec<String>, Failure> {
-        let (records, account) = (&call.kms.records, &call.caller.account);
+        let account = &call.caller.account;
         if !may(
             call,
             action,
@@ -142,12 +158,7 @@ impl Directory {
             self.denied.insert(action);
             return Ok(Vec::new());
         }
-        let all: Vec<R> =
-            scan::all(|after, limit| records.list_entities(account, after, limit)).await?;
-        Ok(all
-            .iter()
-            .map(|record| record.entity().id.clone())
-            .collect())
+        ids_of::<R>(call).await
     }
 
     fn add(&mut self, call: &Call<'_>, caller: &Caller) -> Result<(), Failure> {
@@ -259,6 +270,16 @@ fn assumption(
 pub(crate) fn subject_with_id(call: &Call<'_>, id: &str) -> Result<Option<Subject>, Failure> {
     let caller = caller_with_id(call, id)?;
     caller.map(|caller| Subject::of(call, &caller)).transpose()
+}
+
+async fn ids_of<R: EntityRecord + Send>(call: &Call<'_>) -> Result<Vec<String>, Failure> {
+    let (records, account) = (&call.kms.records, &call.caller.account);
+    let all: Vec<R> =
+        scan::all(|after, limit| records.list_entities(account, after, limit)).await?;
+    Ok(all
+        .iter()
+        .map(|record| record.entity().id.clone())
+        .collect())
 }
 
 fn caller_with_id(call: &Call<'_>, id: &str) -> Result<Option<Caller>, Failure> {

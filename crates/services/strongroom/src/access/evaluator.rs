@@ -63,6 +63,12 @@ impl<'e> Evaluator<'e> {
         })
     }
 
+    /// Considers only the requests from the first to the last second of `period`.
+    pub(crate) fn during(mut self, period: [i64; 2]) -> Self {
+        self.setting.period = period;
+        self
+    }
+
     /// Returns which requests of `subject` can carry out `action`, with the use of KMS that it needs.
     pub(crate) async fn level(
         &mut self,

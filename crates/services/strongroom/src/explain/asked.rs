@@ -112,6 +112,16 @@ impl Resource {
         self.arn().split(':').nth(2).unwrap_or_default()
     }
 
+    /// Returns it without its policy, if only identity-based policies decide on `action`.
+    pub(crate) fn for_action(&self, action: &str) -> Self {
+        match self {
+            Self::Key(..) | Self::Secret(_) if action.starts_with("strongroom:") => {
+                Self::Own(self.arn().to_owned(), self.tags().to_vec())
+            }
+            _ => self.clone(),
+        }
+    }
+
     /// Adds the condition keys that every request about it has.
     pub(crate) fn condition_keys(&self, keys: &mut Keys<'_>) {
         if let Self::Secret(secret) = self {
@@ -204,7 +214,8 @@ impl Posed {
                 region: &region,
                 action: &action,
             }
-            .resource(named)?,
+            .resource(named)?
+            .for_action(&action),
             action,
             caller,
             source: Source {
@@ -419,6 +430,9 @@ impl Posed {
             (Resource::Own(arn, _), _) if arn.contains(":parameter/aws/reference/") => {
                 Some("the call also needs secretsmanager:GetSecretValue on the secret".to_owned())
             }
+            (_, "strongroom:ShareAccess") => Some(
+                "the principal also needs a permission from `strongroom allow --share`".to_owned(),
+            ),
             (_, "ssm:PutParameter") => {
                 Some("a SecureString also needs permission to use its KMS key".to_owned())
             }
@@ -642,6 +656,11 @@ impl Finding<'_> {
             Ok(arn) if arn.service() != "kms" => Ok(Resource::Own(text.to_owned(), Vec::new())),
             _ if self.action.starts_with("ssm:") => self.parameter(text),
             Err(_) if self.action.starts_with("secretsmanager:") => self.secret(text),
+            Err(_) if self.action.starts_with("strongroom:") => match self.key(text) {
+                Err(Unexplained::Refused(_)) if text.starts_with('/') => self.parameter(text),
+                Err(Unexplained::Refused(_)) if !text.starts_with("alias/") => self.secret(text),
+                key => key,
+            },
             _ => self.key(text),
         }
     }

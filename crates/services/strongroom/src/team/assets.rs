@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strongroom_aws::strongroom::{AssetReference, AssetType, EventTime, HeldPermission};
+use strongroom_aws::strongroom::{AssetType, EventTime, HeldPermission};
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::secrets::{UNKNOWN_SUFFIX, look_up};
 use strongroom_core::access::authorize::{Requester, Thing, Verdict};
@@ -24,8 +24,9 @@ use strongroom_service_ssm::queries::{PARAMETERS, parameter};
 use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::Cursor;
 
-use super::policy::Permission;
-use super::rights::{Right, list_action};
+use super::iam::Iam;
+use super::policy::{Giver, Permission};
+use super::rights::{Right, SHARE, list_action};
 use super::{invalid, not_found};
 use crate::explain::Resource;
 use crate::permissions::may;
@@ -46,6 +47,8 @@ pub(super) struct Scope {
     /// The existing resources, and a stand-in for those that are yet to be created.
     pub assets: Vec<Asset>,
     pub exists: bool,
+    /// Whether `assets` has the resources below a prefix.
+    is_listed: bool,
 }
 
 impl Asset {
@@ -111,9 +114,7 @@ impl Asset {
     /// Returns false for a use that a key of this type does not have.
     pub(super) fn supports(&self, action: &str) -> bool {
         match &self.resource {
-            Resource::Key(key, _) => {
-                Actions::of_key(&key.record).intersects(Actions::named(action))
-            }
+            Resource::Key(key, _) => is_among(action, Actions::of_key(&key.record)),
             _ => true,
         }
     }
@@ -121,9 +122,7 @@ impl Asset {
     /// As [`Self::supports`], for the uses that a level of access promises.
     pub(super) fn is_meant_for(&self, action: &str) -> bool {
         match &self.resource {
-            Resource::Key(key, _) => {
-                Actions::in_kms_api(&key.record).intersects(Actions::named(action))
-            }
+            Resource::Key(key, _) => is_among(action, Actions::in_kms_api(&key.record)),
             _ => true,
         }
     }
@@ -145,20 +144,31 @@ impl Scope {
     /// Adds the replicas of its resources, and returns a text for each Region that the caller may not examine.
     pub(super) async fn add_replicas(
         &mut self,
-        call: &Call<'_>,
+        iam: &Iam<'_>,
     ) -> Result<BTreeSet<String>, Failure> {
-        let (mut replicas, mut omissions) = (Vec::new(), BTreeSet::new());
-        let action = call.op.actions.first().copied().unwrap_or_default();
+        let (call, mut replicas, mut omissions) = (iam.call, Vec::new(), BTreeSet::new());
+        let action = if iam.owned.is_some() {
+            SHARE
+        } else {
+            iam.action()
+        };
         for asset in &self.assets {
             aside().await;
             for replica in asset.replicas(call)? {
-                let region = replica.resource.region(call);
+                let (region, arn) = (replica.resource.region(call), replica.resource.arn());
                 let requester = Requester {
                     region,
                     ..Requester::of_call(call)?
                 };
-                if let Verdict::Allowed =
-                    requester.decide(action, &Thing::Own("*", &[]), &|_| {})?
+                let thing = match &iam.owned {
+                    Some(owned) => owned
+                        .iter()
+                        .any(|pattern| matches_pattern(pattern, arn))
+                        .then(|| Thing::Own(arn, replica.resource.tags())),
+                    None => Some(Thing::Own("*", &[])),
+                };
+                if let Some(thing) = thing
+                    && let Verdict::Allowed = requester.decide(action, &thing, &|_| {})?
                 {
                     replicas.push(replica);
                 } else {
@@ -173,26 +183,25 @@ impl Scope {
         Ok(omissions)
     }
 
-    /// Looks up `reference`. A prefix has only its stand-in if the caller may not list resources.
-    pub(super) async fn find(call: &Call<'_>, reference: &AssetReference) -> Result<Self, Failure> {
-        let kind = reference.kind;
-        let mut scope = Self::named(call, kind, reference.name.as_str())?;
-        if scope.is_prefix() && may_list(call, kind)? {
+    /// Adds the resources below a prefix, if the caller may list resources or acts as an owner.
+    pub(super) async fn add_members(&mut self, iam: &Iam<'_>) -> Result<(), Failure> {
+        let (call, kind) = (iam.call, self.kind);
+        if self.is_prefix() && (iam.owned.is_some() || may_list(call, kind)?) {
             let below = scan::all(|after, limit| {
                 let mut listed = Asset::list(call, kind, after, limit)?;
                 listed
                     .records
-                    .retain(|asset| matches_pattern(&scope.pattern, asset.resource.arn()));
+                    .retain(|asset| matches_pattern(&self.pattern, asset.resource.arn()));
                 Ok(listed)
             })
             .await?;
-            scope.exists = !below.is_empty();
-            scope.assets.extend(below);
+            (self.exists, self.is_listed) = (!below.is_empty(), true);
+            self.assets.extend(below);
         }
-        Ok(scope)
+        Ok(())
     }
 
-    /// Like [`Self::find`], but a prefix has only its stand-in.
+    /// Looks up a name. A prefix has only its stand-in.
     pub(super) fn named(call: &Call<'_>, kind: AssetType, text: &str) -> Result<Self, Failure> {
         let (pattern, resource) = match kind {
             AssetType::Key => find_key(call, text)?,
@@ -205,6 +214,7 @@ impl Scope {
             exists: resource.is_some(),
             pattern,
             assets: Vec::new(),
+            is_listed: false,
         };
         let stand_in = match kind {
             AssetType::Key => None,
@@ -269,21 +279,21 @@ impl Scope {
     }
 
     /// Says that the resources below a prefix are unknown, if they are.
-    pub(super) fn gap(&self, call: &Call<'_>) -> Result<Option<String>, Failure> {
-        Ok((self.is_prefix() && !may_list(call, self.kind)?).then(|| {
+    pub(super) fn gap(&self) -> Option<String> {
+        (self.is_prefix() && !self.is_listed).then(|| {
             format!(
                 "The {}s in {} were not checked: you lack {}.",
                 self.kind.as_str(),
                 self.name,
                 list_action(self.kind)
             )
-        }))
+        })
     }
 
     /// Returns what affects the use of these resources, apart from permissions in this Region.
-    pub(super) fn notes(&self, call: &Call<'_>) -> Result<Vec<String>, Failure> {
+    pub(super) fn notes(&self, call: &Call<'_>) -> Vec<String> {
         let (name, mut notes) = (&self.name, Vec::new());
-        if self.is_prefix() && !self.exists && may_list(call, self.kind)? {
+        if self.is_listed && !self.exists {
             notes.push(format!(
                 "No {} in {} matches {name} yet.",
                 self.kind.as_str(),
@@ -308,7 +318,7 @@ impl Scope {
                 }
             }
         }
-        Ok(notes)
+        notes
     }
 
     pub(super) fn is_replicated(&self) -> bool {
@@ -357,6 +367,11 @@ impl Scope {
     }
 }
 
+/// Every key supports the actions that neither use nor administer it.
+fn is_among(action: &str, supported: Actions) -> bool {
+    (Actions::named(action) - supported).is_empty()
+}
+
 pub(super) fn may_list(call: &Call<'_>, kind: AssetType) -> Result<bool, Failure> {
     may(call, list_action(kind), &Thing::Own("*", &[]))
 }
@@ -364,7 +379,11 @@ pub(super) fn may_list(call: &Call<'_>, kind: AssetType) -> Result<bool, Failure
 /// Describes a permission with the name that selects it in its Region.
 pub(super) fn describe(
     call: &Call<'_>,
-    (right, pattern): &Permission,
+    Permission {
+        right,
+        pattern,
+        giver,
+    }: &Permission,
     end: Option<UnixMillis>,
 ) -> Result<HeldPermission, Failure> {
     let name = match right.kind {
@@ -390,10 +409,26 @@ pub(super) fn describe(
         level: right.level,
         expires: end.map(EventTime),
         holder: None,
-        given_by: None,
-        shared_by: None,
+        given_by: match giver {
+            Giver::Unrecorded => None,
+            Giver::Administrator(id) | Giver::Owner(id) => Some(label_of(call, id)?.into()),
+        },
+        shared_by: giver.owner().map(Into::into),
         is_removable: None,
     })
+}
+
+/// Returns a name such as `user/dave`, or the ID of a principal that is gone.
+fn label_of(call: &Call<'_>, id: &str) -> Result<String, Failure> {
+    let records = &call.kms.records;
+    Ok(
+        match (records.user_with_id(id)?, records.role_with_id(id)?) {
+            _ if id == call.caller.account.as_str() => "root".to_owned(),
+            (Some(user), _) => format!("user/{}", user.record.entity.name),
+            (_, Some(role)) => format!("role/{}", role.record.entity.name),
+            (None, None) => id.to_owned(),
+        },
+    )
 }
 
 fn key_name(call: &Call<'_>, key: &KeyName) -> Result<String, Failure> {

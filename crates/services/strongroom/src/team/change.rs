@@ -2,37 +2,44 @@
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
-    AllowAccessRequest, AssetType, ChangeAccessResponse, HeldPermissionList, HolderType,
-    PrincipalName, RevokeAccessRequest,
+    AllowAccessRequest, AssetList, AssetType, ChangeAccessResponse, HeldPermissionList, HolderType,
+    PermissionLevel, PrincipalName, RevokeAccessRequest,
 };
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
-use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::threads::locks::WriteGuard;
 use strongroom_policy::{counted_characters, matches_pattern};
-use strongroom_service_iam::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX};
+use strongroom_service_iam::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX, access_policy_limit};
+use strongroom_store::StoreVersion;
 
 use super::assets::{Scope, describe};
 use super::holder::{Holder, SIMULATE};
 use super::iam::Iam;
-use super::policy::AccessPolicy;
+use super::owner::{self, Owner};
+use super::policy::{AccessPolicy, Giver, Permission, covers};
 use super::rights::Right;
 use super::verification::{self, Goal, Selection};
-use super::{invalid, is_on, relatives};
+use super::{invalid, is_on, orphans, own_access_key, relatives};
 use crate::question::text_list;
+
+/// A longer policy is stored without indentation, which would double its size.
+const INDENTED_CHARACTERS_MAX: usize = 10_240;
 
 pub(crate) struct AllowAccess;
 pub(crate) struct RevokeAccess;
 
 /// A change of one holder's policy, under the account's lock.
 struct Change<'c> {
-    iam: &'c Iam<'c>,
-    guard: WriteGuard,
+    iam: Iam<'c>,
+    /// The caller, unless it has the IAM permissions for this change.
+    owner: Option<Owner<'c>>,
+    guard: Option<WriteGuard>,
     holder: Holder,
     old: AccessPolicy,
     new: AccessPolicy,
     notes: Vec<String>,
+    goal: Goal,
     is_dry_run: bool,
 }
 
@@ -41,15 +48,29 @@ impl Operation for AllowAccess {
     type Output = ChangeAccessResponse;
 
     fn targets(_: &AllowAccessRequest) -> Vec<Target<'_>> {
-        vec![Target::AccountUnnamed]
+        // `Change::begin` authorizes an administrator or an owner.
+        Vec::new()
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ChangeAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
+        let (iam, is_dry_run) = (Iam::new(call)?, is_on(input.is_dry_run));
+        if is_own_access_key(
+            &input.resources,
+            is_on(input.own_access_key),
+            input.duration_seconds.is_some(),
+        )? {
+            return own_access_key::change(&iam, &input.principal, Goal::Access, is_dry_run).await;
+        }
+        let mut change = Change::begin(iam, &input.principal, Goal::Access, is_dry_run).await?;
+        let now = call.kms.access_time().seconds();
+        let end = input
+            .duration_seconds
+            .map(|seconds| UnixMillis((now + i64::from(seconds.0)) * 1000));
         let mut selections = Vec::new();
         for reference in &input.resources.0 {
             let right = Right::find(reference.kind, reference.level)?;
-            let scope = Scope::find(call, reference).await?;
+            let scope = owner::find(&change.iam, change.owner.as_ref(), reference).await?;
             if scope.kind == AssetType::Key {
                 scope.require_known(call, "").await?;
                 require_supported(&scope, right)?;
@@ -58,32 +79,10 @@ impl Operation for AllowAccess {
                     .require_known(call, " If it is yet to be created, pass --future.")
                     .await?;
             }
+            change.add(&scope, right, end).await?;
             selections.push((scope, vec![right]));
         }
-        let iam = Iam::new(call)?;
-        let mut change = Change::begin(&iam, &input.principal).await?;
-        change.is_dry_run = is_on(input.is_dry_run);
-        let now = call.kms.access_time().seconds();
-        let end = input
-            .duration_seconds
-            .map(|seconds| UnixMillis((now + i64::from(seconds.0)) * 1000));
-        for (scope, rights) in &selections {
-            for right in rights {
-                let earlier = change.new.0.insert((*right, scope.pattern.clone()), end);
-                if let (Some(earlier), Some(end)) = (earlier, end)
-                    && earlier.is_none_or(|earlier| earlier > end)
-                {
-                    let message = format!(
-                        "{} already has this access to {} for longer. To shorten it, revoke it first.",
-                        change.holder.label(),
-                        scope.name
-                    );
-                    return Err(refuse_with(KmsException::Conflict, message));
-                }
-            }
-        }
-        change.note_overlaps(&selections)?;
-        change.finish(selections, Goal::Access).await
+        change.finish(selections).await
     }
 }
 
@@ -92,47 +91,83 @@ impl Operation for RevokeAccess {
     type Output = ChangeAccessResponse;
 
     fn targets(_: &RevokeAccessRequest) -> Vec<Target<'_>> {
-        vec![Target::AccountUnnamed]
+        Vec::new()
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ChangeAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let iam = Iam::new(call)?;
-        let mut change = Change::begin(&iam, &input.principal).await?;
-        change.is_dry_run = is_on(input.is_dry_run);
+        let (iam, is_dry_run) = (Iam::new(call)?, is_on(input.is_dry_run));
+        if is_own_access_key(
+            &input.resources,
+            is_on(input.own_access_key),
+            input.shared_by.is_some(),
+        )? {
+            return own_access_key::change(&iam, &input.principal, Goal::NoAccess, is_dry_run)
+                .await;
+        }
+        let mut change = Change::begin(iam, &input.principal, Goal::NoAccess, is_dry_run).await?;
+        let shared_by = match &input.shared_by {
+            Some(name) => Some(change.owner_named(name.as_str()).await?),
+            None => None,
+        };
         let mut selections = Vec::new();
         for reference in &input.resources.0 {
             let rights = match reference.level {
                 Some(level) => vec![Right::find(reference.kind, Some(level))?],
                 None => Right::broadest(reference.kind).collect(),
             };
-            let scope = Scope::find(call, reference).await?;
+            let scope = owner::find(&change.iam, change.owner.as_ref(), reference).await?;
             // The permission on a deleted resource can still be revoked.
             if change
                 .old
                 .0
                 .keys()
-                .all(|(_, pattern)| *pattern != scope.pattern)
+                .all(|held| held.pattern != scope.pattern)
             {
                 scope.require_known(call, "").await?;
             }
-            change.new.0.retain(|(right, pattern), _| {
-                *pattern != scope.pattern
-                    || reference.level.is_some_and(|level| level != right.level)
+            if change.owner.is_some() && reference.level == Some(PermissionLevel::Share) {
+                return Err(owner::refusal("Only an administrator can revoke 'share'."));
+            }
+            change.new.0.retain(|held, _| {
+                held.pattern != scope.pattern
+                    || reference
+                        .level
+                        .is_some_and(|level| level != held.right.level)
+                    || shared_by
+                        .as_deref()
+                        .is_some_and(|id| held.giver.owner() != Some(id))
+                    || change.owner.is_some() && held.right.level == PermissionLevel::Share
             });
             selections.push((scope, rights));
         }
-        change.note_overlaps(&selections)?;
-        change.finish(selections, Goal::NoAccess).await
+        change.finish(selections).await
     }
 }
 
 impl<'c> Change<'c> {
-    async fn begin(iam: &'c Iam<'c>, principal: &PrincipalName) -> Result<Self, Failure> {
-        let guard = iam.lock().await;
-        let holder = Holder::find(iam, HolderType::ALL, principal.as_str()).await?;
-        holder.require(iam, "iam:Get{}Policy")?;
-        holder.require(iam, SIMULATE)?;
+    async fn begin(
+        mut iam: Iam<'c>,
+        principal: &PrincipalName,
+        goal: Goal,
+        is_dry_run: bool,
+    ) -> Result<Self, Failure> {
+        // Nobody without a permission may wait for the lock.
+        Owner::or_require(&iam)?;
+        let guard = Some(iam.lock().await);
+        let mut owner = Owner::or_require(&iam)?;
+        iam.owned = owner.as_ref().map(Owner::patterns);
+        let holder = Holder::find(&iam, HolderType::ALL, principal.as_str()).await?;
+        let verbs: &[_] = if goal == Goal::Access {
+            &["Put"]
+        } else {
+            &["Put", "Delete"]
+        };
+        if owner.is_none() || iam.may_call()? && holder.may_change(&iam, verbs)? {
+            (owner, iam.owned) = (None, None);
+            holder.require(&iam, "iam:Get{}Policy")?;
+            holder.require(&iam, SIMULATE)?;
+        }
         let old = holder.access_policy().ok_or_else(|| {
             let message = format!(
                 "The inline policy {ACCESS_POLICY} of {} was edited by hand, so nothing was changed. \
@@ -145,52 +180,143 @@ impl<'c> Change<'c> {
         new.prune(iam.call.kms.access_time());
         Ok(Self {
             iam,
+            owner,
             guard,
             holder,
             old,
             new,
             notes: Vec::new(),
-            is_dry_run: false,
+            goal,
+            is_dry_run,
         })
+    }
+
+    /// Adds a permission. Administrators share one of each, and every owner has one of its own.
+    async fn add(
+        &mut self,
+        scope: &Scope,
+        right: &'static Right,
+        end: Option<UnixMillis>,
+    ) -> Result<(), Failure> {
+        let (call, records) = (self.iam.call, &self.iam.call.kms.records);
+        if !right.is_released() || self.owner.is_some() {
+            let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
+            records.require_version(
+                StoreVersion::V4,
+                &format!("Giving '{}'", right.level.as_str()),
+                refuse,
+            )?;
+        }
+        let giver = match &self.owner {
+            Some(owner) if owner.id == self.holder.entity().id => {
+                return Err(owner::refusal("You cannot share with yourself."));
+            }
+            Some(owner) => {
+                owner.require_held(scope, right, end).await?;
+                Giver::Owner(owner.id.clone())
+            }
+            None if records.version()? < StoreVersion::V4 => Giver::Unrecorded,
+            None => Giver::Administrator(
+                call.caller
+                    .user_id
+                    .split(':')
+                    .next()
+                    .unwrap_or_default()
+                    .to_owned(),
+            ),
+        };
+        let is_replaced = |held: &Permission| {
+            (held.right, &held.pattern, held.giver.owner())
+                == (right, &scope.pattern, giver.owner())
+        };
+        match (self.new.0.iter().find(|(held, _)| is_replaced(held)), end) {
+            (Some((_, earlier)), _) if *earlier == end => return Ok(()),
+            (Some((_, earlier)), Some(end)) if earlier.is_none_or(|earlier| earlier > end) => {
+                let message = format!(
+                    "{} already has this access to {} for longer. To shorten it, revoke it first.",
+                    self.holder.label(),
+                    scope.name
+                );
+                return Err(refuse_with(KmsException::Conflict, message));
+            }
+            _ => self.new.0.retain(|held, _| !is_replaced(held)),
+        }
+        self.new.0.insert(
+            Permission {
+                right,
+                pattern: scope.pattern.clone(),
+                giver,
+            },
+            end,
+        );
+        Ok(())
+    }
+
+    /// Returns the ID of an owner, which may be gone, from that ID or a name.
+    async fn owner_named(&self, name: &str) -> Result<String, Failure> {
+        if self
+            .old
+            .0
+            .keys()
+            .any(|held| held.giver.owner() == Some(name))
+        {
+            return Ok(name.to_owned());
+        }
+        let owner = Holder::find(&self.iam, &[HolderType::User, HolderType::Role], name).await?;
+        Ok(owner.entity().id.clone())
+    }
+
+    /// Returns whether the caller may learn that the holder has `permission`.
+    fn may_show(&self, permission: &Permission) -> bool {
+        let owned = self.iam.owned.as_ref();
+        owned.is_none_or(|owned| owned.iter().any(|own| covers(own, &permission.pattern)))
     }
 
     /// Names the earlier permissions that stay in force on the same resources, or on their
     /// namesakes in another Region.
-    fn note_overlaps(&mut self, selections: &[Selection]) -> Result<(), Failure> {
-        let call = self.iam.call;
+    fn overlaps(&self, selections: &[Selection]) -> Result<Vec<String>, Failure> {
+        let (call, mut notes) = (self.iam.call, Vec::new());
         for (permission, end) in &self.new.0 {
-            let (right, pattern) = permission;
-            let region = pattern.split(':').nth(3).unwrap_or_default();
-            let local = pattern.replacen(region, call.region.as_str(), 1);
+            let region = permission.region();
+            let local = permission.pattern.replacen(region, call.region.as_str(), 1);
             let overlaps = |(scope, _): &Selection| {
                 matches_pattern(&local, &scope.pattern) || matches_pattern(&scope.pattern, &local)
             };
-            if self.old.0.get(permission) == Some(end) && selections.iter().any(overlaps) {
-                self.notes.push(format!(
+            if self.old.0.get(permission) == Some(end)
+                && selections.iter().any(overlaps)
+                && self.may_show(permission)
+            {
+                notes.push(format!(
                     "{} keeps '{}' on {} in {region}.",
                     self.holder.label(),
-                    right.level.as_str(),
+                    permission.right.level.as_str(),
                     describe(call, permission, *end)?.name.as_str()
                 ));
             }
         }
-        Ok(())
+        Ok(notes)
     }
 
     async fn finish(
         mut self,
         mut selections: Vec<Selection>,
-        goal: Goal,
     ) -> Result<ChangeAccessResponse, Failure> {
         let call = self.iam.call;
-        let document = self.new.document().map(|document| format!("{document:#}"));
+        self.notes = self.overlaps(&selections)?;
+        let document = self
+            .new
+            .document()
+            .map(|document| match document.to_string() {
+                short if short.len() <= INDENTED_CHARACTERS_MAX => format!("{document:#}"),
+                long => long,
+            });
         if self.new != self.old {
             self.save(document.as_deref()).await?;
         }
-        drop(self.guard);
+        self.guard = None;
         for (scope, _) in &selections {
-            self.notes.extend(scope.notes(call)?);
-            if goal == Goal::Access && scope.is_replicated() {
+            self.notes.extend(scope.notes(call));
+            if self.goal == Goal::Access && scope.is_replicated() {
                 self.notes.push(format!(
                     "The replicas of {} have permissions of their own. Repeat this with each --region.",
                     scope.name
@@ -198,58 +324,140 @@ impl<'c> Change<'c> {
             }
         }
         self.notes.dedup();
-        let mut problems = Vec::new();
+        let (removed, mut problems, mut orphaned) =
+            (self.difference(&self.old, &self.new)?, Vec::new(), None);
         if !self.is_dry_run {
             let members = self.holder.members(call).await?;
-            if members.is_empty() {
-                self.notes
-                    .push("The group has no members, so nobody's access was checked.".to_owned());
+            problems = self.problems(&members, &mut selections).await?;
+            if self.goal == Goal::NoAccess && self.owner.is_none() {
+                orphaned = orphans::of(call, &members).await?;
             }
-            if goal == Goal::NoAccess {
-                let mut doubts = relatives::Doubts {
-                    notes: &mut self.notes,
-                    problems: &mut problems,
-                };
-                for (scope, _) in &mut selections {
-                    let relatives = relatives::find(call, scope, &self.new, &mut doubts).await?;
-                    scope.assets.extend(relatives);
-                    doubts.problems.extend(scope.add_replicas(call).await?);
-                }
-            }
-            problems.extend(verification::problems(self.iam, &members, &selections, goal).await?);
         }
         Ok(ChangeAccessResponse {
             principal: self.holder.label().into(),
             policy_name: ACCESS_POLICY.into(),
-            policy: document.map(Into::into),
-            added: difference(call, &self.new, &self.old)?,
-            removed: difference(call, &self.old, &self.new)?,
-            orphaned: None,
+            // It names the holder's other resources.
+            policy: document.filter(|_| self.owner.is_none()).map(Into::into),
+            added: self.difference(&self.new, &self.old)?,
+            removed,
+            orphaned,
             problems: text_list(problems),
             notes: text_list(self.notes),
         })
     }
 
+    /// Returns what defeats the goal for the holder's `members`.
+    async fn problems(
+        &mut self,
+        members: &[Holder],
+        selections: &mut [Selection],
+    ) -> Result<Vec<String>, Failure> {
+        if members.is_empty() {
+            self.notes
+                .push("The group has no members, so nobody's access was checked.".to_owned());
+        }
+        let mut problems = Vec::new();
+        for (scope, _) in selections
+            .iter_mut()
+            .filter(|_| self.goal == Goal::NoAccess)
+        {
+            let mut doubts = relatives::Doubts {
+                notes: &mut self.notes,
+                problems: &mut problems,
+            };
+            let mut relatives =
+                relatives::find(self.iam.call, scope, &self.new, &mut doubts).await?;
+            let count = relatives.len();
+            relatives.retain(|asset| {
+                self.owner
+                    .as_ref()
+                    .is_none_or(|owner| owner.owns(asset.resource.arn()))
+            });
+            if relatives.len() < count {
+                problems.push(format!(
+                    "A former key or another version of {} lies outside what you may share, and was not checked.",
+                    scope.name
+                ));
+            }
+            scope.assets.extend(relatives);
+            problems.extend(scope.add_replicas(&self.iam).await?);
+        }
+        problems.extend(verification::problems(&self.iam, members, selections, self.goal).await?);
+        Ok(problems)
+    }
+
     async fn save(&self, document: Option<&str>) -> Result<(), Failure> {
-        let name = ("PolicyName", ACCESS_POLICY);
+        let (call, holder) = (self.iam.call, &self.holder);
+        let (name, limit) = (
+            ("PolicyName", ACCESS_POLICY),
+            access_policy_limit(&call.kms.records)?,
+        );
         let step = match document {
-            Some(document) if counted_characters(document) > ACCESS_POLICY_CHARACTERS_MAX => {
+            Some(document) if counted_characters(document) > limit => {
+                let remedy = match limit < ACCESS_POLICY_CHARACTERS_MAX {
+                    true => {
+                        "Ask the operator to run `strongroom upgrade finalize`, which raises this limit."
+                    }
+                    false => {
+                        "Replace single names with a prefix such as shop/*, or give some of the access to a group."
+                    }
+                };
+                let label = holder.label();
                 let message = format!(
-                    "The policy of {} would exceed {ACCESS_POLICY_CHARACTERS_MAX} characters, so nothing was changed. \
-                     Replace single names with a prefix such as shop/*, or give some of the access to a group.",
-                    self.holder.label()
+                    "The policy of {label} would exceed {limit} characters, so nothing was changed. {remedy}"
                 );
                 return Err(refuse_with(KmsException::LimitExceeded, message));
             }
-            Some(document) => self
-                .holder
-                .step("Put{}Policy", &[name, ("PolicyDocument", document)]),
-            None => self.holder.step("Delete{}Policy", &[name]),
+            Some(document) => holder.step("Put{}Policy", &[name, ("PolicyDocument", document)]),
+            None => holder.step("Delete{}Policy", &[name]),
         };
-        match self.is_dry_run {
-            true => self.iam.rehearse(&step).await,
-            false => self.iam.run(&step).await,
-        }
+        let Some(owner) = &self.owner else {
+            return self.iam.send(&step, self.is_dry_run, None).await;
+        };
+        // INVARIANT: an owner overwrites only the text that it has parsed, which has no Deny.
+        let is_current = || {
+            let current = Holder::read(call, holder.kind(), &holder.entity().name)?;
+            let state = |holder: &Holder| {
+                (
+                    holder.entity().id.clone(),
+                    holder.access_document().map(str::to_owned),
+                )
+            };
+            match current.as_ref().map(state) == Some(state(holder)) {
+                true => owner.require_unchanged(),
+                false => Err(owner::changed_meanwhile()),
+            }
+        };
+        self.iam
+            .send(&step, self.is_dry_run, Some(&is_current))
+            .await
+    }
+
+    fn difference(
+        &self,
+        policy: &AccessPolicy,
+        other: &AccessPolicy,
+    ) -> Result<HeldPermissionList, Failure> {
+        let only = policy.0.iter().filter(|(permission, end)| {
+            other.0.get(*permission) != Some(*end) && self.may_show(permission)
+        });
+        let described = only.map(|(permission, end)| describe(self.iam.call, permission, *end));
+        Ok(HeldPermissionList(described.collect::<Result<_, _>>()?))
+    }
+}
+
+/// Returns whether the request is about the holder's own access key, and refuses any mixture.
+fn is_own_access_key(
+    resources: &AssetList,
+    is_asked: bool,
+    has_options: bool,
+) -> Result<bool, Failure> {
+    match (resources.0.is_empty(), is_asked) {
+        (false, false) => Ok(false),
+        (true, true) if !has_options => Ok(true),
+        _ => Err(invalid(
+            "Specify either Resources, or OwnAccessKey without DurationSeconds and SharedBy.",
+        )),
     }
 }
 
@@ -262,17 +470,4 @@ fn require_supported(key: &Scope, right: &Right) -> Result<(), Failure> {
         key.name,
         right.level.as_str()
     )))
-}
-
-fn difference(
-    call: &Call<'_>,
-    policy: &AccessPolicy,
-    other: &AccessPolicy,
-) -> Result<HeldPermissionList, Failure> {
-    let only = policy
-        .0
-        .iter()
-        .filter(|(permission, end)| other.0.get(*permission) != Some(*end));
-    let described = only.map(|(permission, end)| describe(call, permission, *end));
-    Ok(HeldPermissionList(described.collect::<Result<_, _>>()?))
 }

@@ -17,6 +17,7 @@ use super::assets::{self, Asset, Scope};
 use super::given::Given;
 use super::holder::{self, Holder, SIMULATE};
 use super::iam::Iam;
+use super::owner::{self, Owner};
 use super::probe::{Actor, Certainty};
 use super::rights::{RIGHTS, Right, list_action};
 use super::{invalid, is_on, outsiders, trust};
@@ -51,12 +52,20 @@ impl Operation for ListEffectiveAccess {
     type Output = ListEffectiveAccessResponse;
 
     fn targets(_: &ListEffectiveAccessRequest) -> Vec<Target<'_>> {
-        vec![Target::AccountUnnamed]
+        // `run` authorizes an administrator or an owner.
+        Vec::new()
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListEffectiveAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let iam = Iam::new(call)?;
+        let mut iam = Iam::new(call)?;
+        let mut owner = Owner::or_require(&iam)?;
+        if input.principal.is_some() || iam.may_call()? && holder::may_list(&iam, HolderType::User)?
+        {
+            iam.require_call()?;
+            owner = None;
+        }
+        iam.owned = owner.as_ref().map(Owner::patterns);
         let limit = input.limit.and_then(|limit| usize::try_from(limit.0).ok());
         let is_prefix_only = is_on(input.is_prefix_only);
         let reference = input.resource.as_ref();
@@ -76,9 +85,13 @@ impl Operation for ListEffectiveAccess {
         let next_marker = match (&input.principal, &input.resource) {
             (Some(name), None) => page.add_principal(name.as_str()).await?,
             (None, Some(reference)) if reference.level.is_none() => {
-                let scope = match is_prefix_only {
-                    true => Scope::named(call, reference.kind, reference.name.as_str())?,
-                    false => page.find(reference).await?,
+                let scope = match (is_prefix_only, &owner) {
+                    (true, None) => Scope::named(call, reference.kind, reference.name.as_str())?,
+                    (true, Some(owner)) => {
+                        owner.find(&iam, reference).await?;
+                        Scope::named(call, reference.kind, reference.name.as_str())?
+                    }
+                    (false, _) => page.find(owner.as_ref(), reference).await?,
                 };
                 arns.extend(
                     scope
@@ -97,7 +110,7 @@ impl Operation for ListEffectiveAccess {
         Ok(ListEffectiveAccessResponse {
             access: EffectiveAccessList(page.rows),
             resource_arns: text_list(arns),
-            is_owner: None,
+            is_owner: owner.map(|_| Switch(true)),
             notes: text_list(Vec::from_iter(page.notes)),
             next_marker,
         })
@@ -148,14 +161,18 @@ impl Page<'_> {
         Ok(position.next(call, listed.next.as_ref()))
     }
 
-    async fn find(&mut self, reference: &AssetReference) -> Result<Scope, Failure> {
+    async fn find(
+        &mut self,
+        owner: Option<&Owner<'_>>,
+        reference: &AssetReference,
+    ) -> Result<Scope, Failure> {
         let call = self.iam.call;
-        let mut scope = Scope::find(call, reference).await?;
+        let mut scope = owner::find(self.iam, owner, reference).await?;
         scope.require_known(call, "").await?;
-        self.notes.extend(scope.add_replicas(call).await?);
+        self.notes.extend(scope.add_replicas(self.iam).await?);
         if self.marker.is_none() {
-            self.notes.extend(scope.gap(call)?);
-            self.notes.extend(scope.notes(call)?);
+            self.notes.extend(scope.gap());
+            self.notes.extend(scope.notes(call));
         }
         Ok(scope)
     }
@@ -168,7 +185,9 @@ impl Page<'_> {
                 self.notes.extend(outsiders::notes(call, asset).await?);
             }
             match Actor::root(call)? {
-                root if may_evaluate(call, &root.id)? => self.add(&root, &scope.assets).await?,
+                root if iam.owned.is_some() || may_evaluate(call, &root.id)? => {
+                    self.add(&root, &scope.assets).await?
+                }
                 _ => self.note_omission(),
             }
         }
@@ -192,7 +211,11 @@ impl Page<'_> {
             }
             if self.rows.len() > known && holder.kind() == HolderType::Role {
                 self.add_assumers(holder, known).await?;
-                for trusted in trust::describe(call, holder)? {
+                // An owner learns nothing about a role but its name.
+                for trusted in trust::describe(call, holder)?
+                    .iter()
+                    .filter(|_| iam.owned.is_none())
+                {
                     self.notes
                         .insert(format!("{} trusts {trusted}.", holder.label()));
                 }
@@ -206,6 +229,7 @@ impl Page<'_> {
         let call = self.iam.call;
         let directory = match &mut self.directory {
             Some(directory) => directory,
+            unread if self.iam.owned.is_some() => unread.insert(Directory::read_all(call).await?),
             unread => unread.insert(Directory::read(call).await?),
         };
         let arn = role_arn(call.region.partition(), role.entity());
@@ -308,9 +332,17 @@ async fn row(
     if actions.is_empty() {
         return Ok(None);
     }
-    let right = RIGHTS
-        .iter()
-        .find(|right| actions.iter().all(|action| right.main.contains(action)))
+    let mut covering = RIGHTS.iter().filter(|right| {
+        right.kind == broad.kind && actions.iter().all(|action| right.main.contains(action))
+    });
+    // Clients of version 0.6.0 can read the answer until somebody gives a later level.
+    let is_given = |right| {
+        actor
+            .given()
+            .is_ok_and(|all| all.iter().any(|given| given.permission.right == right))
+    };
+    let right = covering
+        .find(|right| right.is_released() || is_given(*right))
         .unwrap_or(broad);
     let mut reason = reasons.join("; ");
     if right
@@ -336,7 +368,7 @@ async fn row(
 
 /// Returns whether `given` allows some of the actions of `row` on its resource.
 fn is_source(given: &Given, row: &EffectiveAccess) -> bool {
-    let (right, pattern) = &given.permission;
+    let (right, pattern) = (given.permission.right, &given.permission.pattern);
     let is_in_row = |action: &str| row.actions.0.iter().any(|own| own.as_str() == action);
     matches_pattern(pattern, row.arn.as_str()) && right.actions().any(is_in_row)
 }

@@ -1,6 +1,6 @@
 //! The permissions from `allow` that reach a caller, directly or through its groups.
 
-use strongroom_aws::strongroom::{HeldPermission, HolderType};
+use strongroom_aws::strongroom::{HeldPermission, HolderType, PermissionLevel};
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
@@ -10,12 +10,13 @@ use strongroom_service_iam::ACCESS_POLICY;
 use super::assets::describe;
 use super::holder;
 use super::iam::Iam;
-use super::policy::{AccessPolicy, Permission};
+use super::policy::{AccessPolicy, Permission, covers};
+use super::rights::Right;
 
 /// A permission that has not ended. Another policy may still deny it.
 pub(super) struct Given {
     pub permission: Permission,
-    end: Option<UnixMillis>,
+    pub end: Option<UnixMillis>,
     /// A name such as `group/shop`.
     holder: String,
 }
@@ -46,16 +47,39 @@ impl Given {
         Ok(all)
     }
 
-    /// Returns whether the caller has the IAM permissions that RevokeAccess needs for it.
+    /// Returns whether an administrator gave it, and it includes `right` on all of `pattern`.
+    /// What an owner shared cannot be passed on, so it never outlasts that owner's own access.
+    pub(super) fn backs(&self, right: &Right, pattern: &str) -> bool {
+        let own = &self.permission;
+        own.giver.owner().is_none()
+            && own.right.kind == right.kind
+            && own.right.includes(right)
+            && own.covers(pattern)
+    }
+
+    /// Returns whether it lasts until `end`, or for ever if there is none.
+    pub(super) fn lasts_until(&self, end: Option<UnixMillis>) -> bool {
+        self.end.is_none_or(|own| end.is_some_and(|end| end <= own))
+    }
+
+    pub(super) fn is_share(&self) -> bool {
+        self.permission.right.level == PermissionLevel::Share
+    }
+
+    /// Returns whether RevokeAccess lets the caller remove it.
     pub(super) fn is_removable(&self, iam: &Iam<'_>) -> Result<bool, Failure> {
+        if let Some(owned) = &iam.owned {
+            return Ok(!self.is_share()
+                && owned
+                    .iter()
+                    .any(|own| covers(own, &self.permission.pattern)));
+        }
         let (kind, name) = self.holder.split_once('/').unwrap_or_default();
         let holder = HolderType::named(kind).map(|kind| holder::Holder::read(iam.call, kind, name));
         let Some(holder) = holder.transpose()?.flatten() else {
             return Ok(false);
         };
-        Ok(holder.is_visible(iam)?
-            && holder.may(iam, "iam:Get{}Policy")?
-            && (holder.may(iam, "iam:Put{}Policy")? || holder.may(iam, "iam:Delete{}Policy")?))
+        holder.may_change(iam, &["Put", "Delete"])
     }
 
     pub(super) fn describe(&self, call: &Call<'_>) -> Result<HeldPermission, Failure> {

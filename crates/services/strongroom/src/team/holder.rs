@@ -170,15 +170,8 @@ impl Holder {
 
     /// Returns the permissions in its generated policy, or `None` if somebody has edited that.
     pub(super) fn access_policy(&self) -> Option<AccessPolicy> {
-        match self
-            .policies()
-            .inline
-            .iter()
-            .find(|policy| policy.name.eq_ignore_ascii_case(ACCESS_POLICY))
-        {
-            Some(policy) => AccessPolicy::parse(&policy.document),
-            None => Some(AccessPolicy::default()),
-        }
+        self.access_document()
+            .map_or(Some(AccessPolicy::default()), AccessPolicy::parse)
     }
 
     pub(super) fn attached_arns(&self, iam: &Iam<'_>) -> Result<Vec<String>, Failure> {
@@ -205,7 +198,23 @@ impl Holder {
 
     /// Returns whether the caller may learn what it has access to.
     pub(super) fn is_visible(&self, iam: &Iam<'_>) -> Result<bool, Failure> {
-        self.may(iam, SIMULATE)
+        Ok(iam.owned.is_some() || self.may(iam, SIMULATE)?)
+    }
+
+    /// Returns whether the caller has the IAM permissions to read, check and then `verbs` its policy.
+    pub(super) fn may_change(&self, iam: &Iam<'_>, verbs: &[&str]) -> Result<bool, Failure> {
+        let mut may_write = false;
+        for verb in verbs {
+            may_write |= self.may(iam, &format!("iam:{verb}{{}}Policy"))?;
+        }
+        Ok(may_write && self.may(iam, SIMULATE)? && self.may(iam, "iam:Get{}Policy")?)
+    }
+
+    /// Returns the text of its generated policy.
+    pub(super) fn access_document(&self) -> Option<&str> {
+        let mut inline = self.policies().inline.iter();
+        let policy = inline.find(|policy| policy.name.eq_ignore_ascii_case(ACCESS_POLICY))?;
+        Some(&policy.document)
     }
 
     /// Returns whether the caller has `action` on it, in which `{}` stands for its type.
@@ -256,7 +265,7 @@ pub(super) fn may_list(iam: &Iam<'_>, kind: HolderType) -> Result<bool, Failure>
         &iam.call.caller.account,
         &format!("{}/", kind.as_str()),
     );
-    iam.may(&list_action(kind), &Thing::Own(&arn, &[]))
+    Ok(iam.owned.is_some() || iam.may(&list_action(kind), &Thing::Own(&arn, &[]))?)
 }
 
 pub(super) fn list_action(kind: HolderType) -> String {

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::query::Form;
+use strongroom_aws::text::Where;
 use strongroom_aws::xml;
 use strongroom_base::id::{Region, uuid};
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::{Requester, Thing};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::identity::{Caller, Identity};
@@ -31,6 +32,9 @@ pub(super) struct Iam<'i> {
     pub call: &'i Call<'i>,
     /// The same call, with the caller and Region that IAM would see.
     pub home: Call<'i>,
+    /// The patterns that the caller may share, if it acts as their owner. An owner learns the names
+    /// of all principals, and their access to those resources.
+    pub owned: Option<Vec<String>>,
 }
 
 impl Step {
@@ -69,7 +73,11 @@ impl<'i> Iam<'i> {
             call.source.clone(),
             Input::Json(Json::Null),
         );
-        Ok(Self { call, home })
+        Ok(Self {
+            call,
+            home,
+            owned: None,
+        })
     }
 
     pub(super) async fn lock(&self) -> WriteGuard {
@@ -78,6 +86,21 @@ impl<'i> Iam<'i> {
             .locks
             .write(LOCK, &self.call.caller.account)
             .await
+    }
+
+    /// Returns whether the caller has the action of the operation itself on the whole account.
+    pub(super) fn may_call(&self) -> Result<bool, Failure> {
+        permissions::may(self.call, self.action(), &Thing::Own("*", &[]))
+    }
+
+    /// Requires what [`Self::may_call`] asks for.
+    pub(super) fn require_call(&self) -> Result<(), Failure> {
+        let target = (&Thing::Own("*", &[]), Where::Nowhere);
+        Requester::of_call(self.call)?.require(self.call, self.action(), target, &|_| {})
+    }
+
+    pub(super) fn action(&self) -> &'static str {
+        self.call.op.actions.first().copied().unwrap_or_default()
     }
 
     pub(super) fn may(&self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
@@ -97,15 +120,22 @@ impl<'i> Iam<'i> {
     }
 
     pub(super) async fn run(&self, step: &Step) -> Result<(), Failure> {
-        self.send(step, false).await
+        self.send(step, false, None).await
     }
 
     /// Fails as [`Self::run`] would, but changes nothing.
     pub(super) async fn rehearse(&self, step: &Step) -> Result<(), Failure> {
-        self.send(step, true).await
+        self.send(step, true, None).await
     }
 
-    async fn send(&self, Step(form): &Step, is_dry_run: bool) -> Result<(), Failure> {
+    /// With a `delegation`, that check decides in place of the caller's IAM permissions. IAM repeats
+    /// it under the lock that every change of permissions holds.
+    pub(super) async fn send(
+        &self,
+        Step(form): &Step,
+        is_dry_run: bool,
+        delegation: Option<&(dyn Fn() -> Result<(), Failure> + Sync)>,
+    ) -> Result<(), Failure> {
         let (kms, home) = (self.call.kms, &self.home);
         let row = kms
             .catalog
@@ -121,7 +151,7 @@ impl<'i> Iam<'i> {
             home.source.clone(),
             Input::Form(form.clone()),
         );
-        inner.is_dry_run = is_dry_run;
+        (inner.is_dry_run, inner.delegation) = (is_dry_run, delegation);
         let result = Box::pin(request::answer(&inner, row.run)).await;
         self.call.adopt_denial(&inner);
         result.map(drop)

@@ -7,7 +7,7 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
 use strongroom_core::failure::{Failure, Unreadable};
-use strongroom_core::identity::account_policy;
+use strongroom_core::identity::{Identity, account_policy};
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{Effect, Grammar, Listed, Policy, Statement, matches_pattern};
@@ -18,12 +18,14 @@ use strongroom_service_ssm::hiding::BY_PATH;
 use super::assets::describe;
 use super::holder::Holder;
 use super::iam::Iam;
+use super::owner::Owner;
 use super::rights::{RIGHTS, Right};
 use super::trust;
 use crate::paging::Position;
 use crate::question::text_list;
 
 const PAGE_SIZE: usize = 100;
+const DETAILS: &str = "iam:GetAccountAuthorizationDetails";
 
 pub(crate) struct ListPrincipals;
 
@@ -32,17 +34,22 @@ impl Operation for ListPrincipals {
     type Output = ListPrincipalsResponse;
 
     fn targets(_: &ListPrincipalsRequest) -> Vec<Target<'_>> {
-        vec![Target::AccountUnnamed]
+        // `run` authorizes the whole answer, or only the names.
+        Vec::new()
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListPrincipalsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let iam = Iam::new(call)?;
-        iam.require(
-            "iam:GetAccountAuthorizationDetails",
-            &Thing::Own("*", &[]),
-            "*",
-        )?;
+        let (mut iam, everything) = (Iam::new(call)?, Thing::Own("*", &[]));
+        let mut has_names_only = false;
+        if !iam.may_call()? || !iam.may(DETAILS, &everything)? {
+            iam.owned = Owner::of(&iam)?.as_ref().map(Owner::patterns);
+            has_names_only = iam.owned.is_some() || asks_for_own_keys(&iam, input)?;
+        }
+        if !has_names_only {
+            iam.require_call()?;
+            iam.require(DETAILS, &everything, "*")?;
+        }
         let kinds = input
             .kind
             .as_ref()
@@ -61,15 +68,37 @@ impl Operation for ListPrincipals {
         let mut principals = Vec::new();
         for holder in &holders {
             aside().await;
-            principals.push(summary(&iam, holder, access_keys(&iam, holder).await?)?);
+            let names = names(holder, access_keys(&iam, holder).await?);
+            principals.push(if has_names_only {
+                names
+            } else {
+                with_details(&iam, holder, names)?
+            });
         }
         Ok(ListPrincipalsResponse {
             principals: PrincipalSummaryList(principals),
-            levels: LevelDefinitionList(RIGHTS.iter().map(definition).collect()),
-            has_names_only: None,
+            levels: LevelDefinitionList(
+                RIGHTS
+                    .iter()
+                    .filter(|right| right.is_released())
+                    .map(definition)
+                    .collect(),
+            ),
+            has_names_only: has_names_only.then_some(Switch(true)),
             next_marker,
         })
     }
+}
+
+/// Returns whether a user names itself, and may list its own access keys.
+fn asks_for_own_keys(iam: &Iam<'_>, input: &ListPrincipalsRequest) -> Result<bool, Failure> {
+    let (Identity::User(user), Some(name)) = (&iam.call.caller.identity, &input.principal) else {
+        return Ok(false);
+    };
+    let own = Holder::User(user.record.clone());
+    Ok(input.kind == Some(HolderType::User)
+        && name.as_str().eq_ignore_ascii_case(&own.entity().name)
+        && own.may(iam, "iam:ListAccessKeys")?)
 }
 
 fn definition(right: &Right) -> LevelDefinition {
@@ -108,12 +137,29 @@ async fn access_keys(
     Ok(Some(AccessKeySummaryList(summaries.collect())))
 }
 
-fn summary(
+fn names(holder: &Holder, access_keys: Option<AccessKeySummaryList>) -> PrincipalSummary {
+    let entity = holder.entity();
+    PrincipalSummary {
+        kind: holder.kind(),
+        name: entity.name.as_str().into(),
+        arn: holder.arn().into(),
+        id: entity.id.as_str().into(),
+        created: EventTime(entity.created.into()),
+        groups: text_list(Vec::new()),
+        trusts: text_list(Vec::new()),
+        access_keys,
+        policies: text_list(Vec::new()),
+        permissions: HeldPermissionList(Vec::new()),
+        statements: WrittenStatementList(Vec::new()),
+    }
+}
+
+fn with_details(
     iam: &Iam<'_>,
     holder: &Holder,
-    access_keys: Option<AccessKeySummaryList>,
+    names: PrincipalSummary,
 ) -> Result<PrincipalSummary, Failure> {
-    let (call, entity) = (iam.call, holder.entity());
+    let call = iam.call;
     let (policies, statements) = written_policies(iam, holder)?;
     let mut generated = holder.access_policy().unwrap_or_default();
     generated.prune(call.kms.access_time());
@@ -122,17 +168,12 @@ fn summary(
         .iter()
         .map(|(permission, end)| describe(call, permission, *end));
     Ok(PrincipalSummary {
-        kind: holder.kind(),
-        name: entity.name.as_str().into(),
-        arn: holder.arn().into(),
-        id: entity.id.as_str().into(),
-        created: EventTime(entity.created.into()),
         groups: text_list(holder.group_names(call)?),
         trusts: text_list(trust::describe(call, holder)?),
-        access_keys,
         policies: text_list(policies),
         permissions: HeldPermissionList(permissions.collect::<Result<_, _>>()?),
         statements: WrittenStatementList(statements),
+        ..names
     })
 }
 
@@ -179,13 +220,17 @@ fn written(name: String, statement: &Statement) -> Option<WrittenStatement> {
             .map(|action| action.to_ascii_lowercase()),
     );
     let is_positive = matches!(listed, Listed::These(_));
-    RIGHTS.iter().flat_map(Right::evidence).find(|action| {
-        let action = action.to_ascii_lowercase();
-        actions
-            .iter()
-            .any(|pattern| matches_pattern(pattern, &action))
-            == is_positive
-    })?;
+    RIGHTS
+        .iter()
+        .filter(|right| right.is_released())
+        .flat_map(Right::evidence)
+        .find(|action| {
+            let action = action.to_ascii_lowercase();
+            actions
+                .iter()
+                .any(|pattern| matches_pattern(pattern, &action))
+                == is_positive
+        })?;
     let everything = || vec!["*".to_owned()];
     let patterns = match statement.resources.as_ref()? {
         Listed::These(patterns) => patterns.iter().map(|pattern| widened(pattern)).collect(),

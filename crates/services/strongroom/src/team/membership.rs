@@ -7,7 +7,7 @@ use strongroom_core::failure::Failure;
 use super::administrators::{Change, require_one_left};
 use super::holder::Holder;
 use super::iam::Iam;
-use super::invalid;
+use super::{invalid, orphans};
 
 pub(crate) struct AddGroupMember;
 pub(crate) struct RemoveGroupMember;
@@ -60,7 +60,8 @@ impl Operation for RemoveGroupMember {
         .await?;
         iam.run(&group.step("RemoveUserFromGroup", &[("UserName", &user.entity().name)]))
             .await?;
-        Ok(GroupMemberResponse { orphaned: None })
+        let orphaned = orphans::of(iam.call, &[user]).await?;
+        Ok(GroupMemberResponse { orphaned })
     }
 }
 

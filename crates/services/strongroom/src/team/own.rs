@@ -88,9 +88,8 @@ impl Operation for DescribeOwnAccess {
         let (mut permissions, mut regions) = (Vec::new(), BTreeSet::new());
         for given in given_to_caller(call)? {
             aside().await;
-            let (_, pattern) = &given.permission;
-            match pattern.split(':').nth(3) {
-                Some(region) if region != call.region.as_str() => {
+            match given.permission.region() {
+                region if region != call.region.as_str() => {
                     regions.insert(region.to_owned());
                 }
                 _ => permissions.extend(in_effect(call, &given)?),
@@ -148,7 +147,7 @@ fn given_to_caller(call: &Call<'_>) -> Result<Vec<Given>, Failure> {
 
 /// Describes a permission, unless its resource is gone or another policy takes it away.
 fn in_effect(call: &Call<'_>, given: &Given) -> Result<Option<HeldPermission>, Failure> {
-    let (right, pattern) = &given.permission;
+    let (right, pattern) = (given.permission.right, &given.permission.pattern);
     let mut held = given.describe(call)?;
     if call.caller.is_user_session() {
         // IAM does not tell such a session the groups of its user.
@@ -165,7 +164,7 @@ fn in_effect(call: &Call<'_>, given: &Given) -> Result<Option<HeldPermission>, F
         Err(failure) => return Err(failure),
     };
     let is_present = scope.pattern == *pattern && (scope.exists || scope.is_prefix());
-    if !is_present || !is_usable(call, &scope, &[*right])? {
+    if !is_present || !is_usable(call, &scope, &[right])? {
         return Ok(None);
     }
     if let Some(Resource::Key(key, _)) = scope.assets.first().map(|asset| &asset.resource)
@@ -191,13 +190,9 @@ fn rights_on_prefix(
     let mut rights = Vec::new();
     if kind != AssetType::Key && prefix.ends_with("/*") && !prefix.starts_with("arn:") {
         let scope = Scope::named(call, kind, prefix)?;
-        for Given {
-            permission: (right, pattern),
-            ..
-        } in given_to_caller(call)?
-        {
-            if right.kind == kind && pattern == scope.pattern {
-                rights.push(right);
+        for Given { permission, .. } in given_to_caller(call)? {
+            if permission.right.kind == kind && permission.pattern == scope.pattern {
+                rights.push(permission.right);
             }
         }
         if is_usable(call, &scope, &rights)? {

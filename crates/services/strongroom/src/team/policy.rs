@@ -17,12 +17,58 @@ pub(super) const SECRET_TOOLS: [&str; 2] = [
     "secretsmanager:GetRandomPassword",
 ];
 
+const GIVEN_BY: &str = "GivenBy";
+const SHARED_BY: &str = "SharedBy";
+
 /// A right on the resources whose ARNs match a pattern.
-pub(super) type Permission = (&'static Right, String);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Permission {
+    pub right: &'static Right,
+    pub pattern: String,
+    pub giver: Giver,
+}
+
+/// Who gave a permission, by the unique ID of a user or role, or the ID of the account.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Giver {
+    /// An administrator, before stored version 4.
+    Unrecorded,
+    Administrator(String),
+    Owner(String),
+}
 
 /// Permissions, each with its end if it has one.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct AccessPolicy(pub BTreeMap<Permission, Option<UnixMillis>>);
+
+impl Permission {
+    /// Returns whether its pattern matches every ARN that `other` does.
+    pub(super) fn covers(&self, other: &str) -> bool {
+        covers(&self.pattern, other)
+    }
+
+    pub(super) fn region(&self) -> &str {
+        self.pattern.split(':').nth(3).unwrap_or_default()
+    }
+}
+
+impl Giver {
+    /// Returns the ID of the owner who shared the permission.
+    pub(super) fn owner(&self) -> Option<&str> {
+        match self {
+            Self::Owner(id) => Some(id),
+            Self::Unrecorded | Self::Administrator(_) => None,
+        }
+    }
+
+    fn of_sid(sid: &str) -> Self {
+        match (sid.split_once(GIVEN_BY), sid.split_once(SHARED_BY)) {
+            (_, Some((_, id))) => Self::Owner(id.to_owned()),
+            (Some((_, id)), None) => Self::Administrator(id.to_owned()),
+            (None, None) => Self::Unrecorded,
+        }
+    }
+}
 
 impl AccessPolicy {
     /// Returns `None` unless [`Self::document`] would write the same statements.
@@ -32,27 +78,67 @@ impl AccessPolicy {
         for statement in document.get("Statement")?.as_array()? {
             let end = statement.pointer("/Condition/DateLessThan/aws:CurrentTime");
             let end = end.and_then(Value::as_str).and_then(parse_iso8601);
-            let name = statement.get("Sid")?.as_str()?;
-            if let Some(right) = RIGHTS.iter().find(|right| sid(right, "", end) == name) {
+            let name = statement
+                .get("Sid")
+                .and_then(Value::as_str)
+                .unwrap_or_default();
+            let giver = Giver::of_sid(name);
+            let mut rights = RIGHTS.iter().filter(|right| name.starts_with(right.sid));
+            if let Some(right) =
+                rights.find(|right| sid(right, "", end, &giver).as_deref() == Some(name))
+            {
                 for pattern in statement.get("Resource")?.as_array()? {
-                    policy.0.insert((right, pattern.as_str()?.to_owned()), end);
+                    let (pattern, giver) = (pattern.as_str()?.to_owned(), giver.clone());
+                    policy.0.insert(
+                        Permission {
+                            right,
+                            pattern,
+                            giver,
+                        },
+                        end,
+                    );
                 }
             }
         }
         (policy.document()? == document).then_some(policy)
     }
 
+    /// Returns false if `document` cannot have a permission that an owner shared.
+    pub(super) fn may_have_shares(document: &str) -> bool {
+        document.contains(SHARED_BY)
+    }
+
     /// Returns the policy, unless it would be empty.
     pub(super) fn document(&self) -> Option<Value> {
         let mut groups: BTreeMap<_, Vec<&str>> = BTreeMap::new();
-        for ((right, pattern), end) in &self.0 {
-            groups.entry((*right, *end)).or_default().push(pattern);
-        }
-        let all = Vec::from_iter(
+        for (
+            Permission {
+                right,
+                pattern,
+                giver,
+            },
+            end,
+        ) in &self.0
+        {
             groups
-                .iter()
-                .flat_map(|((right, end), patterns)| statements(right, *end, patterns)),
-        );
+                .entry((*right, *end, giver))
+                .or_default()
+                .push(pattern);
+        }
+        let mut all = Vec::new();
+        for ((right, end, giver), patterns) in &groups {
+            all.extend(statements(right, *end, giver, patterns));
+        }
+        // The permissions with a recorded giver share one such statement, which ends with the last.
+        let with_tools = groups
+            .keys()
+            .filter(|(right, _, giver)| right.has_tools() && **giver != Giver::Unrecorded);
+        if let Some(end) = with_tools
+            .map(|(_, end, _)| *end)
+            .max_by_key(|end| (end.is_none(), *end))
+        {
+            all.push(statement(None, &SECRET_TOOLS, &["*"], end, None));
+        }
         (!all.is_empty()).then(|| json!({"Version": "2012-10-17", "Statement": all}))
     }
 
@@ -68,38 +154,66 @@ impl AccessPolicy {
     }
 }
 
-/// Returns the end that the Sid of a generated statement names.
-pub(super) fn end_in_sid(sid: &str) -> Option<UnixMillis> {
-    let seconds: i64 = sid.split_once("Until")?.1.parse().ok()?;
-    Some(UnixMillis(seconds.checked_mul(1000)?))
+/// Returns whether the generated pattern `own` matches every ARN that `other` does.
+pub(super) fn covers(own: &str, other: &str) -> bool {
+    own.strip_suffix('*')
+        .map_or(own == other, |folder| other.starts_with(folder))
 }
 
-fn statements(right: &Right, end: Option<UnixMillis>, patterns: &[&str]) -> Vec<Value> {
+/// Returns the end that the Sid of a generated statement names.
+pub(super) fn end_in_sid(sid: &str) -> Option<UnixMillis> {
+    let digits = sid
+        .split_once("Until")?
+        .1
+        .split(char::is_alphabetic)
+        .next()?;
+    Some(UnixMillis(digits.parse::<i64>().ok()?.checked_mul(1000)?))
+}
+
+fn statement(
+    sid: Option<String>,
+    actions: &[&str],
+    resources: &[&str],
+    end: Option<UnixMillis>,
+    tests: Option<Value>,
+) -> Value {
+    let until = end.map(|end| json!({"aws:CurrentTime": iso8601(end)}));
+    let mut conditions = object([("DateLessThan", until)]);
+    if let Some(Value::Object(tests)) = tests {
+        conditions.extend(tests);
+    }
+    Value::from(object([
+        ("Sid", sid.map(Value::from)),
+        ("Effect", Some("Allow".into())),
+        ("Action", Some(actions.into())),
+        ("Resource", Some(resources.into())),
+        (
+            "Condition",
+            (!conditions.is_empty()).then(|| conditions.into()),
+        ),
+    ]))
+}
+
+fn statements(
+    right: &Right,
+    end: Option<UnixMillis>,
+    giver: &Giver,
+    patterns: &[&str],
+) -> Vec<Value> {
     let statement = |part: &str, actions: &[&str], resources: &[&str], tests: Option<Value>| {
-        let until = end.map(|end| json!({"aws:CurrentTime": iso8601(end)}));
-        let mut conditions = object([("DateLessThan", until)]);
-        if let Some(Value::Object(tests)) = tests {
-            conditions.extend(tests);
-        }
-        Value::from(object([
-            ("Sid", Some(sid(right, part, end).into())),
-            ("Effect", Some("Allow".into())),
-            ("Action", Some(actions.into())),
-            ("Resource", Some(resources.into())),
-            (
-                "Condition",
-                (!conditions.is_empty()).then(|| conditions.into()),
-            ),
-        ]))
+        statement(sid(right, part, end, giver), actions, resources, end, tests)
     };
+    let with_recovery = (right.level == PermissionLevel::Delete)
+        .then(|| json!({"BoolIfExists": {"secretsmanager:ForceDeleteWithoutRecovery": "false"}}));
     let mut all = vec![statement(
         "",
         &Vec::from_iter(right.actions()),
         patterns,
-        None,
+        with_recovery,
     )];
     let route = match right.kind {
         AssetType::Key => return all,
+        _ if right.on_key.is_empty() => return all,
         AssetType::Secret => {
             json!({"kms:ViaService": "secretsmanager.*", "kms:EncryptionContext:SecretARN": patterns})
         }
@@ -114,7 +228,7 @@ fn statements(right: &Right, end: Option<UnixMillis>, patterns: &[&str]) -> Vec<
         &["*"],
         Some(json!({"StringLike": route})),
     ));
-    if right.has_tools() {
+    if right.has_tools() && *giver == Giver::Unrecorded {
         all.push(statement("Tools", &SECRET_TOOLS, &["*"], None));
     }
     if (right.kind, right.level) == (AssetType::Secret, PermissionLevel::Write) {
@@ -155,9 +269,20 @@ fn statements(right: &Right, end: Option<UnixMillis>, patterns: &[&str]) -> Vec<
     all
 }
 
-fn sid(right: &Right, part: &str, end: Option<UnixMillis>) -> String {
+/// Where the giver is recorded, only the first statement of a right has a Sid, which saves room.
+fn sid(right: &Right, part: &str, end: Option<UnixMillis>, giver: &Giver) -> Option<String> {
     let until = end.map(|end| format!("Until{}", end.seconds()));
-    format!("{}{part}{}", right.sid, until.unwrap_or_default())
+    let giver = match giver {
+        Giver::Unrecorded => String::new(),
+        _ if !part.is_empty() => return None,
+        Giver::Administrator(id) => format!("{GIVEN_BY}{id}"),
+        Giver::Owner(id) => format!("{SHARED_BY}{id}"),
+    };
+    Some(format!(
+        "{}{part}{}{giver}",
+        right.sid,
+        until.unwrap_or_default()
+    ))
 }
 
 fn object<const N: usize>(members: [(&str, Option<Value>); N]) -> Map<String, Value> {

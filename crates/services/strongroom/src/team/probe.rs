@@ -13,13 +13,14 @@ use strongroom_core::call::{Call, Source};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::{Bound, Caller, bound, policies_of};
 use strongroom_core::threads::aside::aside;
-use strongroom_policy::{At, Decision, Denial, Listed, Outcome, PolicyType};
+use strongroom_policy::{At, Decision, Denial, Listed, Outcome, PolicyType, matches_pattern};
 use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_service_ssm::hiding::{BY_PATH, paths_above};
 
 use super::given::Given;
 use super::holder::Holder;
 use super::policy::end_in_sid;
+use super::rights::SHARE;
 use crate::access::directory::{can_assume, subject_with_id};
 use crate::access::evaluator::Evaluator;
 use crate::access::level::Level;
@@ -149,6 +150,16 @@ impl<'a> Actor<'a> {
         action: &'static str,
         resource: &Resource,
     ) -> Result<Answer, Failure> {
+        let is_owned = |given: &Given| {
+            given.is_share() && matches_pattern(&given.permission.pattern, resource.arn())
+        };
+        if action == SHARE && !self.given()?.iter().any(is_owned) {
+            let reason = "only `allow --share` makes an owner".to_owned();
+            return Ok(Answer {
+                certainty: Certainty::Denied,
+                reason,
+            });
+        }
         let level = evaluator
             .level(&self.subject, resource, action, &|_| None)
             .await?;
@@ -259,6 +270,7 @@ impl<'a> Actor<'a> {
         resource: &Resource,
         key_use: Option<&'r KeyUse>,
     ) -> Result<Answer, Failure> {
+        let resource = &resource.for_action(action);
         let source = key_use.map_or(&self.call.source, |key_use| &key_use.source);
         let requester = Requester {
             region: resource.region(self.call),
@@ -335,13 +347,14 @@ fn statement(requester: &Requester<'_>, thing: &Thing<'_>, at: At) -> Result<Str
         .get(at.policy)
         .map(|named| &named.policy);
     let holder = name.strip_prefix(&format!("inline policy {ACCESS_POLICY} of "));
-    Ok(
-        match holder.zip(policy.and_then(|policy| policy.sid(at.statement))) {
-            Some((holder, sid)) => {
-                let until = end_in_sid(sid).map(|end| format!(", until {}", iso8601(end)));
-                format!("`allow` for {holder}{}", until.unwrap_or_default())
-            }
-            None => format!("statement {number} of {name}"),
-        },
-    )
+    Ok(match holder {
+        Some(holder) => {
+            let sid = policy.and_then(|policy| policy.sid(at.statement));
+            let until = sid
+                .and_then(end_in_sid)
+                .map(|end| format!(", until {}", iso8601(end)));
+            format!("`allow` for {holder}{}", until.unwrap_or_default())
+        }
+        None => format!("statement {number} of {name}"),
+    })
 }

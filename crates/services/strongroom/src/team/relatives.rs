@@ -100,12 +100,12 @@ async fn former_keys(
             ));
         }
         let end = history.complete_since.min(updated.into());
-        for (_, pattern) in kept
+        for held in kept
             .0
             .keys()
-            .filter(|(right, _)| right.kind == AssetType::Key)
+            .filter(|held| held.right.kind == AssetType::Key)
         {
-            if let Some(key) = key_with_arn(call, pattern)?
+            if let Some(key) = key_with_arn(call, &held.pattern)?
                 && key.record.usage == current.record.usage
                 && UnixMillis::from(key.record.created) < end
                 && (has_moved

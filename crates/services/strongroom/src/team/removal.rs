@@ -4,16 +4,19 @@
 
 use std::collections::BTreeSet;
 
+use strongroom_audit::cloudtrail::session_name;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::strongroom::{
     AssetType, EventTime, HolderType, RemovePrincipalRequest, RemovePrincipalResponse,
 };
+use strongroom_base::UnixMillis;
 use strongroom_base::id::uuid;
 use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
 use strongroom_core::access::grants;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::identity::iam_arn;
 use strongroom_core::request::{self, nested::Nested};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{GrantParty, GrantRecord, KeyRecord};
@@ -25,8 +28,8 @@ use strongroom_store::Table;
 use super::administrators::{Change, require_one_left};
 use super::assets::{describe, may_list};
 use super::holder::Holder;
-use super::iam::{Iam, Step, with_remark};
-use super::{is_on, sessions};
+use super::iam::{Iam, PARTITION, Step, with_remark};
+use super::{is_on, orphans, sessions};
 use crate::permissions::may;
 use crate::question::text_list;
 
@@ -55,6 +58,9 @@ impl Operation for RemovePrincipal {
         let (call, input) = (request.call(), request.input());
         let iam = Iam::new(call)?;
         let _guard = iam.lock().await;
+        if is_on(input.is_single_sign_on) {
+            return remove_person(&iam, input).await;
+        }
         let holder = Holder::find(&iam, HolderType::ALL, input.principal.as_str()).await?;
         holder.require(&iam, "iam:Delete{}")?;
         holder.require(&iam, "iam:Get{}Policy")?;
@@ -79,9 +85,12 @@ impl Operation for RemovePrincipal {
         if holder.kind() == HolderType::User {
             sessions::require_endable(call)?;
         }
-        let notes = match is_on(input.is_dry_run) {
-            true => Vec::new(),
-            false => plan.run(&iam, &holder).await?,
+        let (notes, orphaned) = match is_on(input.is_dry_run) {
+            true => (Vec::new(), None),
+            false => (
+                plan.run(&iam, &holder).await?,
+                orphans::of(call, &members).await?,
+            ),
         };
         Ok(RemovePrincipalResponse {
             arn: holder.arn().into(),
@@ -89,7 +98,7 @@ impl Operation for RemovePrincipal {
             created: EventTime(entity.created.into()),
             holdings: text_list(plan.holdings),
             regions: text_list(Vec::from_iter(plan.regions)),
-            orphaned: None,
+            orphaned,
             notes: text_list(notes),
         })
     }
@@ -149,7 +158,7 @@ impl Plan {
             );
         }
         for (permission, end) in &holder.access_policy().unwrap_or_default().0 {
-            let region = permission.1.split(':').nth(3).unwrap_or_default();
+            let region = permission.region();
             plan.regions.insert(region.to_owned());
             let held = describe(call, permission, *end)?;
             plan.holdings.push(format!(
@@ -198,22 +207,8 @@ impl Plan {
     async fn add_keys(&mut self, call: &Call<'_>, holder: &Holder) -> Result<(), Failure> {
         let (records, account) = (&call.kms.records, call.caller.account);
         let grantee = GrantParty::Identity(account, holder.entity().id.clone());
-        let keys = scan::all(|after, limit| {
-            let Listed { records, next } = records
-                .list_readable::<KeyRecord>(
-                    Table::Keys,
-                    &[account.as_str().as_bytes()],
-                    after,
-                    limit,
-                )?
-                .without_versions();
-            Ok(Listed {
-                records: records.iter().map(KeyName::of).collect(),
-                next,
-            })
-        });
         let may_list_keys = may_list(call, AssetType::Key)?;
-        for name in keys.await? {
+        for name in all_keys(call).await? {
             aside().await;
             self.regions.insert(name.region.to_string());
             if may_list_keys {
@@ -272,6 +267,52 @@ impl Plan {
             false => with_remark(failure, &format!("Done so far: {}.", effects.join("; "))),
         }
     }
+}
+
+/// Ends the sessions of a person who signs in through an identity provider, and so has no user.
+async fn remove_person(
+    iam: &Iam<'_>,
+    input: &RemovePrincipalRequest,
+) -> Result<RemovePrincipalResponse, Failure> {
+    let (call, name) = (iam.call, input.principal.as_str());
+    let arn = iam_arn(
+        PARTITION,
+        &call.caller.account,
+        &format!("user/{}", session_name(name)),
+    );
+    iam.require("iam:DeleteUser", &Thing::Own(&arn, &[]), &arn)?;
+    sessions::end_sign_ins(call, name, is_on(input.is_dry_run)).await?;
+    let regions = all_keys(call)
+        .await?
+        .into_iter()
+        .map(|key| key.region.to_string());
+    let regions = BTreeSet::from_iter(regions.chain([call.region.to_string()]));
+    Ok(RemovePrincipalResponse {
+        arn: name.into(),
+        id: name.into(),
+        created: EventTime(UnixMillis(0)),
+        holdings: text_list(Vec::new()),
+        regions: text_list(Vec::from_iter(regions)),
+        orphaned: None,
+        notes: text_list(Vec::new()),
+    })
+}
+
+/// Returns the account's keys in all Regions.
+async fn all_keys(call: &Call<'_>) -> Result<Vec<KeyName>, Failure> {
+    let leading = [call.caller.account.as_str().as_bytes()];
+    scan::all(|after, limit| {
+        let listed =
+            call.kms
+                .records
+                .list_readable::<KeyRecord>(Table::Keys, &leading, after, limit)?;
+        let Listed { records, next } = listed.without_versions();
+        Ok(Listed {
+            records: records.iter().map(KeyName::of).collect(),
+            next,
+        })
+    })
+    .await
 }
 
 /// Describes the policy of a key if it names `holder`, who may be its only administrator.

@@ -9,6 +9,9 @@ use strongroom_service_ssm::hiding::BY_PATH;
 
 use super::invalid;
 
+/// The action with which an owner gives and reviews the access to a resource.
+pub(super) const SHARE: &str = "strongroom:ShareAccess";
+
 /// One level of access to one type of resource.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Right {
@@ -53,7 +56,7 @@ const READ_PARAMETERS: Right = Right {
 };
 
 /// A narrower right precedes those that include it.
-pub(super) static RIGHTS: [Right; 11] = [
+pub(super) static RIGHTS: [Right; 16] = [
     key_use(
         PermissionLevel::Verify,
         "Verify",
@@ -74,6 +77,11 @@ pub(super) static RIGHTS: [Right; 11] = [
             "kms:ReEncryptTo",
             "kms:Encapsulate",
         ],
+    ),
+    key_use(
+        PermissionLevel::DecryptOnly,
+        "Decrypt",
+        &["kms:Decrypt", "kms:ReEncryptFrom", "kms:Decapsulate"],
     ),
     key_use(
         PermissionLevel::Use,
@@ -163,6 +171,17 @@ pub(super) static RIGHTS: [Right; 11] = [
         ],
         on_key: &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
     },
+    Right {
+        level: PermissionLevel::Delete,
+        sid: "DeleteSecrets",
+        main: &[
+            "secretsmanager:DeleteSecret",
+            "secretsmanager:RestoreSecret",
+        ],
+        auxiliary: &["secretsmanager:DescribeSecret"],
+        on_key: &[],
+        ..READ_SECRETS
+    },
     READ_PARAMETERS,
     Right {
         level: PermissionLevel::List,
@@ -182,6 +201,9 @@ pub(super) static RIGHTS: [Right; 11] = [
         equivalent: &["ssm:DeleteParameter", "ssm:DeleteParameters"],
         on_key: &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
     },
+    share(AssetType::Key, "ShareKeys"),
+    share(AssetType::Secret, "ShareSecrets"),
+    share(AssetType::Parameter, "ShareParameters"),
 ];
 
 impl Right {
@@ -208,15 +230,21 @@ impl Right {
 
     /// Returns the rights that together cover all access to a resource, and do not overlap.
     pub(super) fn broadest(kind: AssetType) -> impl Iterator<Item = &'static Self> {
-        use PermissionLevel::{EncryptOnly, List, Sign, Verify};
+        use PermissionLevel::{Administer, Read, Share, Use, Write};
         RIGHTS.iter().filter(move |right| {
-            right.kind == kind && !matches!(right.level, EncryptOnly | List | Sign | Verify)
+            right.kind == kind && matches!(right.level, Administer | Read | Share | Use | Write)
         })
     }
 
     /// Returns the actions of its statement.
     pub(super) fn actions(&self) -> impl Iterator<Item = &'static str> + use<> {
         self.main.iter().chain(self.auxiliary).copied()
+    }
+
+    /// Returns whether version 0.6.0 knows it. The clients of that version cannot read the others.
+    pub(super) fn is_released(&self) -> bool {
+        use PermissionLevel::{DecryptOnly, Delete, Share};
+        !matches!(self.level, DecryptOnly | Delete | Share)
     }
 
     /// Returns whether it gives all that `other` does.
@@ -244,6 +272,18 @@ pub(super) fn list_action(kind: AssetType) -> &'static str {
         AssetType::Key => "kms:ListKeys",
         AssetType::Secret => "secretsmanager:ListSecrets",
         AssetType::Parameter => "ssm:DescribeParameters",
+    }
+}
+
+const fn share(kind: AssetType, sid: &'static str) -> Right {
+    Right {
+        kind,
+        level: PermissionLevel::Share,
+        sid,
+        main: &[SHARE],
+        auxiliary: &[],
+        equivalent: &[],
+        on_key: &[],
     }
 }
 

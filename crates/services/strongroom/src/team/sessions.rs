@@ -49,3 +49,23 @@ pub(super) async fn end(call: &Call<'_>, user_id: &str) -> Result<Option<String>
         )
     }))
 }
+
+/// Ends the sessions that `person` has started through an identity provider, and those that they started.
+pub(super) async fn end_sign_ins(
+    call: &Call<'_>,
+    person: &str,
+    is_dry_run: bool,
+) -> Result<(), Failure> {
+    let records = &call.kms.records;
+    let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
+    records.require_version(StoreVersion::V4, "Ending a person's sessions", refuse)?;
+    let origin = ended_sessions::origin_of_person(records, call.caller.account, person)?;
+    if call.caller.origin() == Some(&origin) {
+        let message = "You cannot remove yourself. Ask another administrator.";
+        return Err(refuse_with(KmsException::Conflict, message));
+    }
+    match is_dry_run {
+        true => Ok(()),
+        false => ended_sessions::end(records, &[origin].into()).await,
+    }
+}

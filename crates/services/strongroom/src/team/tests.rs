@@ -1,4 +1,5 @@
 mod own;
+mod sharing;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -282,7 +283,7 @@ async fn concurrent_changes_are_all_kept_up_to_the_size_limit() {
     );
     check(
         &results.into_iter().find_map(Result::err).unwrap(),
-        "a prefix such as shop/*",
+        "`strongroom upgrade finalize`",
     );
 }
 
@@ -667,11 +668,18 @@ async fn only_mistyped_actions_are_warned_of() {
 }
 
 #[test]
-fn a_stored_policy_with_every_right_is_still_recognized() {
-    let policy = AccessPolicy::parse(include_str!("stored_policy.json")).unwrap();
+fn the_stored_policies_of_each_release_are_still_recognized() {
+    let has = |policy: &AccessPolicy, right| policy.0.keys().any(|held| held.right == right);
+    let released = AccessPolicy::parse(include_str!("stored_policy.json")).unwrap();
+    let with_givers = AccessPolicy::parse(include_str!("stored_policy_with_givers.json")).unwrap();
+    for right in &RIGHTS {
+        assert_eq!(has(&released, right), right.is_released(), "{}", right.sid);
+        assert!(has(&with_givers, right), "{}", right.sid);
+    }
     assert!(
-        RIGHTS
-            .iter()
-            .all(|right| policy.0.keys().any(|(held, _)| *held == right))
+        with_givers
+            .0
+            .keys()
+            .any(|held| held.giver.owner().is_some())
     );
 }

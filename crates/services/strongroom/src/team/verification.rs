@@ -59,7 +59,7 @@ pub(super) async fn problems(
         problems: BTreeSet::new(),
     };
     for (scope, _) in selections {
-        check.problems.extend(scope.gap(call)?);
+        check.problems.extend(scope.gap());
     }
     let roles = match goal {
         Goal::Access => Vec::new(),
@@ -93,6 +93,37 @@ pub(super) async fn problems(
         }
     }
     Ok(Vec::from_iter(check.problems))
+}
+
+/// Returns what defeats `goal` for the creation of an access key by each of `users` for itself.
+pub(super) async fn of_own_access_key(
+    iam: &Iam<'_>,
+    users: &[Holder],
+    goal: Goal,
+) -> Result<Vec<String>, Failure> {
+    let (mut evaluator, mut problems) = (Evaluator::new(&iam.home, Sight::All)?, Vec::new());
+    for user in users {
+        aside().await;
+        if !user.is_visible(iam)? {
+            problems.push(format!(
+                "A member was not checked: you lack {SIMULATE} on it."
+            ));
+        } else if let (Holder::User(record), Some(actor)) = (user, Actor::of(&iam.home, user)?) {
+            let own = Resource::Own(user.arn(), record.tags.clone());
+            let answer = actor
+                .ask(&mut evaluator, "iam:CreateAccessKey", &own)
+                .await?;
+            let verb = goal.defeat(answer.certainty);
+            problems.extend(verb.map(|verb| {
+                format!(
+                    "{} {verb} create its own access key: {}.",
+                    actor.label, answer.reason
+                )
+            }));
+        }
+    }
+    problems.truncate(PROBLEMS_MAX);
+    Ok(problems)
 }
 
 struct Check<'c> {
@@ -176,7 +207,7 @@ impl Check<'_> {
             if right.level == PermissionLevel::Write {
                 actions.extend(Right::find(right.kind, None)?.main);
             }
-            if right.kind == AssetType::Parameter && scope.is_prefix() {
+            if right.kind == AssetType::Parameter && scope.is_prefix() && !right.on_key.is_empty() {
                 actions.push(BY_PATH);
             }
         }

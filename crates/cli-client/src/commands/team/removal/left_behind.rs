@@ -14,7 +14,7 @@ use crate::table::table;
 use crate::{Failed, output};
 
 /// IAM records its events in this Region.
-const IAM_REGION: &str = "us-east-1";
+pub(super) const IAM_REGION: &str = "us-east-1";
 const PAGE_SIZE: u32 = 500;
 
 const KEY_POLICY: &str = "key policy";

@@ -18,7 +18,8 @@ use crate::team::assets::{Scope, describe};
 use crate::team::holder::Holder;
 use crate::team::iam::Iam;
 use crate::team::listing::written_policies;
-use crate::team::policy::{AccessPolicy, SECRET_TOOLS};
+use crate::team::orphans;
+use crate::team::policy::{AccessPolicy, Giver, Permission, SECRET_TOOLS};
 use crate::team::rights::{RIGHTS, Right};
 
 /// A prefix under which more resources were used is not replaced with their names.
@@ -62,9 +63,23 @@ impl Entry {
         let mut generated = holder.access_policy().unwrap_or_default();
         generated.prune(call.kms.access_time());
         for (permission, end) in &generated.0 {
-            sources.push(Source::Generated(
-                permission.0,
-                describe(call, permission, *end)?,
+            match permission.right.level {
+                PermissionLevel::Share => {
+                    _ = warnings.insert("The use of 'share' was not reviewed.".to_owned())
+                }
+                _ => sources.push(Source::Generated(
+                    permission.right,
+                    describe(call, permission, *end)?,
+                )),
+            }
+        }
+        for orphan in orphans::held_by(call, holder, &|_| true)? {
+            let (holder, owner) = (
+                holder.label(),
+                orphan.given_by.as_ref().map_or("", |name| name.as_str()),
+            );
+            warnings.insert(format!(
+                "{holder} keeps {orphan}, which {owner} shared and no longer holds."
             ));
         }
         sources.extend(
@@ -381,8 +396,12 @@ fn allows(
     arn: &str,
     actions: &BTreeSet<String>,
 ) -> bool {
-    let Some(policy) = AccessPolicy([((right, scope.pattern.clone()), None)].into()).compile()
-    else {
+    let permission = Permission {
+        right,
+        pattern: scope.pattern.clone(),
+        giver: Giver::Unrecorded,
+    };
+    let Some(policy) = AccessPolicy([(permission, None)].into()).compile() else {
         return false;
     };
     let (mut context, service) = (MapContext::new(), arn.split(':').nth(2).unwrap_or_default());

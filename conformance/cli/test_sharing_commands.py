@@ -1,0 +1,159 @@
+"""A team lead shares a folder without any IAM permission, and everybody sees what they have."""
+
+import re
+import subprocess
+from pathlib import Path
+
+import dev_server
+import identity_provider
+import pytest
+from botocore.exceptions import ClientError
+from pages import blocks
+from workstation import Workstation
+
+Variables = dict[str, str]
+
+
+@pytest.fixture
+def me(tmp_path: Path) -> Workstation:
+    me = Workstation(tmp_path)
+    for name in ("billing/db", "billing/api-key", "billing-old/db", "finance/payroll"):
+        me.client("secretsmanager").create_secret(Name=name, SecretString=name)
+    for name in ("lead", "dave"):
+        me.run(f"user add {name}")
+    return me
+
+
+def settings(me: Workstation, user: str) -> Variables:
+    return dict(re.findall(r"^export (\w+)=(.*)$", (me.folder / f"{user}.env").read_text(), re.MULTILINE))
+
+
+def names(me: Workstation, command: str, variables: Variables) -> list[str]:
+    status, output, notes = me.attempt(command, **variables)
+    assert (status, "only those that `allow` gave you" in notes) == (0, True), notes
+    return [line.split()[0] for line in output.decode().splitlines()[1:]]
+
+
+def test_a_lead_shares_reviews_and_revokes(me: Workstation) -> None:
+    lead, dave = settings(me, "lead"), settings(me, "dave")
+    me.run("allow lead --secret billing/* --write --share")
+    assert b"Would add to user/dave" in me.run("allow dave --secret billing/db --dry-run", **lead)
+    me.run("allow dave --secret billing/db --for 8h", **lead)
+    assert names(me, "secret list", dave) == ["billing/db"]
+    assert me.run("secret get billing/db", **dave) == b"billing/db"
+    refusal = me.refused("allow dave --secret billing/api-key --secret finance/payroll", **lead)
+    assert "The secret finance/payroll in us-east-1 lies outside what you may share" in refusal
+    assert names(me, "secret list", dave) == ["billing/db"]
+
+    for variables in (lead, {}):
+        rows = me.json("access --secret billing/db", **variables)["Access"]
+        found = {(row["Principal"], row["Level"], bool(row["LastUse"])) for row in rows if row["Principal"] != "root"}
+        assert {("user/dave", "read", True), ("user/lead", "share", False)} <= found
+    assert b"shared by user/lead" in me.run("access --secret billing/*", **lead)
+    assert me.run("user list", **lead).split() == [b"NAME", b"dave", b"lead"]
+    explain = "explain --action strongroom:ShareAccess --resource billing/db --principal"
+    assert [me.json(f"{explain} {name}")["allowed"] for name in ("lead", "dave")] == [True, False]
+
+    me.run("revoke dave --secret billing/db", **lead)
+    assert "AccessDenied" in me.refused("secret list", **dave)
+
+
+@pytest.mark.parametrize(
+    "command", ["revoke leads --secret billing/* --share", "group leave leads lead", "user remove lead --yes"]
+)
+def test_the_loss_of_a_folder_lists_what_was_shared_with_commands_that_work(me: Workstation, command: str) -> None:
+    for step in ("group add leads", "group join leads lead", "allow leads --secret billing/* --read --share"):
+        me.run(step)
+    me.run("allow dave --secret billing/db", **settings(me, "lead"))
+    notes = me.notes(command)
+    assert "user/dave: secret billing/db (read)" in notes
+    assert "which" in "".join(me.json("access --unused 1d")["Warnings"])
+    [line] = re.findall(r"^  strongroom (revoke .*)$", notes, re.MULTILINE)
+    me.run(line)
+    assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
+
+
+def test_shares_are_revoked_after_a_question_or_an_option(me: Workstation) -> None:
+    for finish in (
+        lambda: me.converse("revoke lead --secret billing/*", ("Revoke them too?", "y\n"))[0],
+        lambda: me.attempt("user remove lead --yes --revoke-shared")[0],
+    ):
+        me.run("allow lead --secret billing/* --read --share")
+        me.run("allow dave --secret billing/db", **settings(me, "lead"))
+        assert finish() == 0
+        assert me.client("iam").list_user_policies(UserName="dave")["PolicyNames"] == []
+
+
+def test_lists_fall_back_to_ones_own_names(me: Workstation) -> None:
+    for name in ("orders", "payroll"):
+        me.run(f"key create --alias {name}")
+    for name in ("/billing/url", "/billing/deep/url", "/finance/url"):
+        me.client("ssm").put_parameter(Name=name, Value="a", Type="String")
+    me.run("allow dave --key orders --secret billing/* --parameter /billing/*")
+    dave = settings(me, "dave")
+    assert names(me, "secret list", dave) == ["billing/api-key", "billing/db"]
+    assert names(me, "parameter list", dave) == ["/billing/deep/url", "/billing/url"]
+    [key] = me.json("key list", **dave)
+    assert (key["Aliases"], key["KeyState"]) == (["alias/orders"], "Enabled")
+    assert me.run("run --prefix billing/ -- printenv db", **dave) == b"billing/db\n"
+    for line, expected in [
+        ("secret get billing/d", b"billing/db\n"),
+        ("encrypt --key ", b"orders\n"),
+        ("parameter get /billing/u", b"/billing/url\n"),
+    ]:
+        assert me.attempt("completions bash --names", f"strongroom {line}".encode(), **dave) == (0, expected, "")
+
+
+def test_a_user_replaces_only_their_own_access_key(me: Workstation) -> None:
+    old = settings(me, "dave")
+    assert "AccessDenied" in me.refused("user rotate-key dave --force", **old)
+    for command in ("group add staff", "group join staff dave", "allow staff --own-access-key"):
+        me.run(command)
+    assert "AccessDenied" in me.refused("user rotate-key lead --force", **old)
+    me.run("user rotate-key dave --force", **old)
+    new = settings(me, "dave")
+    me.run("user rotate-key dave --finish", **new)
+    assert me.attempt("whoami", **old)[0] != 0
+    assert me.attempt("revoke dave --own-access-key")[0] == 1
+    me.run("revoke staff --own-access-key")
+    assert "AccessDenied" in me.refused("user rotate-key dave --force", **new)
+
+
+def test_a_person_who_signs_in_is_removed_like_a_user(me: Workstation) -> None:
+    role = me.run("role add staff --group staff").decode().strip()
+    me.run("allow role/staff --secret billing/*")
+    trust = '{"Statement": {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}}'
+    other = me.client("iam").create_role(RoleName="other", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+
+    def sign_in(email: str, session: str) -> Variables:
+        token = identity_provider.token(f"id-of-{email}", email=email, groups=["staff"])
+        request = {"RoleArn": role, "RoleSessionName": session, "WebIdentityToken": token}
+        return dict(me.client("sts").assume_role_with_web_identity(**request)["Credentials"])
+
+    def is_valid(session: Variables) -> bool:
+        try:
+            return bool(dev_server.client(me.endpoint, "sts", session).get_caller_identity())
+        except ClientError:
+            return False
+
+    alice, renamed = sign_in("alice@example.com", "alice@example.com"), sign_in("Alice@example.com", "laptop")
+    bob = sign_in("bob@example.com", "bob@example.com")
+    chained = dev_server.client(me.endpoint, "sts", alice).assume_role(RoleArn=other, RoleSessionName="other")
+    for session, name in [(alice, "billing/db"), (bob, "billing/api-key")]:
+        dev_server.client(me.endpoint, "secretsmanager", session).get_secret_value(SecretId=name)
+    assert "pass --sso" in me.refused("user remove alice@example.com --yes")
+    assert "no sign-in" in me.refused("user remove alcie@example.com --sso --yes")
+    assert "repeat the command with Alice@example.com" in me.refused("user remove laptop --sso --yes")
+    printed = me.run("user remove alice@example.com --sso --yes").decode()
+    assert ("billing/db" in printed, "billing/api-key" in printed) == (True, False), printed
+    sessions = [alice, renamed, chained["Credentials"], bob, sign_in("alice@example.com", "returned")]
+    assert list(map(is_valid, sessions)) == [False, False, False, True, True]
+
+
+def test_the_guide(tmp_path: Path) -> None:
+    me = Workstation(tmp_path)
+    # Each person's credentials end with their block.
+    steps = [f"({text})\n" if text.startswith(". ./") else text for text in blocks("docs/operations/sharing.md")]
+    printed = subprocess.check_output(["sh", "-ec", "".join(steps)], cwd=me.folder, env=me.environment, text=True)
+    assert "correct horse" in printed and "shared by user/lead" in printed
+    assert me.client("iam").list_user_policies(UserName="dave")["PolicyNames"] == []

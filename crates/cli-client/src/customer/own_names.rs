@@ -1,0 +1,155 @@
+//! Falls back to the caller's own names if it may not list all keys, secrets or parameters.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use strongroom_aws::shape::{self, Shape};
+use strongroom_aws::strongroom::{
+    AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, ListOwnNamesRequest,
+    ListOwnNamesResponse,
+};
+use strongroom_client::{NotDone, Service};
+
+use super::{Asked, Customer, unexpected};
+use crate::{Failed, output};
+
+/// The result of a list.
+pub(crate) enum Listing {
+    /// The items of the service's own list.
+    All(Vec<Value>),
+    /// The names that `allow` gave the caller. A key's name is an alias, with its ARN beside it.
+    Own(Vec<OwnName>),
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct OwnName {
+    pub name: String,
+    pub key_arn: Option<String>,
+}
+
+impl Listing {
+    /// Tells the user if the list has only their own names.
+    pub(crate) fn noted(self, kind: AssetType) -> Self {
+        if let Self::Own(_) = self {
+            output::note(&format!(
+                "strongroom: you may not list all {}s, so these are only those that `allow` gave you",
+                kind.as_str()
+            ));
+        }
+        self
+    }
+
+    /// Returns the items, of which the caller's own have only their name, as `member`.
+    pub(crate) fn into_items(self, member: &str) -> Vec<Value> {
+        match self {
+            Self::All(items) => items,
+            Self::Own(names) => names
+                .into_iter()
+                .map(|own| Value::from_iter([(member, own.name)]))
+                .collect(),
+        }
+    }
+}
+
+impl Customer {
+    /// As [`Self::list_pages`], with the caller's own names that begin with `start` after a denial.
+    pub(crate) fn list_or_own(
+        &mut self,
+        (operation, member): (&str, &str),
+        input: Value,
+        tokens: [&str; 2],
+        (kind, start): (AssetType, &str),
+    ) -> Result<Listing, Failed> {
+        match self.try_list(operation, member, input, tokens, usize::MAX) {
+            Ok(items) => Ok(Listing::All(items)),
+            Err(error) => self.own_after(&error, operation, kind, start),
+        }
+    }
+
+    /// Returns the caller's own names if `error` is a denial and it has any of this kind.
+    pub(crate) fn own_after(
+        &mut self,
+        error: &NotDone,
+        operation: &str,
+        kind: AssetType,
+        start: &str,
+    ) -> Result<Listing, Failed> {
+        let (failure, service) = (
+            self.explained(error, &Asked::of(operation)),
+            self.settings.service,
+        );
+        let is_denial =
+            matches!(error, NotDone::Refused { code, .. } if code.starts_with("AccessDenied"));
+        if !is_denial || self.switch_to(Service::STRONGROOM).is_err() {
+            return Err(failure);
+        }
+        let names = self.own_names(kind, start);
+        self.use_service(service)?;
+        names?.map(Listing::Own).ok_or(failure)
+    }
+
+    fn own_names(&mut self, kind: AssetType, start: &str) -> Result<Option<Vec<OwnName>>, Failed> {
+        let request = DescribeOwnAccessRequest {
+            resource: None,
+            actions: None,
+        };
+        // AWS has no such operation.
+        let Ok(own) = self.call_shape::<DescribeOwnAccessResponse>("DescribeOwnAccess", &request)
+        else {
+            return Ok(None);
+        };
+        let permissions = own.permissions.0.iter().filter(|held| held.kind == kind);
+        let held = BTreeSet::from_iter(
+            permissions.map(|held| (held.name.as_str(), held.pattern.as_str())),
+        );
+        let mut names = BTreeSet::new();
+        for (name, pattern) in &held {
+            match name.strip_suffix('*') {
+                None => names.extend([OwnName {
+                    name: (*name).to_owned(),
+                    key_arn: (kind == AssetType::Key).then(|| (*pattern).to_owned()),
+                }]),
+                Some(folder) if folder.starts_with(start) || start.starts_with(folder) => {
+                    names.extend(self.names_below(kind, name)?);
+                }
+                Some(_) => {}
+            }
+        }
+        names.retain(|own| own.name.starts_with(start));
+        Ok((!held.is_empty()).then(|| Vec::from_iter(names)))
+    }
+
+    fn names_below(&mut self, kind: AssetType, prefix: &str) -> Result<Vec<OwnName>, Failed> {
+        let (mut request, mut names) = (
+            ListOwnNamesRequest {
+                kind,
+                prefix: prefix.into(),
+                marker: None,
+            },
+            Vec::new(),
+        );
+        loop {
+            let page: ListOwnNamesResponse = self.call_shape("ListOwnNames", &request)?;
+            names.extend(page.names.0.into_iter().map(|name| OwnName {
+                name: name.into_string(),
+                key_arn: None,
+            }));
+            request.marker = page.next_marker;
+            if request.marker.is_none() {
+                return Ok(names);
+            }
+        }
+    }
+
+    fn call_shape<Response: Shape>(
+        &mut self,
+        operation: &str,
+        request: &impl Shape,
+    ) -> Result<Response, Failed> {
+        let output = self.call(
+            &Asked::of(operation),
+            &serde_json::from_slice(&shape::encode(request))?,
+        )?;
+        shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected())
+    }
+}

@@ -1,0 +1,713 @@
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use strongroom_core::identity::Caller;
+use strongroom_store::{Marker, StoreVersion};
+use strongroom_workbench::all_at_once;
+
+use super::{PARAMETERS, SECRETS, Team, check};
+
+const HOUR: u64 = 3600;
+const SECRET_ARN: &str = "arn:aws:secretsmanager:us-east-1:000000000000:secret";
+
+impl Team {
+    /// Adds the user lead, who owns the secrets in `shop/*` and may write them.
+    async fn with_lead() -> Self {
+        let team = Self::new().await;
+        team.finalize().await;
+        team.add("user", "lead").await;
+        team.give("lead", "secret shop/*", "write share", None)
+            .await;
+        team
+    }
+
+    async fn finalize(&self) {
+        let records = &self.bench.kms.records;
+        let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V4));
+        records.commit(finalized.unwrap()).await.unwrap();
+    }
+
+    async fn add(&self, kind: &str, name: &str) {
+        self.root("AddPrincipal", json!({"Type": kind, "Name": name}))
+            .await;
+    }
+
+    async fn give(&self, holder: &str, resource: &str, levels: &str, seconds: Option<u64>) {
+        self.root("AllowAccess", request(holder, resource, levels, seconds))
+            .await;
+    }
+
+    async fn as_lead(&self, operation: &str, input: Value) -> Result<Value, String> {
+        self.call(&self.bench.user("lead"), operation, input).await
+    }
+
+    async fn share(
+        &self,
+        resource: &str,
+        levels: &str,
+        seconds: Option<u64>,
+    ) -> Result<Value, String> {
+        self.as_lead("AllowAccess", request("dave", resource, levels, seconds))
+            .await
+    }
+
+    async fn reads(&self, name: &str) -> bool {
+        self.can("secretsmanager:GetSecretValue", json!({"SecretId": name}))
+            .await
+    }
+
+    async fn role_session(&self) -> Caller {
+        self.bench
+            .caller_of(self.assume(&self.bench.user("lead"), "session").await)
+    }
+}
+
+/// `resource` is a type and a name, and `levels` are separated by spaces.
+fn request(holder: &str, resource: &str, levels: &str, seconds: Option<u64>) -> Value {
+    let (kind, name) = resource.split_once(' ').unwrap();
+    let resources = levels.split(' ').map(|level| {
+        json!({"Type": kind, "Name": name, "Level": Some(level).filter(|level| !level.is_empty())})
+    });
+    json!({"Principal": holder, "Resources": Vec::from_iter(resources), "DurationSeconds": seconds, "Future": true})
+}
+
+#[tokio::test]
+async fn nobody_can_use_more_than_an_administrator_gave_to_an_owner() {
+    const HOLDERS: [&str; 6] = ["dave", "erin", "lead", "keeper", "staff", "reader"];
+    let team = Team::new().await;
+    team.finalize().await;
+    for (kind, name) in [
+        ("user", "erin"),
+        ("user", "lead"),
+        ("user", "keeper"),
+        ("group", "staff"),
+        ("group", "leads"),
+    ] {
+        team.add(kind, name).await;
+    }
+    for (group, user) in [
+        ("staff", "lead"),
+        ("staff", "keeper"),
+        ("staff", "erin"),
+        ("leads", "lead"),
+    ] {
+        team.root("AddGroupMember", json!({"Group": group, "User": user}))
+            .await;
+    }
+    let trust = json!({"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}});
+    team.iam(
+        "CreateRole",
+        &[
+            ("RoleName", "reader"),
+            ("AssumeRolePolicyDocument", &trust.to_string()),
+        ],
+    )
+    .await;
+    let other = team.root("kms:CreateKey", json!({})).await["KeyMetadata"]["Arn"].take();
+    // The lead's access ends, and the keeper's has a gap.
+    team.give("leads", "secret shop/*", "read share", Some(HOUR))
+        .await;
+    team.give("leads", "secret shopping/db", "write", Some(HOUR))
+        .await;
+    team.give("keeper", "key orders", "encrypt-only share", None)
+        .await;
+    team.give("keeper", "parameter /shop/*", "write share", None)
+        .await;
+    let gap = json!([{"Effect": "Deny", "Action": "ssm:PutParameter", "Resource": "arn:aws:ssm:*:*:parameter/shop/d*"}]);
+    team.bench.user_with("keeper", gap).await;
+    let blob = team
+        .root(
+            "kms:Encrypt",
+            json!({"KeyId": team.key, "Plaintext": "eA=="}),
+        )
+        .await["CiphertextBlob"]
+        .take();
+    let mut resources = Vec::from(
+        [
+            "key orders",
+            "secret shop/*",
+            "secret shopping/*",
+            "parameter /shop/*",
+            "parameter /*",
+        ]
+        .map(str::to_owned),
+    );
+    resources.extend([
+        format!("key {}", team.key),
+        format!("key {}", other.as_str().unwrap()),
+    ]);
+    resources.extend(SECRETS.map(|name| format!("secret {name}")));
+    resources.extend(PARAMETERS.map(|name| format!("parameter {name}")));
+    let mut state = 0x5eed_u32;
+    let mut random = |count: usize| {
+        state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+        (state >> 16) as usize % count
+    };
+    let (mut elapsed, mut accepted, mut shared_uses) = (0, 0, 0);
+    for round in 0..24 {
+        let mut callers =
+            Vec::from(["dave", "erin", "lead", "keeper"].map(|name| team.bench.user(name)));
+        callers.push(team.role_session().await);
+        let changes = Vec::from_iter((0..40).map(|_| {
+            let resource = &resources[random(resources.len())];
+            let levels: &[_] = match resource.starts_with("key") {
+                true => &[
+                    "use",
+                    "encrypt-only",
+                    "encrypt-only",
+                    "decrypt-only",
+                    "administer",
+                    "share",
+                ],
+                false => &["read", "read", "read", "write", "write", "list", "share"],
+            };
+            let seconds = [None, Some(60), Some(900), Some(HOUR), Some(2 * HOUR)][random(5)];
+            // Nobody revokes from an owner, so that the owners stay active.
+            let (operation, holder) = match random(8) {
+                0 => (
+                    "RevokeAccess",
+                    ["dave", "erin", "staff", "reader"][random(4)],
+                ),
+                _ => ("AllowAccess", HOLDERS[random(HOLDERS.len())]),
+            };
+            let input = request(holder, resource, levels[random(levels.len())], seconds);
+            (
+                &callers[[0, 1, 2, 2, 2, 3, 3, 3, 4][random(9)]],
+                operation,
+                input,
+            )
+        }));
+        let calls = changes
+            .into_iter()
+            .map(|(caller, operation, input)| team.call(caller, operation, input));
+        accepted += all_at_once(calls).await.iter().flatten().count();
+        let key = if round % 2 == 0 {
+            other.clone()
+        } else {
+            team.key.as_str().into()
+        };
+        team.root(
+            "kms:UpdateAlias",
+            json!({"AliasName": "alias/orders", "TargetKeyId": key}),
+        )
+        .await;
+        team.root(
+            "secretsmanager:UpdateSecret",
+            json!({"SecretId": SECRETS[random(4)], "KmsKeyId": key, "SecretString": "z"}),
+        )
+        .await;
+        team.bench.run(Duration::from_secs(200)).await;
+        elapsed += 200;
+        for caller in &callers {
+            let is_lead = caller.arn.ends_with("/lead");
+            let data_key = |key: &Value| json!({"KeyId": key, "KeySpec": "AES_256"});
+            let mut uses = vec![
+                (
+                    "kms:GenerateDataKey",
+                    data_key(&team.key.as_str().into()),
+                    true,
+                ),
+                ("kms:GenerateDataKey", data_key(&other), false),
+                ("kms:Decrypt", json!({"CiphertextBlob": blob}), false),
+                ("kms:EnableKey", json!({"KeyId": team.key}), false),
+                ("secretsmanager:ListSecrets", json!({}), false),
+                ("ssm:DescribeParameters", json!({}), false),
+                (
+                    "ssm:GetParametersByPath",
+                    json!({"Path": "/", "Recursive": true}),
+                    false,
+                ),
+            ];
+            for name in SECRETS {
+                let (is_shared, is_leads) =
+                    (name.starts_with("shop/"), is_lead && name == "shopping/db");
+                let (read, write) = (
+                    json!({"SecretId": name}),
+                    json!({"SecretId": name, "SecretString": "y"}),
+                );
+                uses.push((
+                    "secretsmanager:GetSecretValue",
+                    read,
+                    elapsed < HOUR && (is_shared || is_leads),
+                ));
+                uses.push((
+                    "secretsmanager:PutSecretValue",
+                    write,
+                    elapsed < HOUR && is_leads,
+                ));
+            }
+            for name in PARAMETERS {
+                uses.push((
+                    "ssm:GetParameter",
+                    json!({"Name": name}),
+                    name == "/shop/db",
+                ));
+                uses.push(("ssm:PutParameter", team.parameter(name), false));
+            }
+            for (action, input, is_within) in uses {
+                match team.call(caller, action, input.clone()).await {
+                    Ok(_) => assert!(
+                        is_within,
+                        "round {round}: {} may {action} {input}",
+                        caller.arn
+                    ),
+                    Err(error) => {
+                        check(&error, "AccessDenied");
+                        continue;
+                    }
+                }
+                shared_uses += usize::from(caller.arn.ends_with("/dave"));
+            }
+        }
+    }
+    assert!(
+        accepted > 40 && shared_uses > 10,
+        "{accepted} changes, {shared_uses} uses"
+    );
+}
+
+#[tokio::test]
+async fn a_refusal_names_what_lies_outside_and_changes_nothing() {
+    let team = Team::with_lead().await;
+    team.give("lead", "parameter /shop/*", "read share", Some(HOUR))
+        .await;
+    team.give("lead", "key orders", "use", None).await;
+    for (resource, levels, seconds, expected) in [
+        (
+            "secret shopping/db",
+            "read",
+            None,
+            "The secret shopping/db in us-east-1 lies outside",
+        ),
+        (
+            "secret shopping/none",
+            "read",
+            None,
+            "The secret shopping/none in us-east-1 lies outside",
+        ),
+        (
+            "key orders",
+            "use",
+            None,
+            "The key orders in us-east-1 lies outside",
+        ),
+        (
+            "key ordres",
+            "use",
+            None,
+            "The key ordres in us-east-1 lies outside",
+        ),
+        ("parameter /shop", "read", Some(60), "lies outside"),
+        (
+            "secret shop/db",
+            "read share",
+            None,
+            "Only an administrator can give 'share'",
+        ),
+        (
+            "secret shop/db",
+            "read list",
+            None,
+            "Only an administrator can give 'list'",
+        ),
+        (
+            "secret shop/db",
+            "read delete",
+            None,
+            "You cannot give 'delete' on shop/db",
+        ),
+        (
+            "parameter /shop/db",
+            "write",
+            Some(60),
+            "You cannot give 'write' on /shop/db",
+        ),
+        (
+            "parameter /shop/db",
+            "read",
+            None,
+            "Your own 'read' on /shop/db ends at",
+        ),
+        (
+            "parameter /shop/db",
+            "read",
+            Some(HOUR + 1),
+            "Your own 'read' on /shop/db ends at",
+        ),
+    ] {
+        check(
+            &team.share(resource, levels, seconds).await.unwrap_err(),
+            expected,
+        );
+    }
+    let own = request("lead", "secret shop/db", "read", None);
+    check(
+        &team.as_lead("AllowAccess", own).await.unwrap_err(),
+        "with yourself",
+    );
+    let (lead, input) = (
+        team.bench.user("lead"),
+        request("dave", "secret shop/db", "read", None),
+    );
+    let abroad = team
+        .bench
+        .json_with(&lead, "eu-west-1", &crate::SERVICE, "AllowAccess", &input);
+    check(
+        &abroad.await.unwrap_err().message.unwrap(),
+        "in eu-west-1 lies outside",
+    );
+    assert_eq!(team.dave().await["Permissions"], json!([]));
+    team.share("parameter /shop/db", "read", Some(HOUR - 1))
+        .await
+        .unwrap();
+    assert_eq!(team.dave().await["Permissions"][0]["GivenBy"], "user/lead");
+}
+
+#[tokio::test]
+async fn an_owner_cannot_share_around_a_restriction_of_its_own() {
+    let team = Team::with_lead().await;
+    let (read, admin) = (
+        "secretsmanager:GetSecretValue",
+        format!("{SECRET_ARN}:shop/db-admin-*"),
+    );
+    let deny = |action: &str, resource: &str, condition: Value| json!([{"Effect": "Deny", "Action": action, "Resource": resource, "Condition": condition}]);
+    let always = || json!({"StringEquals": {"aws:username": "lead"}});
+    // Whether the folder, shop/db-admin and shop/db can be shared.
+    for (statements, expected) in [
+        (deny(read, &admin, always()), [false, false, true]),
+        (
+            deny(read, &format!("{SECRET_ARN}:shop/future/*"), always()),
+            [false, true, true],
+        ),
+        (
+            deny(read, &format!("{SECRET_ARN}:shopping/*"), always()),
+            [true; 3],
+        ),
+        (
+            deny("strongroom:ShareAccess", &admin, always()),
+            [false, false, true],
+        ),
+        (deny("strongroom:AllowAccess", "*", always()), [false; 3]),
+        (deny("kms:Decrypt", &team.key, always()), [false; 3]),
+        (
+            deny(
+                read,
+                "*",
+                json!({"StringEquals": {"secretsmanager:VersionStage": "AWSPREVIOUS"}}),
+            ),
+            [false; 3],
+        ),
+        (
+            deny(
+                read,
+                "*",
+                json!({"StringEquals": {"aws:ResourceTag/class": "top"}}),
+            ),
+            [false, true, true],
+        ),
+        (
+            deny(
+                "*",
+                "*",
+                json!({"DateGreaterThan": {"aws:CurrentTime": "2100-01-01T00:00:00Z"}}),
+            ),
+            [false; 3],
+        ),
+        (
+            deny(
+                "*",
+                "*",
+                json!({"DateLessThan": {"aws:CurrentTime": "2001-01-01T00:00:00Z"}}),
+            ),
+            [true; 3],
+        ),
+        (
+            deny(
+                "*",
+                "*",
+                json!({"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}),
+            ),
+            [true; 3],
+        ),
+        (
+            json!([{"Effect": "Deny", "Action": read, "NotResource": admin}]),
+            [false, true, false],
+        ),
+    ] {
+        team.bench.user_with("lead", statements.clone()).await;
+        for (name, expected) in ["shop/*", "shop/db-admin", "shop/db"]
+            .into_iter()
+            .zip(expected)
+        {
+            let mut input = request("dave", &format!("secret {name}"), "read", None);
+            input["DryRun"] = true.into();
+            let result = team.as_lead("AllowAccess", input).await;
+            assert_eq!(
+                result.is_ok(),
+                expected,
+                "{name} under {statements}: {result:?}"
+            );
+        }
+    }
+    team.iam(
+        "DeleteUserPolicy",
+        &[("UserName", "lead"), ("PolicyName", "p")],
+    )
+    .await;
+    // A resource's policy binds the recipient too, unless it singles out the owner.
+    let stage = json!({"StringEquals": {"secretsmanager:VersionStage": "AWSPREVIOUS"}});
+    for (principal, expected) in [(team.bench.user("lead").arn, false), ("*".to_owned(), true)] {
+        let statement = json!({"Effect": "Deny", "Principal": {"AWS": principal}, "Action": read, "Resource": "*", "Condition": stage});
+        let policy = json!({"Version": "2012-10-17", "Statement": statement}).to_string();
+        team.root(
+            "secretsmanager:PutResourcePolicy",
+            json!({"SecretId": "shop/db", "ResourcePolicy": policy}),
+        )
+        .await;
+        assert_eq!(
+            team.share("secret shop/*", "read", None).await.is_ok(),
+            expected
+        );
+    }
+    let boundary = (
+        "PermissionsBoundary",
+        "arn:aws:iam::aws:policy/SecretsManagerReadWrite",
+    );
+    team.iam(
+        "PutUserPermissionsBoundary",
+        &[("UserName", "lead"), boundary],
+    )
+    .await;
+    check(
+        &team
+            .share("secret shop/db", "read", None)
+            .await
+            .unwrap_err(),
+        "AccessDenied",
+    );
+}
+
+#[tokio::test]
+async fn neither_a_wildcard_nor_a_shared_permission_can_be_passed_on() {
+    let team = Team::with_lead().await;
+    let wide = json!([{"Effect": "Allow", "NotAction": "iam:*", "Resource": "*"}]);
+    let power = team.bench.user_with("power", wide).await;
+    for operation in ["AllowAccess", "RevokeAccess"] {
+        let result = team
+            .call(
+                &power,
+                operation,
+                request("lead", "secret shop/*", "write", None),
+            )
+            .await;
+        check(&result.unwrap_err(), "iam:GetUserPolicy");
+    }
+    team.give("dave", "secret shop/*", "share", None).await;
+    team.share("secret shop/*", "write", None).await.unwrap();
+    let (dave, onward) = (
+        team.bench.user("dave"),
+        request("power", "secret shop/db", "read", None),
+    );
+    check(
+        &team.call(&dave, "AllowAccess", onward).await.unwrap_err(),
+        "no administrator has given you",
+    );
+    // Nor does an owner remove another owner, or a Deny.
+    team.as_lead("RevokeAccess", request("dave", "secret shop/*", "", None))
+        .await
+        .unwrap();
+    assert_eq!(team.dave().await["Permissions"][0]["Level"], "share");
+    let edited = r#"{"Statement": [{"Effect": "Deny", "Action": "*", "Resource": "*"}]}"#;
+    team.iam(
+        "PutUserPolicy",
+        &[
+            ("UserName", "dave"),
+            ("PolicyName", "strongroom-access"),
+            ("PolicyDocument", edited),
+        ],
+    )
+    .await;
+    check(
+        &team
+            .share("secret shop/db", "read", None)
+            .await
+            .unwrap_err(),
+        "edited by hand",
+    );
+}
+
+#[tokio::test]
+async fn an_owner_learns_nothing_about_other_resources() {
+    let team = Team::with_lead().await;
+    team.give("dave", "secret shopping/db", "read", None).await;
+    team.give("dave", "parameter /shopping/db", "read", Some(1))
+        .await;
+    assert!(team.reads("shopping/db").await);
+    team.bench.run(Duration::from_secs(2)).await;
+    let mut answers = vec![team.share("secret shop/db", "read", None).await.unwrap()];
+    assert!(team.reads("shop/db").await);
+    let question = |name: &str| json!({"Resource": {"Type": "secret", "Name": name}});
+    for (operation, input) in [
+        ("ListEffectiveAccess", question("shop/db")),
+        ("ListResourceUses", question("shop/*")),
+        ("ListPrincipals", json!({})),
+        ("RevokeAccess", request("dave", "secret shop/db", "", None)),
+    ] {
+        answers.push(team.as_lead(operation, input).await.unwrap());
+    }
+    for answer in answers.iter().map(Value::to_string) {
+        check(&answer, "user/dave");
+        assert!(!answer.contains("shopping"), "{answer}");
+    }
+    for (operation, input) in [
+        ("ListEffectiveAccess", question("shopping/db")),
+        ("ListEffectiveAccess", json!({"Principal": "dave"})),
+        ("ListResourceUses", question("shopping/db")),
+        ("ListUnusedAccess", json!({"StartTime": 0})),
+        (
+            "RevokeAccess",
+            request("dave", "secret shopping/db", "", None),
+        ),
+    ] {
+        check(
+            &team.as_lead(operation, input).await.unwrap_err(),
+            "AccessDenied",
+        );
+    }
+    assert!(team.reads("shopping/db").await && !team.reads("shop/db").await);
+}
+
+#[tokio::test]
+async fn what_a_former_owner_shared_is_listed_and_can_be_revoked_alone() {
+    let team = Team::with_lead().await;
+    team.give("dave", "secret shop/db", "read", None).await;
+    for (name, level) in [
+        ("secret shop/db", "read"),
+        ("secret shop/db-admin", "write"),
+    ] {
+        team.share(name, level, None).await.unwrap();
+    }
+    team.give("lead", "secret shop/*", "read", None).await;
+    let orphaned = |answer: &Value| {
+        Vec::from_iter(
+            answer["Orphaned"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|held| held["Name"].clone()),
+        )
+    };
+    let narrowed = team
+        .root(
+            "RevokeAccess",
+            request("lead", "secret shop/*", "write", None),
+        )
+        .await;
+    assert_eq!(orphaned(&narrowed), ["shop/db-admin"]);
+    let removed = team
+        .root("RemovePrincipal", json!({"Principal": "lead"}))
+        .await;
+    assert_eq!(orphaned(&removed), ["shop/db", "shop/db-admin"]);
+    for name in ["secret shop/db", "secret shop/db-admin"] {
+        let mut input = request("dave", name, "", None);
+        input["SharedBy"] = removed["Id"].clone();
+        team.root("RevokeAccess", input).await;
+    }
+    assert!(team.reads("shop/db").await && !team.reads("shop/db-admin").await);
+}
+
+#[tokio::test]
+async fn a_principal_holds_a_hundred_permissions_and_expired_ones_make_room() {
+    let team = Team::with_lead().await;
+    let share = async |number: u64| {
+        let name = format!("secret shop/payments/production/database-credentials-{number}");
+        team.share(&name, "write", Some(60 + number)).await
+    };
+    let mut count = 0;
+    let refusal = loop {
+        match share(count).await {
+            Ok(_) => count += 1,
+            Err(refusal) => break refusal,
+        }
+    };
+    assert!(count >= 100, "{count}");
+    check(&refusal, "a prefix such as shop/*");
+    team.bench.run(Duration::from_secs(65)).await;
+    share(count).await.unwrap();
+}
+
+#[tokio::test]
+async fn later_levels_wait_for_the_upgrade_and_earlier_policies_stay_usable() {
+    let team = Team::new().await;
+    team.give("dave", "secret shop/db", "read", None).await;
+    let before = team.dave().await;
+    assert_eq!(before["Permissions"][0].get("GivenBy"), None);
+    let refused = team
+        .call(
+            &team.bench.root(),
+            "AllowAccess",
+            request("dave", "secret shop/*", "share", None),
+        )
+        .await;
+    check(&refused.unwrap_err(), "`strongroom upgrade finalize`");
+    team.finalize().await;
+    team.give("dave", "secret shop/*", "delete", None).await;
+    team.give("dave", "key orders", "decrypt-only", None).await;
+    let blob = team
+        .root(
+            "kms:Encrypt",
+            json!({"KeyId": team.key, "Plaintext": "eA=="}),
+        )
+        .await["CiphertextBlob"]
+        .take();
+    for (action, input, expected) in [
+        ("kms:Decrypt", json!({"CiphertextBlob": blob}), true),
+        (
+            "kms:Encrypt",
+            json!({"KeyId": team.key, "Plaintext": "eA=="}),
+            false,
+        ),
+        (
+            "secretsmanager:GetSecretValue",
+            json!({"SecretId": "shop/db"}),
+            true,
+        ),
+        (
+            "secretsmanager:GetSecretValue",
+            json!({"SecretId": "shop/db-admin"}),
+            false,
+        ),
+        (
+            "secretsmanager:DeleteSecret",
+            json!({"SecretId": "shop/db", "ForceDeleteWithoutRecovery": true}),
+            false,
+        ),
+        (
+            "secretsmanager:DeleteSecret",
+            json!({"SecretId": "shopping/db"}),
+            false,
+        ),
+        (
+            "secretsmanager:DeleteSecret",
+            json!({"SecretId": "shop/db"}),
+            true,
+        ),
+        (
+            "secretsmanager:RestoreSecret",
+            json!({"SecretId": "shop/db"}),
+            true,
+        ),
+    ] {
+        assert_eq!(
+            team.can(action, input.clone()).await,
+            expected,
+            "{action} {input}"
+        );
+    }
+    team.root(
+        "RevokeAccess",
+        request("dave", "secret shop/db", "read", None),
+    )
+    .await;
+    assert!(!team.reads("shop/db").await);
+}
