@@ -190,6 +190,9 @@ pub(crate) struct Vault {
     /// The Region of the sessions of those roles.
     #[serde(default, deserialize_with = "region")]
     region: Option<Region>,
+    /// The audiences that only its logins accept.
+    #[serde(default)]
+    audiences: Vec<String>,
 }
 
 impl Vault {
@@ -198,6 +201,7 @@ impl Vault {
         VaultLogins {
             account: self.account,
             region: self.region.clone(),
+            audiences: self.audiences.clone(),
         }
     }
 }

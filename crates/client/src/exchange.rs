@@ -56,6 +56,16 @@ impl Exchange<'_> {
     /// Sends the request on a new connection, and waits up to `limit` for the whole response.
     /// A GET is repeated after a transient failure. A form is not, because its code is valid once.
     pub async fn send(self, limit: Duration) -> Result<Response<Bytes>, ExchangeError> {
+        self.send_as("application/x-www-form-urlencoded", limit)
+            .await
+    }
+
+    /// As [`Self::send`], with a body of another `content_type` in place of the form.
+    pub async fn send_as(
+        self,
+        content_type: &'static str,
+        limit: Duration,
+    ) -> Result<Response<Bytes>, ExchangeError> {
         let origin =
             secure_origin(self.url).map_err(|reason| invalid(format!("the URL {reason}")))?;
         let origin: Uri = origin.parse().map_err(invalid)?;
@@ -66,7 +76,7 @@ impl Exchange<'_> {
         if self.form.is_some() {
             request = request
                 .method(Method::POST)
-                .header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+                .header(CONTENT_TYPE, content_type);
         }
         if let Some(authorization) = &self.authorization {
             let mut value = HeaderValue::from_str(authorization.expose()).map_err(invalid)?;

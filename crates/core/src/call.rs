@@ -104,8 +104,10 @@ pub struct Call<'c> {
     /// Decides in place of the caller's IAM permissions on a user, group or role. Only the call by
     /// which an owner shares a resource has one; no request can set it.
     pub delegation: Option<&'c (dyn Fn() -> Result<(), Failure> + Sync)>,
-    /// The earlier version that a call of the Vault port uses in place of the key that it names.
-    pub earlier_version: Option<u32>,
+    /// The version that a call of the Vault port uses of a key that is not symmetric.
+    pub key_version: Option<u32>,
+    /// The audiences that only the Vault port accepts, if the call is one of its logins.
+    pub vault_audiences: Option<&'c [String]>,
     /// Whom the token of an unsigned request vouches for, once it is verified.
     pub web_identity: OnceLock<Arc<WebIdentity>>,
     /// When the code was verified that the request brings of its caller's device, if it brings one.
@@ -168,7 +170,8 @@ impl<'c> Call<'c> {
             input,
             is_dry_run: false,
             delegation: None,
-            earlier_version: None,
+            key_version: None,
+            vault_audiences: None,
             web_identity: OnceLock::new(),
             second_factor: OnceLock::new(),
             shown_grants: OnceLock::new(),

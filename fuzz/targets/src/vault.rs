@@ -73,6 +73,7 @@ fn check_route(route: Route) {
             | KvRoute::Patch(name)
             | KvRoute::Destroy(name)
             | KvRoute::Configure(name)
+            | KvRoute::PatchMetadata(name)
             | KvRoute::Remove(name)
             | KvRoute::Undelete(name),
         ) => name,

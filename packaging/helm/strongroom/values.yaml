@@ -149,6 +149,8 @@ console:
 # The port for clients of Vault and OpenBao.
 vault:
   enabled: false
+  # Audiences that only its logins accept, such as that of the default tokens of pods.
+  audiences: []
 
 s3:
   enabled: false

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use minicbor::{Decode, Encode};
+use strongroom_aws::error::KmsException;
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
-use strongroom_core::failure::Failure;
+use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::keys::multi_region::{related, replicate};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, KeyName, wire_state};
@@ -21,7 +22,7 @@ use strongroom_core::storage::scan;
 use strongroom_core::threads::locks::LockClass;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_certificates::acm_pca::authority_of_key;
-use strongroom_store::{Cursor, Expect, Table};
+use strongroom_store::{Cursor, Expect, StoreVersion, Table};
 
 /// Locks a key ID, so that two Regions cannot both recover a primary.
 const RECOVERY_LOCK: LockClass = LockClass("operators:key-recovery");
@@ -177,7 +178,7 @@ impl SavedKey {
             ));
         }
         let record = with_materials(kms, key.record.clone(), &missing).await?;
-        if record.spec != KeySpec::SymmetricDefault && record.materials.len() > 1 {
+        if record.spec != KeySpec::SymmetricDefault && record.permanent_materials().count() > 1 {
             return refuse(
                 "other material was imported into this key; use the backup's on a restored copy",
             );
@@ -290,6 +291,10 @@ fn put(
     expect: Expect,
     record: &KeyRecord,
 ) -> Result<Changes, Failure> {
+    if record.used_materials().count() > record.permanent_materials().count() {
+        let refuse = |text: String| refuse_with(KmsException::UnsupportedOperation, text);
+        records.require_version(StoreVersion::V4, "A rotated signing or HMAC key", refuse)?;
+    }
     let owner = MaterialOwnerRecord {
         account: record.account,
         key: record.id.clone(),

@@ -275,7 +275,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
                     .parse()
                     .map_err(|_| "the default account is invalid")?,
             ),
-            region: None,
+            ..VaultLogins::default()
         },
         pki: arguments.pki.clone(),
         disks: arguments.disks.clone(),

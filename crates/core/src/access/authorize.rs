@@ -345,7 +345,8 @@ impl<'r> Asking<'r, '_> {
             }
             Target::Key { reference, naming } => {
                 let key = self.key_of(&self.reference(reference, naming)?)?;
-                match self.call.earlier_version {
+                let is_earlier = |version: &u32| *version < super::key_versions::first(&key);
+                match self.call.key_version.filter(is_earlier) {
                     None => Ok(Resource::Key(key)),
                     Some(version) => self.version_of(key, reference, version).map(Resource::Key),
                 }

@@ -1,7 +1,8 @@
 //! The earlier versions of an imported transit key that signs or computes HMACs.
 //!
-//! Each version is a KMS key of its own, with the alias `NAME/-vN`, and `NAME` is the latest. On the
-//! Vault port, that named key governs them all: its permissions and its state decide.
+//! Each imported version is a KMS key of its own, with the alias `NAME/-vN`, and `NAME` is the latest.
+//! On the Vault port, that named key governs them all: its permissions and its state decide. Versions
+//! that a rotation adds are materials of the named key.
 
 use std::sync::Arc;
 
@@ -22,6 +23,11 @@ pub fn number(key: &Key) -> Option<u32> {
     }
     let tag = record.tags.iter().find(|tag| tag.key == VERSION_TAG)?;
     tag.value.parse().ok()
+}
+
+/// Returns the number of the first version that `key` holds itself.
+pub fn first(key: &Key) -> u32 {
+    number(key).unwrap_or(1).clamp(1, VERSIONS_MAX)
 }
 
 /// Returns an earlier `version` of the key `named`, which has or gets `alias`.

@@ -144,6 +144,7 @@ pub enum Registration {
 pub struct Unverified<'t> {
     token: Token<'t>,
     issuer: String,
+    vault_audiences: Option<&'t [String]>,
 }
 
 impl<'t> Unverified<'t> {
@@ -152,7 +153,18 @@ impl<'t> Unverified<'t> {
         let token = Token::parse(token).ok_or_else(|| invalid(text::NOT_A_JWT))?;
         let issuer = token.claim_text("iss").map(issuer_url).map(str::to_owned);
         let issuer = issuer.ok_or_else(|| invalid(text::missing_claim("iss")))?;
-        Ok(Self { token, issuer })
+        Ok(Self {
+            token,
+            issuer,
+            vault_audiences: None,
+        })
+    }
+
+    /// Applies the rules of the Vault port, if there are its `audiences`: they add to those of the
+    /// server's providers, and one of a token's several audiences suffices.
+    pub(crate) fn with_vault_audiences(mut self, audiences: Option<&'t [String]>) -> Self {
+        self.vault_audiences = audiences;
+        self
     }
 
     /// The iss claim; nothing of what cannot be the URL of a provider.
@@ -225,7 +237,7 @@ impl Providers {
 
     /// Returns the discovery of the token's issuer, if none of its present keys verifies the token.
     pub fn discovery_without_key(&self, token: &str) -> Option<&Arc<Discovery>> {
-        let Unverified { token, issuer } = Unverified::read(token).ok()?;
+        let Unverified { token, issuer, .. } = Unverified::read(token).ok()?;
         let discovery = self.discovery(&issuer)?;
         let keys = discovery.keys();
         // A provider can replace a key that has no ID, or reuse the ID.
@@ -301,7 +313,11 @@ impl Providers {
         registration: &Registration,
         now: i64,
     ) -> Result<Arc<WebIdentity>, Refusal> {
-        let Unverified { token, issuer } = unverified;
+        let Unverified {
+            token,
+            issuer,
+            vault_audiences,
+        } = unverified;
         let provider = self.named(&issuer);
         let audiences = match (registration, provider) {
             (Registration::ClientIds(ids), _) => ids,
@@ -319,14 +335,30 @@ impl Providers {
             .verify(key)
             .map_err(|_| invalid(text::WRONG_TOKEN_SIGNATURE))?;
         check_times(&token, now)?;
-        let audience = audience(&token, audiences)?;
+        // An account that has its own list accepts no other audience.
+        let further = match registration {
+            Registration::None => vault_audiences,
+            Registration::ClientIds(_) | Registration::Deleted => {
+                vault_audiences.and(Some(&[][..]))
+            }
+        };
+        let audience = audience(&token, audiences, further)?;
         WebIdentity::new(issuer, audience, token.into_claims()).map(Arc::new)
     }
 }
 
 /// Returns the token's client ID, which must be in `known`. If a token has both claims, STS uses
 /// `azp` instead of `aud` (IAM User Guide, "Create an OpenID Connect identity provider in IAM").
-fn audience(token: &Token<'_>, known: &[String]) -> Result<String, Refusal> {
+/// Only the Vault port has `further` audiences.
+fn audience(
+    token: &Token<'_>,
+    known: &[String],
+    further: Option<&[String]>,
+) -> Result<String, Refusal> {
+    let is_known = |meant: &&str| {
+        let mut all = known.iter().chain(further.unwrap_or_default());
+        all.any(|known| known == meant)
+    };
     let audiences = token.audiences();
     let audiences = audiences.ok_or_else(|| invalid(text::missing_claim("aud")))?;
     let party = match token.claim("azp") {
@@ -336,10 +368,11 @@ fn audience(token: &Token<'_>, known: &[String]) -> Result<String, Refusal> {
     };
     let meant = match (party, audiences.as_slice()) {
         ("", [only]) => Some(*only),
+        ("", several) if further.is_some() => several.iter().copied().find(is_known),
         ("", _) | (_, []) => None,
         (party, _) => Some(party),
     };
-    let known = meant.filter(|meant| known.iter().any(|known| known == meant));
+    let known = meant.filter(is_known);
     let known = known.ok_or_else(|| invalid(text::WRONG_AUDIENCE))?;
     Ok(known.to_owned())
 }

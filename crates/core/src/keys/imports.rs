@@ -59,6 +59,9 @@ pub async fn take_in(
     };
     match role {
         MaterialRole::Permanent => permanent(state, key, imported).await,
+        MaterialRole::TransitVersion => {
+            Err(crate::failure::Cause::Invariant("a generated version is imported").into())
+        }
         MaterialRole::PendingRotation | MaterialRole::PendingMultiRegionImport => {
             pending(state, key, &imported).await
         }

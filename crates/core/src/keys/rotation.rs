@@ -16,8 +16,8 @@ use crate::keys::multi_region::{put_related, related, replicate};
 use crate::state::State;
 use crate::storage::key::Key;
 use crate::storage::records::{
-    KeyOrigin, KeyRecord, MaterialOwnerRecord, MaterialRecord, MaterialRole, Millis, RotationKind,
-    RotationMark, RotationRecord,
+    KeyOrigin, KeyRecord, KeySpec, MaterialOwnerRecord, MaterialRecord, MaterialRole, Millis,
+    RotationKind, RotationMark, RotationRecord,
 };
 use crate::storage::repository::Changes;
 
@@ -30,9 +30,10 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
     let keys = related(&state.records, key)?;
     let now = state.domain_time();
     let has_pending = key.record.materials.iter().any(MaterialRecord::is_pending);
+    let is_symmetric = key.record.spec == KeySpec::SymmetricDefault;
     let mut rotated = match key.record.origin {
         KeyOrigin::AwsKms => with_new_material(state, &keys).await?,
-        KeyOrigin::External if key.record.is_from_transit() && !has_pending => {
+        KeyOrigin::External if !is_symmetric || key.record.is_from_transit() && !has_pending => {
             with_new_material(state, &keys).await?
         }
         KeyOrigin::External => with_pending_material(&keys)?,
@@ -52,6 +53,10 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
             .last_mut()
             .ok_or(Cause::Invariant("a rotated key has no material"))?;
         current.rotated = Some(RotationMark { date, kind });
+        // In KMS's own API such a key never changes, so its public key can be pinned.
+        if !is_symmetric {
+            current.role = MaterialRole::TransitVersion;
+        }
         match kind {
             RotationKind::Automatic => record.rotation = record.rotation.map(|old| old.after(now)),
             RotationKind::OnDemand => record.on_demand_rotations += 1,
@@ -94,7 +99,7 @@ fn rotation_type(kind: RotationKind) -> &'static str {
 
 /// What the audit tells of a rotation (KMS Developer Guide, "RotateKey").
 fn details(key: &Key, kind: RotationKind, current: &MaterialId) -> Value {
-    let previous = key.current_material();
+    let previous = key.record.used_materials().next_back();
     let previous = previous.map(|previous| ("previousKeyMaterialId", hex::encode(&previous.id)));
     let members = [
         ("rotationType", rotation_type(kind).to_owned()),
@@ -194,7 +199,7 @@ impl MaterialRecord {
     /// Whether it waits for a rotation, and was never in use.
     pub fn is_pending(&self) -> bool {
         match self.role {
-            MaterialRole::Permanent => false,
+            MaterialRole::Permanent | MaterialRole::TransitVersion => false,
             MaterialRole::PendingRotation | MaterialRole::PendingMultiRegionImport => true,
         }
     }

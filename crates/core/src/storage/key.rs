@@ -360,6 +360,12 @@ impl KeyRecord {
             .filter(|material| material.role == MaterialRole::Permanent)
     }
 
+    /// As [`Self::permanent_materials`], with the versions that only the Vault port uses.
+    pub fn used_materials(&self) -> impl DoubleEndedIterator<Item = &MaterialRecord> {
+        let materials = self.materials.iter();
+        materials.filter(|material| !material.is_pending())
+    }
+
     /// Whether the key is a replica of a key in another Region.
     pub fn is_replica(&self) -> bool {
         self.multi_region

@@ -140,6 +140,7 @@ impl SecretRecord {
             replicas: Vec::new(),
             primary: None,
             policy_origins: None,
+            custom_metadata: None,
         }
     }
 

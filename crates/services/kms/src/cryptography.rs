@@ -97,11 +97,20 @@ pub(super) fn usable_key<'r, O: Operation>(
     Ok(key)
 }
 
-/// The material that `key` works with unless a ciphertext names another, on the trail when symmetric.
+/// The material that `key` works with unless a ciphertext or the Vault port names another, on the trail when symmetric.
 pub(super) fn material_in_use<'k, O: Operation>(
     request: &Authorized<'_, O>,
     key: &'k Key,
 ) -> Result<(&'k MaterialId, &'k [u8]), Failure> {
+    if let Some(version) = request.call().key_version
+        && key.record.spec != KeySpec::SymmetricDefault
+    {
+        let material = crate::transit::material_of(key, version)?;
+        let number = version.to_string();
+        request.call().note_additional("keyVersion", number.into());
+        let absent = strongroom_core::failure::Cause::Inconsistent("a usable key has no token");
+        return Ok((&material.id, material.token.as_deref().ok_or(absent)?));
+    }
     let (material, token) = key.material_in_use()?;
     note_material(request, key, material);
     Ok((material, token))

@@ -224,7 +224,9 @@ fn still_to_import(material: &MaterialRecord) -> MaterialRecord {
 fn awaited_in_all(role: MaterialRole) -> MaterialRole {
     match role {
         MaterialRole::PendingRotation => MaterialRole::PendingMultiRegionImport,
-        MaterialRole::Permanent | MaterialRole::PendingMultiRegionImport => role,
+        MaterialRole::Permanent
+        | MaterialRole::PendingMultiRegionImport
+        | MaterialRole::TransitVersion => role,
     }
 }
 

@@ -188,7 +188,7 @@ impl Operation for RotateKeyOnDemand {
 
 /// A handler of RotateKeyOnDemand for Vault clients, which also generates material for a key that
 /// was imported from Vault. KMS's own never does, or it could take the place of a version that is
-/// being imported.
+/// being imported. It also adds versions to keys that sign or compute MACs.
 pub struct RotateTransit;
 
 impl Operation for RotateTransit {
@@ -201,6 +201,9 @@ impl Operation for RotateTransit {
 
     async fn run(request: Authorized<'_, Self>) -> Result<RotateKeyOnDemandResponse, Failure> {
         let record = &request.key()?.record;
+        if record.spec != KeySpec::SymmetricDefault {
+            return Box::pin(crate::transit::add_version(request)).await;
+        }
         let needs_pending = record.origin == KeyOrigin::External && !record.is_from_transit();
         rotate_now(&request, needs_pending).await
     }
@@ -344,7 +347,7 @@ fn material_state(key: &Key, material: &MaterialRecord) -> KeyMaterialState {
     let current = key.current_material().map(|current| current.id);
     match material.role {
         MaterialRole::Permanent if current == Some(material.id) => KeyMaterialState::Current,
-        MaterialRole::Permanent => KeyMaterialState::NonCurrent,
+        MaterialRole::Permanent | MaterialRole::TransitVersion => KeyMaterialState::NonCurrent,
         MaterialRole::PendingRotation => KeyMaterialState::PendingRotation,
         MaterialRole::PendingMultiRegionImport => {
             KeyMaterialState::PendingMultiRegionImportAndRotation

@@ -59,7 +59,7 @@ impl Operation for Sign {
             }
             Signer::Store(signer) => signer.sign(signing.scheme, signing.input, message).await?,
         };
-        turns::confirm(&request)?;
+        turns::confirm_output(&request, signing.key).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(SignResponse {
             key_id: Some(key_arn(signing.key)),

@@ -3,6 +3,7 @@
 
 mod ciphertext;
 mod encryption;
+mod later_versions;
 mod macs;
 mod signatures;
 
@@ -11,8 +12,7 @@ use std::sync::Arc;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text::Where;
 use strongroom_aws::transit::{
-    DELETION_ALLOWED_TAG, DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG, VERSION_TAG, VERSIONS_MAX,
-    named_alias,
+    DELETION_ALLOWED_TAG, DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG, VERSION_TAG, named_alias,
 };
 use strongroom_aws::{blob, integer};
 use strongroom_core::access::authorize::{Requester, Thing};
@@ -21,14 +21,14 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyState, MaterialRecord, TagRecord};
-use strongroom_hsm_api::key::MaterialId;
 
 pub use crate::rotation::RotateTransit;
 pub use ciphertext::{PLAINTEXT_BYTES_MAX, Parts};
 pub use encryption::{Decrypt, Encrypt, GenerateDataKey, Rewrap};
+pub(crate) use later_versions::{add_version, material_of};
 pub use macs::Mac;
 pub use macs::derives_macs;
-pub use signatures::VerifyPss;
+pub use signatures::{SALT_LENGTH, VerifyPss};
 
 blob!(secret SecretBytes);
 blob!(Bytes);
@@ -40,7 +40,9 @@ pub struct Settings {
     pub is_derived: bool,
     pub is_deletion_allowed: bool,
     pub min_decryption_version: u32,
-    /// The version that encrypts. It is the latest, except after a recovery.
+    /// The first version that the key holds itself. Earlier ones were imported as other KMS keys.
+    pub first_version: u32,
+    /// The version that encrypts or signs. It is the latest, except after a recovery.
     pub current_version: u32,
     pub latest_version: u32,
 }
@@ -50,23 +52,19 @@ impl Settings {
     pub fn of(key: &Key) -> Self {
         let tag = |name: &str| value_of(&key.record.tags, name);
         let number = |name: &str| tag(name).map_or(1, |text| text.parse().unwrap_or(u32::MAX));
-        let (current_version, latest_version) = match key.record.spec {
-            KeySpec::SymmetricDefault => {
-                let versions = versions(key);
-                let current = key.current_material();
-                let current = current.and_then(|current| number_of(&versions, &current.id));
-                let count = u32::try_from(versions.len()).unwrap_or(u32::MAX);
-                (current.unwrap_or(0), count)
-            }
-            _ => {
-                let version = number(VERSION_TAG).clamp(1, VERSIONS_MAX);
-                (version, version)
-            }
-        };
+        let first_version = key_versions::first(key);
+        let count = u32::try_from(key.record.used_materials().count()).unwrap_or(u32::MAX);
+        // A key that awaits its import has no material, and no version if it is symmetric.
+        let count = count.max((key.record.spec != KeySpec::SymmetricDefault).into());
+        let current = key.record.used_materials().next_back();
+        let position = current.and_then(|current| number_of(key, current));
+        let current_version = (first_version - 1).saturating_add(position.unwrap_or(count));
+        let latest_version = (first_version - 1).saturating_add(count);
         Self {
             is_derived: tag(DERIVED_TAG) == Some("true"),
             is_deletion_allowed: tag(DELETION_ALLOWED_TAG) == Some("true"),
             min_decryption_version: number(MIN_DECRYPTION_VERSION_TAG).max(1),
+            first_version,
             current_version,
             latest_version,
         }
@@ -140,6 +138,10 @@ pub(crate) fn require_importer(
         }
         joined.extend(key_versions::with_alias(records, key, named)?);
     }
+    let hides = |other: &Arc<Key>| {
+        later_versions::is_rotated(other) && key_versions::first(other) < key_versions::first(key)
+    };
+    let is_conflict = joined.iter().any(hides);
     for version in &joined {
         let target = (&Thing::Key(version), Where::Resource(&version.arn));
         Requester::of_call(call)?.require(call, "kms:ImportKeyMaterial", target, &|keys| {
@@ -147,13 +149,19 @@ pub(crate) fn require_importer(
             keys.one("kms:expirationmodel", "KEY_MATERIAL_DOES_NOT_EXPIRE");
         })?;
     }
-    Ok(())
+    match is_conflict {
+        true => Err(invalid(
+            "both sides have rotated this transit key, so a later import would hide versions that \
+             were made here; leave it out with --exclude",
+        )),
+        false => Ok(()),
+    }
 }
 
-/// Returns the materials of a symmetric key in the order of their versions. That is the order of
+/// Returns the materials of a key in the order of their versions. That is the order of
 /// their rotations: `backup recover` stores later material before the current one.
 pub fn versions(key: &Key) -> Vec<&MaterialRecord> {
-    let mut materials: Vec<&MaterialRecord> = key.record.permanent_materials().collect();
+    let mut materials: Vec<&MaterialRecord> = key.record.used_materials().collect();
     materials.sort_by_key(|material| material.rotated.map(|mark| mark.date));
     materials
 }
@@ -163,9 +171,14 @@ fn value_of<'t>(tags: &'t [TagRecord], name: &str) -> Option<&'t str> {
     found.map(|tag| tag.value.as_str())
 }
 
-fn number_of(versions: &[&MaterialRecord], id: &MaterialId) -> Option<u32> {
-    let index = versions.iter().position(|material| material.id == *id)?;
-    u32::try_from(index + 1).ok()
+/// Returns the position of `material` in [`versions`], from 1. Every call asks, so it sorts nothing.
+fn number_of(key: &Key, material: &MaterialRecord) -> Option<u32> {
+    let date = |material: &MaterialRecord| material.rotated.map(|mark| mark.date);
+    let mut materials = key.record.used_materials();
+    let index = materials.position(|other| other.id == material.id)?;
+    let all = key.record.used_materials().enumerate();
+    let earlier = all.filter(|(place, other)| (date(other), *place) < (date(material), index));
+    u32::try_from(earlier.count() + 1).ok()
 }
 
 /// Returns an allowed version of a symmetric key, by default the current one.
@@ -178,18 +191,19 @@ fn material(key: &Key, version: Option<Number>) -> Result<&MaterialRecord, Failu
     found.ok_or_else(|| invalid("the key has no material"))
 }
 
-/// Checks a ciphertext that names the material `id`, and was labelled with `version` when it was
+/// Checks a ciphertext that names `material`, and was labelled with `version` when it was
 /// made. Material that was recovered since then may have moved it.
-fn require_material(key: &Key, id: &MaterialId, version: Option<Number>) -> Result<(), Failure> {
-    let versions = versions(key);
+fn require_material(
+    key: &Key,
+    material: &MaterialRecord,
+    version: Option<Number>,
+) -> Result<(), Failure> {
     let mismatch = || refuse(KmsException::InvalidCiphertext);
-    let number = number_of(&versions, id).ok_or_else(mismatch)?;
-    let is_in_order = versions
-        .iter()
-        .copied()
-        .map(|material| material.id)
-        .eq(key.record.permanent_materials().map(|material| material.id));
-    if is_in_order && version.is_some_and(|label| label.0.unsigned_abs() > number) {
+    let number = number_of(key, material).ok_or_else(mismatch)?;
+    let date = |material: &MaterialRecord| material.rotated.map(|mark| mark.date);
+    if version.is_some_and(|label| label.0.unsigned_abs() > number)
+        && key.record.used_materials().is_sorted_by_key(date)
+    {
         return Err(mismatch());
     }
     Settings::of(key).require_version(number)

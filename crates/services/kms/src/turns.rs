@@ -45,14 +45,15 @@ pub(crate) fn confirm<O: Operation>(request: &Authorized<'_, O>) -> Result<(), F
     require_still_allowed(request)
 }
 
-/// As [`confirm`], for a call that returns a ciphertext or MAC under `key`. After a rotation, it
+/// As [`confirm`], for a call that returns a ciphertext, signature or MAC under `key`. After a rotation, it
 /// first waits until every node has the new material, because the others would reject the output.
 pub(crate) async fn confirm_output<O: Operation>(
     request: &Authorized<'_, O>,
     key: &Key,
 ) -> Result<(), Failure> {
     let kms = request.kms();
-    let rotation = key.current_material().and_then(|material| material.rotated);
+    let current = key.record.used_materials().next_back();
+    let rotation = current.and_then(|material| material.rotated);
     if !rotation.is_some_and(|mark| kms.may_nodes_lack(&key.propagation, mark.date.into())) {
         return confirm(request);
     }

@@ -16,7 +16,7 @@ use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use super::draft::Draft;
 use super::queries::SecretQueries;
 use super::rules::{existing, limit_exceeded};
-use super::{deleted_versions, replication, vault_settings, versions};
+use super::{deleted_versions, replication, versions};
 
 /// Locks a secret and its replicas in other Regions, by account and name.
 const SECRET_LOCK: LockClass = LockClass("secretsmanager:secret");
@@ -57,10 +57,8 @@ pub(super) async fn save<O: Operation>(
 ) -> Result<SecretRecord, Failure> {
     let kms = request.kms();
     draft.record.changed = kms.env.clock.now().into();
-    if draft.new_version.is_some()
-        && let Some(count) = vault_settings::max_versions(&draft.record)
-    {
-        versions::prune(&mut draft.record, count);
+    if draft.new_version.is_some() {
+        versions::make_room(&mut draft.record);
     }
     versions::enforce_limits(&mut draft.record, kms.deletion_time())?;
     deleted_versions::require_storable(&kms.records, &draft.record)?;

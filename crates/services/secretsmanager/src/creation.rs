@@ -133,6 +133,7 @@ fn new_record(call: &Call<'_>, input: &CreateSecretRequest) -> Result<SecretReco
     if let Some(tags) = &input.tags {
         tags::add(&mut record, tags)?;
     }
+    super::vault_metadata::begin(call, &mut record)?;
     Ok(record)
 }
 

@@ -220,6 +220,9 @@ impl SavedSecret {
         draft.record.changed = kms.env.clock.now().into();
         draft.changes = draft.changes.with_key_material();
         deleted_versions::require_storable(&kms.records, &draft.record)?;
+        if draft.record.custom_metadata.is_some() {
+            super::vault_metadata::require_storable(&kms.records)?;
+        }
         save_for_timer(kms, draft).await
     }
 }

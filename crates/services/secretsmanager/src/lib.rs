@@ -44,6 +44,7 @@ pub mod schedule;
 mod stages;
 mod tags;
 pub mod timers;
+pub mod vault_metadata;
 pub mod vault_settings;
 pub mod version_deletion;
 mod versions;
@@ -52,7 +53,7 @@ mod writing;
 
 pub use listing::names_with_prefix;
 pub use rules::is_valid_name;
-pub use versions::{KEEP_VERSIONS_TAG, keeps_versions};
+pub use versions::{KEEP_VERSIONS_TAG, keeps_versions, writes_left};
 pub use writing::{CheckAndSet, EXPECTED_NUMBER, MAY_RESTORE};
 
 /// The resource type of most operations, in the API reference.

@@ -447,6 +447,7 @@ fn copy_metadata(primary: &SecretRecord, copy: &mut SecretRecord) {
     }
     if copy.account == primary.account {
         copy.tags.clone_from(&primary.tags);
+        copy.custom_metadata.clone_from(&primary.custom_metadata);
         copy.policy.clone_from(&primary.policy);
         copy.policy_origins.clone_from(&primary.policy_origins);
         copy.rotation.clone_from(&primary.rotation);

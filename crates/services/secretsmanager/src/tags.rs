@@ -2,6 +2,7 @@
 //! refused.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use strongroom_aws::secretsmanager::{Tag, TagListType, TagResourceRequest, UntagResourceRequest};
 use strongroom_aws::shape::NoOutput;
@@ -10,6 +11,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::storage::secrets::Secret;
 use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 
 use super::change::{lock, save};
@@ -17,7 +19,7 @@ use super::deletion::require_unreplicated;
 use super::draft::Draft;
 use super::policies::require_kept_permission;
 use super::rules::{invalid_parameter, invalid_request, require_manageable, targets};
-use super::vault_settings::max_versions;
+use super::vault_settings::{drops_oldest, max_versions};
 use super::version_deletion::require_destroyer;
 
 /// The maximum number of tags of a secret.
@@ -101,12 +103,24 @@ async fn change<O: Operation>(
 ) -> Result<NoOutput, Failure> {
     let (_guard, request, secret) = lock(request).await?;
     require_manageable(&secret.record)?;
-    let mut draft = Draft::of(&secret);
+    apply(&request, &secret, edit).await
+}
+
+/// Changes the tags of a locked secret.
+pub(super) async fn apply<O: Operation>(
+    request: &Authorized<'_, O>,
+    secret: &Arc<Secret>,
+    edit: impl FnOnce(&mut SecretRecord) -> Result<(), Failure>,
+) -> Result<NoOutput, Failure> {
+    let mut draft = Draft::of(secret);
     edit(&mut draft.record)?;
     let limit = max_versions(&draft.record);
     if limit.is_some() && limit != max_versions(&secret.record) {
-        require_destroyer(request.call(), &secret)?;
-        require_unreplicated(request.kms(), &secret)?;
+        require_destroyer(request.call(), secret)?;
+        require_unreplicated(request.kms(), secret)?;
+    }
+    if drops_oldest(&draft.record) && !drops_oldest(&secret.record) {
+        require_destroyer(request.call(), secret)?;
     }
     if draft.record != secret.record {
         let action = request
@@ -116,8 +130,8 @@ async fn change<O: Operation>(
             .first()
             .copied()
             .unwrap_or_default();
-        require_kept_permission(&request, action, &draft.record, text::TAGS_LOCK_OUT)?;
-        save(&request, draft).await?;
+        require_kept_permission(request, action, &draft.record, text::TAGS_LOCK_OUT)?;
+        save(request, draft).await?;
     }
     Ok(NoOutput)
 }

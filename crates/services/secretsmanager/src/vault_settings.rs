@@ -2,12 +2,23 @@
 
 use strongroom_core::storage::records::secrets::SecretRecord;
 
-use super::versions::VERSIONS_MAX;
+use super::versions::{KEEP_VERSIONS_TAG, VERSIONS_MAX};
 
 /// The tag with the number of versions that a write leaves. 0 sets no limit.
 pub const MAX_VERSIONS_TAG: &str = "strongroom:max-versions";
 /// The tag of a secret that Vault clients write only with check-and-set, if its value is `true`.
 pub const CAS_REQUIRED_TAG: &str = "strongroom:cas-required";
+
+/// The input member with which CreateSecret gives its [`KEEP_VERSIONS_TAG`] the value [`NEWEST`].
+/// The request has the value `true`, because stored policies allow no other.
+pub const DROP_OLDEST: &str = "DropOldestVersions";
+/// The value of [`KEEP_VERSIONS_TAG`] with which a full secret drops a version to take a new one.
+pub(super) const NEWEST: &str = "newest";
+
+/// Returns whether a write makes room by dropping the oldest version, when the secret is full.
+pub(super) fn drops_oldest(record: &SecretRecord) -> bool {
+    value_of(record, KEEP_VERSIONS_TAG) == Some(NEWEST)
+}
 
 /// Returns whether a secret can hold `count` versions.
 pub fn is_valid_limit(count: u32) -> bool {
@@ -29,6 +40,7 @@ pub fn is_cas_required(record: &SecretRecord) -> bool {
 pub(super) fn clear(record: &mut SecretRecord) {
     let settings = [MAX_VERSIONS_TAG, CAS_REQUIRED_TAG];
     record.tags.retain(|tag| !settings.contains(&&*tag.key));
+    record.custom_metadata = None;
 }
 
 fn value_of<'r>(record: &'r SecretRecord, key: &str) -> Option<&'r str> {

@@ -15,6 +15,7 @@ use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS};
 
 use super::deleted_versions::DELETED;
 use super::rules::{invalid_parameter, invalid_request, limit_exceeded};
+use super::vault_settings;
 
 /// A secret with this tag keeps all its versions, as databases need for their old keys.
 pub const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
@@ -136,27 +137,57 @@ pub(super) fn enforce_limits(record: &mut SecretRecord, now: UnixMillis) -> Resu
     if record.primary.is_none() && !keeps_versions(record) {
         delete_deprecated(record, now);
     }
-    let numbered = record
-        .versions
-        .iter()
-        .filter(|version| version.number.is_some());
-    // An id beyond ASCII may count several times, so that versions leave room for a policy.
-    let count: usize = numbered
-        .map(|version| version.id.len().div_ceil(ID_LENGTH_MAX))
-        .sum();
-    if count > VERSIONS_MAX {
+    if count(record) > VERSIONS_MAX {
         return Err(limit_exceeded(text::too_many("versions", VERSIONS_MAX)));
     }
     Ok(())
 }
 
+/// Returns the number of writes after which the secret is full, if it never drops a version.
+pub fn writes_left(record: &SecretRecord) -> Option<usize> {
+    let drops =
+        vault_settings::max_versions(record).is_some() || vault_settings::drops_oldest(record);
+    (keeps_versions(record) && !drops).then(|| VERSIONS_MAX.saturating_sub(count(record)))
+}
+
+/// Destroys the versions that a new one displaces, if the secret's settings ask for that.
+pub(super) fn make_room(record: &mut SecretRecord) {
+    let limit = vault_settings::max_versions(record);
+    if let Some(limit) = limit {
+        prune(record, limit);
+    }
+    // Versions with a label outlast a limit, and can thus fill the secret.
+    if limit.is_some() || vault_settings::drops_oldest(record) {
+        let excess = count(record).saturating_sub(VERSIONS_MAX);
+        let versions = record.versions.iter();
+        let oldest = versions.filter(|version| is_prunable(record, version));
+        // The last one is new.
+        let oldest =
+            oldest.filter_map(|version| version.number.filter(|it| *it < record.last_number));
+        let dropped: BTreeSet<Option<u32>> = oldest.take(excess).map(Some).collect();
+        destroy(record, |_, version| dropped.contains(&version.number));
+    }
+}
+
+/// An id beyond ASCII may count several times, so that versions leave room for a policy.
+fn count(record: &SecretRecord) -> usize {
+    let versions = record.versions.iter();
+    let numbered = versions.filter(|version| version.number.is_some());
+    numbered
+        .map(|version| version.id.len().div_ceil(ID_LENGTH_MAX))
+        .sum()
+}
+
+fn is_prunable(record: &SecretRecord, version: &VersionRecord) -> bool {
+    record.labels_of(&version.id).all(|label| label == PREVIOUS)
+}
+
 /// Destroys the versions before the last `count` numbers, except those with a label other than
 /// AWSPREVIOUS.
-pub(super) fn prune(record: &mut SecretRecord, count: u32) {
+fn prune(record: &mut SecretRecord, count: u32) {
     let newest_pruned = record.last_number.saturating_sub(count);
     destroy(record, |record, version| {
-        version.number.is_some_and(|number| number <= newest_pruned)
-            && record.labels_of(&version.id).all(|label| label == PREVIOUS)
+        version.number.is_some_and(|number| number <= newest_pruned) && is_prunable(record, version)
     });
 }
 

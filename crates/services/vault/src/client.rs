@@ -1,6 +1,6 @@
 //! Calls other services as the principal who sent a request.
 
-use std::sync::OnceLock;
+use std::sync::{Mutex, PoisonError};
 
 use strongroom_audit::Value;
 use strongroom_aws::error::KmsException;
@@ -47,8 +47,8 @@ pub(crate) struct Client<'c> {
     pub region: Region,
     pub source: Source,
     pub request_id: &'c str,
-    /// The warnings about the request's parameters.
-    pub warnings: OnceLock<Vec<String>>,
+    /// The warnings of the response.
+    pub warnings: Mutex<Vec<String>>,
 }
 
 impl Client<'_> {
@@ -60,8 +60,24 @@ impl Client<'_> {
         in_path: Names,
     ) -> Result<Parameters<'p>, Error> {
         let parameters = Parameters::new(body, known)?;
-        self.warnings.get_or_init(|| parameters.warnings(in_path));
+        for warning in parameters.warnings(in_path) {
+            self.warn(warning);
+        }
         Ok(parameters)
+    }
+
+    /// Adds a warning to the response.
+    pub(crate) fn warn(&self, warning: String) {
+        let warnings = self.warnings.lock();
+        warnings
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(warning);
+    }
+
+    /// Returns the warnings of the response.
+    pub(crate) fn into_warnings(self) -> Vec<String> {
+        let warnings = self.warnings.into_inner();
+        warnings.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Calls an operation of Secrets Manager. `run` replaces the operation's own code.
@@ -86,16 +102,16 @@ impl Client<'_> {
             .await
     }
 
-    /// As [`Self::call_kms`], with an earlier version in place of the key that the input names.
+    /// As [`Self::call_kms`], with one `version` of the key that the input names.
     pub(crate) async fn call_version(
         &self,
         operation: &str,
         run: Option<Run>,
         members: Members<'_>,
-        earlier_version: Option<u32>,
+        version: u32,
     ) -> Result<Output, Failure> {
         let (mut call, run) = self.prepare(KMS, operation, run, Input::Json(object(members)))?;
-        call.earlier_version = earlier_version;
+        call.key_version = Some(version);
         Ok(Zeroizing::new(request::answer(&call, run).await?))
     }
 
@@ -104,8 +120,7 @@ impl Client<'_> {
         Ok(body::assign(Party::Account(self.caller.account))?)
     }
 
-    /// Calls an operation of any service.
-    pub(crate) async fn call(
+    async fn call(
         &self,
         service: &str,
         operation: &str,
@@ -116,7 +131,8 @@ impl Client<'_> {
         Ok(Zeroizing::new(request::answer(&call, run).await?))
     }
 
-    fn prepare<'p>(
+    /// Returns a call, and the code that answers it.
+    pub(crate) fn prepare<'p>(
         &'p self,
         service: &str,
         operation: &str,
@@ -182,6 +198,13 @@ pub(crate) fn member<'j>(object: &'j Json<'_>, name: &str) -> Option<&'j str> {
         Json::String(text) => Some(text),
         _ => None,
     }
+}
+
+/// Runs the operation's own code, from a handler that has taken its place.
+pub(crate) async fn run_own<'r>(call: &'r Call<'r>) -> Result<Vec<u8>, Failure> {
+    let row = call.kms.catalog.find(call.op.service, call.op.name);
+    let row = row.ok_or(Cause::Invariant("a service lacks an operation"))?;
+    (row.run)(call).await
 }
 
 /// Takes the place of an operation, so that the refusal has an audit record.

@@ -32,6 +32,7 @@ pub(crate) async fn answer(
         KvRoute::DeleteVersions(name) => deletion::delete_versions(client, &name, body).await,
         KvRoute::Destroy(name) => deletion::destroy(client, &name, body).await,
         KvRoute::Configure(name) => settings::write(client, &name, body).await,
+        KvRoute::PatchMetadata(name) => settings::patch(client, &name, body).await,
         KvRoute::Remove(name) => deletion::remove(client, &name).await,
         KvRoute::Undelete(name) => deletion::undelete(client, &name, body).await,
     }

@@ -74,7 +74,7 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
     if !matches!(request.method.as_str(), "PATCH" | "POST" | "PUT")
         && let Some(warning) = parameters::ignored(route.unknown_in_query(request.uri))
     {
-        client.warnings.get_or_init(|| vec![warning]);
+        client.warn(warning);
     }
     let result = match route {
         Route::LogIn => {
@@ -91,8 +91,7 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
     if let Some(nodes) = kms.nodes().filter(|_| is_change) {
         Box::pin(nodes.settle()).await;
     }
-    let warnings = client.warnings.get().map_or(&[][..], Vec::as_slice);
-    Ok(result?.with_warnings(warnings))
+    Ok(result?.with_warnings(&client.into_warnings()))
 }
 
 /// Returns the response to a request that failed, and logs an internal cause.

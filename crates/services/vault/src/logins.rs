@@ -3,7 +3,7 @@
 
 mod pods;
 
-use std::sync::OnceLock;
+use std::sync::Mutex;
 
 use strongroom_aws::query::Form;
 use strongroom_aws::sigv4::{BearerScope, BearerToken};
@@ -14,7 +14,7 @@ use strongroom_core::failure::Cause;
 use strongroom_core::identity::{Caller, Identity, role_arn};
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
-use strongroom_core::request::{Run, query};
+use strongroom_core::request::{self, Run};
 use strongroom_core::storage::repository::EntityName;
 use zeroize::Zeroizing;
 
@@ -39,6 +39,8 @@ pub struct Logins {
     pub account: Option<AccountId>,
     /// The Region of the sessions' secrets and keys, by default us-east-1.
     pub region: Option<Region>,
+    /// The audiences that this listener accepts besides those of the providers, and STS does not.
+    pub audiences: Vec<String>,
 }
 
 /// A request to log in.
@@ -132,7 +134,7 @@ async fn assume_role<'c>(
         region,
         source: request.source,
         request_id: request.id,
-        warnings: OnceLock::new(),
+        warnings: Mutex::default(),
     };
     let parameters = [
         ("RoleArn", arn.as_str()),
@@ -140,11 +142,17 @@ async fn assume_role<'c>(
         ("WebIdentityToken", jwt),
     ];
     let claims = pods::Claims::read(jwt);
-    let is_refused = claims.is_long_lived() && !pods::allows_long_lived(kms, account, &arn)?;
-    let run = is_refused.then_some(query::<pods::RefuseLongLived> as Run);
-    let output = call_sts(&client, "AssumeRoleWithWebIdentity", run, &parameters)
-        .await
-        .map_err(|error| claims.explain(kms, account, error))?;
+    let run = claims.is_of_pod().then_some(pods::assume_role as Run);
+    let audiences = &request.logins.audiences;
+    let output = call_sts(
+        &client,
+        "AssumeRoleWithWebIdentity",
+        run,
+        &parameters,
+        audiences,
+    )
+    .await
+    .map_err(|error| claims.explain(kms, account, audiences, error))?;
     Ok((client, output))
 }
 
@@ -168,7 +176,7 @@ async fn begin_user_session<'c>(
     if !matches!(&client.caller.identity, Identity::User(own) if own.record.entity.name == user) {
         return Err(invalid());
     }
-    let output = call_sts(&client, "GetSessionToken", None, &[]).await?;
+    let output = call_sts(&client, "GetSessionToken", None, &[], &[]).await?;
     Ok((client, output))
 }
 
@@ -195,6 +203,7 @@ async fn call_sts(
     operation: &str,
     run: Option<Run>,
     parameters: &[(&str, &str)],
+    audiences: &[String],
 ) -> Result<Output, Error> {
     let mut form = Form {
         action: operation.to_owned(),
@@ -205,7 +214,9 @@ async fn call_sts(
         form.parameters
             .push(((*name).to_owned(), (*value).to_owned()));
     }
-    Ok(client.call(STS, operation, run, Input::Form(form)).await?)
+    let (mut call, run) = client.prepare(STS, operation, run, Input::Form(form))?;
+    call.vault_audiences = Some(audiences);
+    Ok(Zeroizing::new(request::answer(&call, run).await?))
 }
 
 /// Returns the text of an element. Credentials have no character that XML escapes.

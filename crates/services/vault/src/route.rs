@@ -68,6 +68,8 @@ pub enum KvRoute {
     Destroy(String),
     /// A change of the settings in a secret's metadata.
     Configure(String),
+    /// A change of the metadata of an existing secret, which merges the custom metadata.
+    PatchMetadata(String),
 }
 
 /// A request of the transit engine.
@@ -275,6 +277,7 @@ fn kv(verb: Verb, mount: &str, kind: &str, path: &str, uri: &Uri) -> Result<KvRo
         (Verb::Read, "data") => Ok(KvRoute::Read(name, version(uri)?)),
         (Verb::Read, "metadata") => Ok(KvRoute::Metadata(name)),
         (Verb::Write, "metadata") => Ok(KvRoute::Configure(name)),
+        (Verb::Patch, "metadata") => Ok(KvRoute::PatchMetadata(name)),
         (Verb::Write, "destroy") => Ok(KvRoute::Destroy(name)),
         (Verb::Write, "data") => Ok(KvRoute::Write(name)),
         (Verb::Patch, "data") => Ok(KvRoute::Patch(name)),

@@ -1,6 +1,8 @@
+mod full_paths;
 mod kv;
 mod logins;
 mod mounts;
+mod signing_versions;
 mod transit;
 
 use http::{HeaderMap, Method, Uri};

@@ -1,6 +1,6 @@
 //! Authenticates, describes and renews tokens. A token has IAM's policies instead of Vault's.
 
-use std::sync::OnceLock;
+use std::sync::Mutex;
 
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
@@ -48,7 +48,7 @@ pub(crate) async fn authenticate<'c>(
         region: token.region,
         source,
         request_id,
-        warnings: OnceLock::new(),
+        warnings: Mutex::default(),
     })
 }
 

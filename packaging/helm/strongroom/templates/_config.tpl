@@ -72,6 +72,9 @@ status_accounts = {{ toJson . }}
 
 [vault]
 listen = "{{ $host }}:8200"
+{{- with .Values.vault.audiences }}
+audiences = {{ toJson . }}
+{{- end }}
 {{- end }}
 {{- with (.Values.proxy).url }}
 

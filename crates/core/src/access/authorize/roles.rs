@@ -111,7 +111,7 @@ impl<'r> Asking<'r, '_> {
     /// Whom the token of the call vouches for in `account`, which may say otherwise since it was last asked.
     fn identify(&self, account: &AccountId, token: &str) -> Result<&'r Arc<WebIdentity>, Failure> {
         let (call, kms) = (self.call, self.call.kms);
-        let unverified = Unverified::read(token)?;
+        let unverified = Unverified::read(token)?.with_vault_audiences(call.vault_audiences);
         let registration = match unverified.issuer() {
             Some(issuer) => Registration::of(&kms.records, account, issuer)?,
             None => Registration::None,

@@ -4,6 +4,7 @@
 //! it, but supplies no part of any address.
 
 mod fetch;
+pub mod token_review;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,6 +57,7 @@ pub struct Discovery {
     waiters: Semaphore,
     /// Held during a round, so that one from before sealing cannot outlast a later one.
     running: Arc<Mutex<()>>,
+    reviews: token_review::Reviews,
 }
 
 #[derive(Default)]
@@ -78,6 +80,7 @@ impl Discovery {
             rounds: watch::Sender::new(Rounds::default()),
             waiters: Semaphore::new(WAITERS_MAX),
             running: Arc::default(),
+            reviews: token_review::Reviews::default(),
         }
     }
 

@@ -56,6 +56,9 @@ pub struct SecretRecord {
     /// The ARNs of former primaries that the resource policy came from. A Deny for them still applies.
     #[n(18)]
     pub policy_origins: Option<Vec<String>>,
+    /// The `custom_metadata` of Vault clients, by key. Only stored version 4 and later have it.
+    #[n(19)]
+    pub custom_metadata: Option<Vec<TagRecord>>,
 }
 
 /// The random name of a [`SecretValueRecord`].

@@ -165,12 +165,12 @@ async fn decrypt<O: Operation<Input = CipherRequest>>(
     let ciphertext = input.ciphertext.as_ref().map_or(&[][..], |bytes| &bytes.0);
     let own = Parts::of(ciphertext).and_then(|parts| {
         let material = key.material(material_id(parts.wrapped)?)?;
-        Some((parts, &material.id))
+        Some((parts, material))
     });
-    let Some((parts, id)) = own else {
+    let Some((parts, named)) = own else {
         return decrypt_imported(request, material(key, input.version)?, ciphertext).await;
     };
-    require_material(key, id, input.version)?;
+    require_material(key, named, input.version)?;
     let (_, cipher) = named_material(request, key, parts.wrapped)?;
     parts
         .open(request.kms(), &cipher, input.context.as_ref())

@@ -12,7 +12,7 @@ use strongroom_core::storage::records::KeySpec;
 use strongroom_hsm_api::command as hsm;
 
 use super::{Bytes, Number, SecretBytes, invalid, material};
-use crate::cryptography::{carried_out, note_material};
+use crate::cryptography::{carried_out, material_in_use, note_material};
 use crate::turns;
 
 structure! {
@@ -57,7 +57,7 @@ impl Operation for Mac {
         let mac = match key.record.spec {
             _ if derives_macs(&key.record) => with_symmetric_key(&request, key).await?,
             spec if spec.mac_algorithm() == Some(input.algorithm) => {
-                let (_, token) = key.material_in_use()?;
+                let (_, token) = material_in_use(&request, key)?;
                 let message = message(input, hsm::MESSAGE_LENGTH_MAX)?;
                 let command = hsm::GenerateMac { token, message };
                 carried_out(request.kms().key_process.call(&command))

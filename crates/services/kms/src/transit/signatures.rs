@@ -1,20 +1,25 @@
 //! Verifies the RSA-PSS signatures of Vault, whose salt is by default as long as the key allows.
 
 use strongroom_aws::error::KmsException;
+use strongroom_aws::json::Json;
 use strongroom_aws::kms::{SigningAlgorithmSpec, VerifyRequest};
 use strongroom_aws::shape::NoOutput;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Cause, Failure, refuse};
+use strongroom_core::operation::Input;
 use strongroom_core::storage::records::KeyUsage;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa;
 use strongroom_hsm_api::command as hsm;
 
-use crate::cryptography::{carried_out, usable_key};
+use crate::cryptography::{carried_out, material_in_use, usable_key};
 use crate::key_stores::token_public_key;
 use crate::signing::Verify;
 
-/// A handler of Verify for a digest, which accepts Vault's length of salt and that of KMS.
+/// The input member of [`VerifyPss`] with the only length of salt to accept, in bytes.
+pub const SALT_LENGTH: &str = "SaltLength";
+
+/// A handler of Verify for a digest, which accepts a salt of any length.
 pub struct VerifyPss;
 
 impl Operation for VerifyPss {
@@ -41,7 +46,7 @@ impl Operation for VerifyPss {
         let spki = match token_public_key(key) {
             Some(spki) => spki.to_vec(),
             None => {
-                let (_, token) = key.material_in_use()?;
+                let (_, token) = material_in_use(&request, key)?;
                 let command = hsm::GetPublicKey { token };
                 carried_out(request.kms().key_process.call(&command))
                     .await?
@@ -51,21 +56,40 @@ impl Operation for VerifyPss {
         let public = rsa::public_numbers(&spki)
             .and_then(|(modulus, exponent)| rsa::PublicKey::from_numbers(modulus, exponent))
             .map_err(|_| Cause::Reply("an invalid public key"))?;
-        // RFC 8017 §9.1.1, step 3.
-        let longest = (public.bits() - 1).div_ceil(8) - hash.bytes() - 2;
-        let verifies = |salt: u16| {
-            let padding = rsa::Signature::Pss {
-                hash,
-                mask: hash,
-                salt,
-            };
-            let (digest, signature) = (input.message.0.expose(), &input.signature.0);
-            public.verify(padding, digest, signature).is_ok()
+        let (digest, signature) = (input.message.0.expose(), &input.signature.0);
+        let demanded = match &request.call().input {
+            Input::Json(input) => input.get(SALT_LENGTH),
+            Input::Cbor(_) | Input::Form(_) => None,
         };
-        let mut salts = [hash.bytes(), longest].into_iter();
-        match salts.any(|salt| u16::try_from(salt).is_ok_and(verifies)) {
+        let salt = match demanded {
+            Some(Json::Number(length)) => length.parse().ok(),
+            _ => salt_length(&public, hash, signature),
+        };
+        let padding = salt.map(|salt| rsa::Signature::Pss {
+            hash,
+            mask: hash,
+            salt,
+        });
+        match padding.is_some_and(|padding| public.verify(padding, digest, signature).is_ok()) {
             true => Ok(NoOutput),
             false => Err(refuse(KmsException::KmsInvalidSignature)),
         }
     }
+}
+
+/// Reads the length of the salt from a signature (RFC 8017 §9.1.2, steps 5 to 10). It proves nothing.
+/// The modulus of a KMS key has whole bytes.
+fn salt_length(public: &rsa::PublicKey, hash: Hash, signature: &[u8]) -> Option<u16> {
+    let encoded = public.encrypt(rsa::Encryption::Raw, signature).ok()?;
+    let (_trailer, encoded) = encoded.split_last()?;
+    let (masked, seed) = encoded.split_at_checked(encoded.len().checked_sub(hash.bytes())?)?;
+    let mask = (0_u32..).flat_map(|counter| hash.digest(&[seed, &counter.to_be_bytes()].concat()));
+    let mut block: Vec<u8> = masked
+        .iter()
+        .zip(mask)
+        .map(|(byte, mask)| byte ^ mask)
+        .collect();
+    *block.first_mut()? &= 0x7f;
+    let separator = block.iter().position(|byte| *byte != 0)?;
+    u16::try_from(block.len() - separator - 1).ok()
 }

@@ -37,7 +37,7 @@ pub(super) async fn read(client: &Client<'_>, name: &str) -> Result<Response, Er
         literal(out, "cas_required", is_cas_required(record));
         string(out, "created_time", &iso8601(record.created.into()));
         literal(out, "current_version", current_number(record).unwrap_or(0));
-        literal(out, "custom_metadata", "null");
+        write_custom(out, record);
         string(out, "delete_version_after", "0s");
         literal(out, "max_versions", limit.unwrap_or(0));
         // Vault reports 0 until the secret has reached its limit.
@@ -86,15 +86,27 @@ pub(super) fn version_of<'s>(
 /// Writes the members that describe a version beside its data.
 pub(super) fn write_version(out: &mut Writer, record: &SecretRecord, version: &VersionRecord) {
     write_state(out, record, version);
-    literal(out, "custom_metadata", "null");
+    write_custom(out, record);
     literal(out, "version", version.number.unwrap_or(0));
 }
 
 /// As [`write_version`], for a destroyed one.
 pub(super) fn write_destroyed_version(out: &mut Writer, record: &SecretRecord, number: u32) {
     write_destroyed(out, record);
-    literal(out, "custom_metadata", "null");
+    write_custom(out, record);
     literal(out, "version", number);
+}
+
+fn write_custom(out: &mut Writer, record: &SecretRecord) {
+    let Some(pairs) = &record.custom_metadata else {
+        return literal(out, "custom_metadata", "null");
+    };
+    out.name("custom_metadata");
+    out.object(|out| {
+        for pair in pairs {
+            string(out, &pair.key, &pair.value);
+        }
+    });
 }
 
 /// Writes the state of a destroyed version. Its own times are gone with it.

@@ -2,13 +2,15 @@
 
 use strongroom_aws::error::SecretsException;
 use strongroom_aws::json::Json;
+use strongroom_core::request::json;
 use strongroom_service_secretsmanager::KEEP_VERSIONS_TAG;
+use strongroom_service_secretsmanager::vault_metadata::{CUSTOM_METADATA, Configure, IS_PATCH};
 use strongroom_service_secretsmanager::vault_settings::{
-    CAS_REQUIRED_TAG, MAX_VERSIONS_TAG, is_valid_limit,
+    CAS_REQUIRED_TAG, DROP_OLDEST, MAX_VERSIONS_TAG, is_valid_limit,
 };
 
 use super::metadata::peek;
-use crate::client::{Client, object, text};
+use crate::client::{Client, Members, object, text};
 use crate::error::{Error, is};
 use crate::parameters::{self, Names};
 use crate::response::Response;
@@ -22,12 +24,41 @@ const SETTINGS: Names = &[
     "metadata_cas_required",
 ];
 
+/// What a request changes.
+#[derive(Clone)]
+pub(super) struct Changes {
+    tags: Vec<Json<'static>>,
+    custom: Option<Json<'static>>,
+}
+
+impl Changes {
+    pub(super) const NONE: Self = Self {
+        tags: Vec::new(),
+        custom: None,
+    };
+
+    /// Returns the input of CreateSecret. A database needs its old keys for as long as any page or
+    /// backup is encrypted under them, so a secret keeps as many versions as it has room for.
+    pub(super) fn for_creation(mut self, name: &str) -> Members<'_> {
+        self.tags.push(tag(KEEP_VERSIONS_TAG, "true".to_owned()));
+        self.input([("Name", text(name)), (DROP_OLDEST, Json::Bool(true))])
+    }
+
+    fn input<'i>(self, members: [(&'static str, Json<'i>); 2]) -> Members<'i> {
+        let mut input = Vec::from(members);
+        input.push(("Tags", Json::Array(self.tags)));
+        if let Some(custom) = self.custom {
+            input.push((CUSTOM_METADATA, custom));
+        }
+        input
+    }
+}
+
 /// Answers a write to `MOUNT/metadata/PATH`.
 pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Response, Error> {
-    let tags = parse(client, body)?;
+    let changes = parse(client, body)?;
     if peek(client, name)?.is_none() {
-        let all = tags.iter().cloned().chain([retention_tag()]).collect();
-        let input = vec![("Name", text(name)), ("Tags", Json::Array(all))];
+        let input = changes.clone().for_creation(name);
         match client.call_secrets("CreateSecret", None, input).await {
             Ok(_) => return Ok(Response::empty()),
             // Another client was first.
@@ -35,18 +66,23 @@ pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Resul
             Err(failure) => return Err(failure.into()),
         }
     }
-    let input = vec![("SecretId", text(name)), ("Tags", Json::Array(tags))];
-    client.call_secrets("TagResource", None, input).await?;
+    let input = changes.input([("SecretId", text(name)), (IS_PATCH, Json::Bool(false))]);
+    configure(client, input).await
+}
+
+/// Answers a PATCH of `MOUNT/metadata/PATH`.
+pub(super) async fn patch(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Response, Error> {
+    let members = [("SecretId", text(name)), (IS_PATCH, Json::Bool(true))];
+    configure(client, parse(client, body)?.input(members)).await
+}
+
+async fn configure(client: &Client<'_>, input: Members<'_>) -> Result<Response, Error> {
+    let call = client.call_secrets("TagResource", Some(json::<Configure>), input);
+    call.await?;
     Ok(Response::empty())
 }
 
-/// A database needs its old keys for as long as any page or backup is encrypted under them.
-pub(super) fn retention_tag() -> Json<'static> {
-    tag(KEEP_VERSIONS_TAG, "true".to_owned())
-}
-
-/// Returns the tags for the settings in `body`.
-fn parse(client: &Client<'_>, body: &[u8]) -> Result<Vec<Json<'static>>, Error> {
+fn parse(client: &Client<'_>, body: &[u8]) -> Result<Changes, Error> {
     let body = parameters::parse(body)?;
     let request = client.parameters(&body, SETTINGS, &["path"])?;
     // Ignoring the fields of a secret would report it as stored.
@@ -56,11 +92,7 @@ fn parse(client: &Client<'_>, body: &[u8]) -> Result<Vec<Json<'static>>, Error> 
             "this looks like a secret for KV version 1, which is not served; for metadata, send only its settings",
         ));
     }
-    let unsupported = [
-        "custom_metadata",
-        "delete_version_after",
-        "metadata_cas_required",
-    ];
+    let unsupported = ["delete_version_after", "metadata_cas_required"];
     let refused = unsupported.into_iter().find(|name| request.is_set(name));
     if let Some(name) = refused.or(request.get("metadata_cas").map(|_| "metadata_cas")) {
         return Err(Error::invalid(format!("{name} is not supported")));
@@ -75,7 +107,9 @@ fn parse(client: &Client<'_>, body: &[u8]) -> Result<Vec<Json<'static>>, Error> 
     if let Some(is_required) = request.flag("cas_required")? {
         tags.push(tag(CAS_REQUIRED_TAG, is_required.to_string()));
     }
-    Ok(tags)
+    let custom = request.get("custom_metadata");
+    let custom = custom.map(|custom| custom.clone().into_owned());
+    Ok(Changes { tags, custom })
 }
 
 fn tag(key: &'static str, value: String) -> Json<'static> {

@@ -10,12 +10,12 @@ use strongroom_aws::text::secretsmanager::CHECK_AND_SET;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::request::{self, ATTEMPTS_MAX};
 use strongroom_service_secretsmanager::vault_settings::is_cas_required;
-use strongroom_service_secretsmanager::{CheckAndSet, EXPECTED_NUMBER, MAY_RESTORE};
+use strongroom_service_secretsmanager::{CheckAndSet, EXPECTED_NUMBER, MAY_RESTORE, writes_left};
 use zeroize::Zeroizing;
 
 use super::metadata::{peek, write_destroyed_version, write_version};
 use super::reading::read;
-use super::settings::retention_tag;
+use super::settings::Changes;
 use crate::client::{self, Client, number, text};
 use crate::error::{Error, is};
 use crate::parameters::Parameters;
@@ -23,6 +23,10 @@ use crate::response::{Response, write_json};
 use crate::route::SECRET;
 
 const UNREADABLE: Cause = Cause::Encoding("the current version of a Vault secret");
+/// Writes warn when a secret that drops no version has room for only so many.
+const WRITES_LEFT_WARNED: usize = 200;
+const MAKE_ROOM: &str =
+    "To make room, set max_versions in the secret's metadata, or destroy versions.";
 
 /// Stores the `data` of `body` as the new current version.
 pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Response, Error> {
@@ -112,6 +116,11 @@ async fn store(
     let secret = peek(client, name)?.ok_or(Failure::Conflict)?;
     let mut versions = secret.record.versions.iter();
     let version = versions.find(|version| version.number == Some(number));
+    if let Some(left) = writes_left(&secret.record).filter(|left| *left <= WRITES_LEFT_WARNED) {
+        client.warn(format!(
+            "This secret takes only {left} more versions. {MAKE_ROOM}"
+        ));
+    }
     Ok(Response::data(client.request_id, |out| match version {
         Some(version) => write_version(out, &secret.record, version),
         // A later write has already pruned it.
@@ -157,11 +166,8 @@ async fn create(
     name: &str,
     value: &str,
 ) -> Result<Zeroizing<Vec<u8>>, Failure> {
-    let input = vec![
-        ("Name", text(name)),
-        ("SecretString", text(value)),
-        ("Tags", Json::Array(vec![retention_tag()])),
-    ];
+    let mut input = Changes::NONE.for_creation(name);
+    input.push(("SecretString", text(value)));
     client.call_secrets("CreateSecret", None, input).await
 }
 
@@ -188,9 +194,7 @@ async fn put(
             if refusal.exception == SecretsException::LimitExceeded.into() =>
         {
             let cause = refusal.message.take().unwrap_or_default();
-            refusal.message = Some(format!(
-                "{cause} To make room, set max_versions in the secret's metadata, or destroy versions."
-            ));
+            refusal.message = Some(format!("{cause} {MAKE_ROOM}"));
             Err(refusal.into())
         }
         result => result,

@@ -1,9 +1,9 @@
-//! The tokens of pods. Vault asks the API server whether a pod still exists. Strongroom verifies only
-//! the signature, so a token must expire soon.
+//! The tokens of pods. A signature stays valid after its pod is deleted, so the API server must confirm
+//! a token. Where it cannot be asked, the token must expire soon.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use strongroom_aws::error::QueryException;
+use strongroom_aws::error::{KmsException, QueryException};
 use strongroom_aws::json::{self, Json};
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::sts::AssumeRoleWithWebIdentityRequest;
@@ -11,12 +11,13 @@ use strongroom_aws::text::sts::WRONG_AUDIENCE;
 use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::identity::oidc::discovery::token_review::Review;
 use strongroom_core::identity::oidc::{host_of, issuer_url};
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::repository::EntityName;
+use strongroom_core::request::{Running, query};
 
-use crate::client::member;
+use crate::client::{member, run_own};
 use crate::error::Error;
 
 /// The tag of a role that accepts long-lived tokens, if its value is `true`.
@@ -50,12 +51,22 @@ impl Claims {
         }
     }
 
-    pub(super) fn is_long_lived(&self) -> bool {
-        self.is_of_pod && self.lifetime.is_some_and(|seconds| seconds > LIFETIME_MAX)
+    pub(super) fn is_of_pod(&self) -> bool {
+        self.is_of_pod
+    }
+
+    fn is_long_lived(&self) -> bool {
+        self.lifetime.is_none_or(|seconds| seconds > LIFETIME_MAX)
     }
 
     /// Adds the wanted audience to the error for a wrong one, which only a verified token gets.
-    pub(super) fn explain(&self, kms: &Kms, account: AccountId, error: Error) -> Error {
+    pub(super) fn explain(
+        &self,
+        kms: &Kms,
+        account: AccountId,
+        further: &[String],
+        error: Error,
+    ) -> Error {
         let Error::Call(Failure::Refused(refusal)) = &error else {
             return error;
         };
@@ -64,37 +75,38 @@ impl Claims {
         }
         let wanted = match kms.records.oidc_provider(&account, host_of(&self.issuer)) {
             Ok(Some(provider)) => format!("[{}]", provider.record.client_ids.join(", ")),
-            Ok(None) => {
-                "the audiences of the server's [[oidc]] table, usually sts.amazonaws.com".to_owned()
-            }
+            Ok(None) => format!(
+                "the provider's audiences, usually sts.amazonaws.com, or of `audiences` in the \
+                 server's [vault] table, now [{}]",
+                further.join(", ")
+            ),
             Err(failure) => return failure.into(),
         };
         let remedy = match self.is_of_pod {
             true => {
-                "; a pod's default token does not, so mount a projected serviceAccountToken with that audience"
+                "; a pod's default token has the API server's, so mount a projected serviceAccountToken with one of these"
             }
             false => "",
         };
-        let message = format!(
-            "{WRONG_AUDIENCE}: the token must have a single audience, one of {wanted}{remedy}"
-        );
+        let message = format!("{WRONG_AUDIENCE}: the token must have one of {wanted}{remedy}");
         refuse_with(QueryException::InvalidIdentityToken, message).into()
     }
 }
 
-/// Returns whether the role `arn` accepts long-lived tokens.
-pub(super) fn allows_long_lived(kms: &Kms, account: AccountId, arn: &str) -> Result<bool, Failure> {
-    let name = arn.rsplit('/').next().unwrap_or_default();
-    let role = kms.records.role(&EntityName::new(account, name))?;
-    let mut tags = role.iter().flat_map(|role| &role.record.tags);
-    Ok(tags.any(|tag| tag.key == LONG_LIVED_TAG && tag.value == "true"))
+/// Runs AssumeRoleWithWebIdentity after [`RequirePod`]. It is authorized again, after the wait.
+pub(super) fn assume_role<'r>(call: &'r Call<'r>) -> Running<'r> {
+    Box::pin(async move {
+        query::<RequirePod>(call).await?;
+        call.begin_attempt();
+        run_own(call).await
+    })
 }
 
-/// Takes the place of AssumeRoleWithWebIdentity, so that the refusal is audited, and only a token
-/// that the role trusts learns of it.
-pub(super) struct RefuseLongLived;
+/// Refuses a token whose pod is gone, or may be. It is authorized as AssumeRoleWithWebIdentity, so
+/// that the refusal is audited, and only a token that the role trusts reaches the API server.
+struct RequirePod;
 
-impl Operation for RefuseLongLived {
+impl Operation for RequirePod {
     type Input = AssumeRoleWithWebIdentityRequest;
     type Output = NoOutput;
 
@@ -114,12 +126,40 @@ impl Operation for RefuseLongLived {
         call.kms.refresh_provider_of(token).await
     }
 
-    async fn run(_: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let message = format!(
-            "the token is valid for more than 24 hours, and would log in after its pod is deleted; \
-             mount a projected serviceAccountToken with expirationSeconds: 600, or accept that risk \
-             with the tag {LONG_LIVED_TAG}=true on the role"
-        );
-        Err(refuse_with(QueryException::AccessDenied, message))
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let token = request.input().web_identity_token.0.expose();
+        let who = request.call().web_identity.get();
+        let who = who.ok_or(Cause::Invariant("an authorized token is not verified"))?;
+        let providers = request.kms().settings.identity_providers.load_full();
+        let review = match providers.discovery(&who.issuer) {
+            Some(discovery) => discovery.review(token, &who.audience).await,
+            None => Review::Unavailable,
+        };
+        let mut tags = request.role()?.record.tags.iter();
+        let allows_long_lived = tags.any(|tag| tag.key == LONG_LIVED_TAG && tag.value == "true");
+        match review {
+            Review::Confirmed => Ok(NoOutput),
+            Review::Rejected => Err(refuse_with(
+                QueryException::AccessDenied,
+                "the API server refuses the token: its pod or service account is deleted, or it has \
+                 expired",
+            )),
+            Review::Busy => Err(refuse_with(
+                KmsException::Throttling,
+                "the API server has too many tokens to review; try again",
+            )),
+            Review::Unavailable if allows_long_lived || !Claims::read(token).is_long_lived() => {
+                Ok(NoOutput)
+            }
+            Review::Unavailable => Err(refuse_with(
+                QueryException::AccessDenied,
+                format!(
+                    "the token is valid for more than 24 hours, and no API server has confirmed \
+                     that its pod exists; let Strongroom review tokens, mount a projected \
+                     serviceAccountToken with expirationSeconds: 600, or accept that a deleted pod \
+                     logs in with the tag {LONG_LIVED_TAG}=true on the role"
+                ),
+            )),
+        }
     }
 }

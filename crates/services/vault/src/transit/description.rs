@@ -147,20 +147,18 @@ async fn public_keys(
     kind: &'static str,
 ) -> Result<Vec<(u32, Json<'static>)>, Error> {
     let (record, latest) = (&key.key.record, key.settings.latest_version);
-    let mut versions = Vec::new();
+    let (mut versions, materials) = (Vec::new(), transit::versions(&key.key));
     for version in key.settings.min_decryption_version..=latest {
-        let (input, earlier) = (
-            vec![("KeyId", text(key.alias))],
-            key.earlier_version(version)?,
-        );
+        let input = vec![("KeyId", text(key.alias))];
         let output = match client
-            .call_version("GetPublicKey", None, input, earlier)
+            .call_version("GetPublicKey", None, input, version)
             .await
         {
             Ok(output) => output,
             Err(failure) if is(&failure, KmsException::AccessDenied) => continue,
             Err(failure)
-                if version < latest && UNUSABLE.iter().any(|cause| is(&failure, *cause)) =>
+                if version < key.settings.first_version
+                    && UNUSABLE.iter().any(|cause| is(&failure, *cause)) =>
             {
                 continue;
             }
@@ -173,11 +171,15 @@ async fn public_keys(
             (KeySpec::EccNistEdwards25519, Some(raw)) => STANDARD.encode(raw),
             _ => pem::encode(pem::PUBLIC_KEY, &spki),
         };
+        let mut numbered = (key.settings.first_version..).zip(&materials);
+        let rotated =
+            numbered.find_map(|(own, material)| material.rotated.filter(|_| own == version));
+        let created = rotated.map_or(record.created, |mark| mark.date);
         let description = object(vec![
             ("certificate_chain", text("")),
             (
                 "creation_time",
-                Json::String(iso8601(record.created.into()).into()),
+                Json::String(iso8601(created.into()).into()),
             ),
             ("name", Json::String(kind.replace("ecdsa-p", "P-").into())),
             ("public_key", Json::String(public_key.into())),

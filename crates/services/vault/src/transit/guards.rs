@@ -11,7 +11,7 @@ use strongroom_core::operation::Input;
 use strongroom_core::request::{Running, json};
 use strongroom_core::storage::key::alias_arn;
 
-use crate::client::{Client, member, text};
+use crate::client::{Client, member, run_own, text};
 use crate::error::Error;
 
 /// The input member that names the alias for [`with_alias`].
@@ -76,9 +76,7 @@ pub(super) fn with_alias<'r>(call: &'r Call<'r>) -> Running<'r> {
             extra_member(call, ALIAS)?,
         );
         require_on_arn(call, action, &arn).map_err(|failure| with_outcome(failure, outcome))?;
-        let row = call.kms.catalog.find(call.op.service, call.op.name);
-        let row = row.ok_or(Cause::Invariant("KMS lacks an operation"))?;
-        (row.run)(call).await
+        run_own(call).await
     })
 }
 

@@ -70,14 +70,14 @@ impl<'k> TransitKey<'k> {
         self.key.record.spec == KeySpec::SymmetricDefault
     }
 
-    /// Returns `version` if another KMS key has it, or fails if it may not be used.
-    pub(super) fn earlier_version(&self, version: u32) -> Result<Option<u32>, Error> {
-        if let Err(failure) = self.settings.require_version(version) {
-            return Err(Error::invalid(
+    /// Returns `version`, or fails if it may not be used.
+    pub(super) fn allowed(&self, version: u32) -> Result<u32, Error> {
+        match self.settings.require_version(version) {
+            Ok(()) => Ok(version),
+            Err(failure) => Err(Error::invalid(
                 failure.refusal().message.unwrap_or_default(),
-            ));
+            )),
         }
-        Ok((!self.is_symmetric() && version < self.settings.latest_version).then_some(version))
     }
 }
 

@@ -30,11 +30,6 @@ pub(super) async fn rotate(client: &Client<'_>, alias: &str, body: &Json<'_>) ->
     let known = &["external_key_ref", "managed_key_id", "managed_key_name"];
     refuse_unsupported(client.parameters(body, known, &["name"])?)?;
     let key = existing(client, alias).await?;
-    if !key.is_symmetric() {
-        return Err(Error::invalid(
-            "only a key that encrypts rotates; create a key with another name",
-        ));
-    }
     let input = vec![("KeyId", text(&key.key.arn))];
     client
         .call_kms("RotateKeyOnDemand", Some(json::<RotateTransit>), input)
@@ -97,9 +92,9 @@ pub(super) async fn delete(
             "deletion is not allowed for this key; set deletion_allowed in its config",
         ));
     }
-    if !key.is_symmetric() && key.settings.latest_version > 1 {
+    if key.settings.first_version > 1 {
         return Err(Error::invalid(
-            "each version of this key is a KMS key; delete them with `strongroom key delete`",
+            "each imported version of this key is a KMS key; delete them with `strongroom key delete`",
         ));
     }
     let input = vec![("KeyId", text(&key.key.arn)), (ALIAS, text(alias))];

@@ -10,7 +10,7 @@ use strongroom_core::storage::records::KeySpec;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::signature::Curve;
 use strongroom_crypto::{der, ec};
-use strongroom_service_kms::transit::VerifyPss;
+use strongroom_service_kms::transit::{SALT_LENGTH, VerifyPss};
 
 use super::key::{TransitKey, join, split};
 use crate::client::{Client, Members, Output, member, number, parse, text};
@@ -28,6 +28,17 @@ struct Message {
     bytes: Vec<u8>,
     /// The curve, with ECDSA.
     curve: Option<Curve>,
+    /// The length of the salt, with RSA-PSS.
+    salt: Option<Salt>,
+}
+
+#[derive(Clone, Copy)]
+enum Salt {
+    Any,
+    /// That of the hash, which KMS uses.
+    Hash,
+    /// Another number of bytes.
+    Other(u32),
 }
 
 pub(super) async fn sign(
@@ -39,8 +50,13 @@ pub(super) async fn sign(
 ) -> Result<Members<'static>, Error> {
     let (version, is_jws) = (requested_version(key, request)?, is_jws(request)?);
     let message = Message::of(key, hash(hash_in_path, request)?, request, item)?;
-    let (input, earlier) = (message.input(key.alias), key.earlier_version(version)?);
-    let output = client.call_version("Sign", None, input, earlier).await?;
+    if let Some(Salt::Other(_)) = message.salt {
+        return Err(Error::invalid(
+            "the salt of a new signature is as long as the hash; set salt_length to auto or hash",
+        ));
+    }
+    let (input, version) = (message.input(key.alias), key.allowed(version)?);
+    let output = client.call_version("Sign", None, input, version).await?;
     let unreadable = Cause::Encoding("the response of Sign");
     let signature = member(&parse(&output)?, "Signature")
         .and_then(|signature| STANDARD.decode(signature).ok())
@@ -73,12 +89,17 @@ pub(super) async fn verify(
             .ok_or_else(|| Error::invalid("the signature does not have the form of JWS"))?,
         false => Base64::decode("signature", signature)?.bytes().to_vec(),
     };
-    let (mut input, earlier) = (message.input(key.alias), key.earlier_version(version)?);
+    let (mut input, version) = (message.input(key.alias), key.allowed(version)?);
     input.push(("Signature", Json::String(STANDARD.encode(signature).into())));
-    let takes_any_salt = message.algorithm.starts_with("RSASSA_PSS")
-        && request.option("salt_length")? != Some("hash");
-    let run = takes_any_salt.then_some(json::<VerifyPss> as Run);
-    let result = client.call_version("Verify", run, input, earlier).await;
+    let run: Option<Run> = match message.salt {
+        None | Some(Salt::Hash) => None,
+        Some(Salt::Any) => Some(json::<VerifyPss>),
+        Some(Salt::Other(length)) => {
+            input.push((SALT_LENGTH, number(length)));
+            Some(json::<VerifyPss>)
+        }
+    };
+    let result = client.call_version("Verify", run, input, version).await;
     verdict(result, KmsException::KmsInvalidSignature)
 }
 
@@ -143,18 +164,24 @@ impl Message {
             KeySpec::EccNistP256 => Ok(Self::ecdsa(Curve::P256, Hash::Sha256, digest()?)),
             KeySpec::EccNistP384 => Ok(Self::ecdsa(Curve::P384, Hash::Sha384, digest()?)),
             KeySpec::EccNistP521 => Ok(Self::ecdsa(Curve::P521, Hash::Sha512, digest()?)),
-            KeySpec::Rsa2048 | KeySpec::Rsa3072 | KeySpec::Rsa4096 => Ok(Self {
-                algorithm: format!("RSASSA_{}_SHA_{}", padding(request)?, hash.bytes() * 8),
-                kind: "DIGEST",
-                bytes: digest()?,
-                curve: None,
-            }),
+            KeySpec::Rsa2048 | KeySpec::Rsa3072 | KeySpec::Rsa4096 => {
+                let salt = pss_salt(request, hash)?;
+                let padding = salt.map_or("PKCS1_V1_5", |_| "PSS");
+                Ok(Self {
+                    algorithm: format!("RSASSA_{padding}_SHA_{}", hash.bytes() * 8),
+                    kind: "DIGEST",
+                    bytes: digest()?,
+                    curve: None,
+                    salt,
+                })
+            }
             KeySpec::EccNistEdwards25519 if (1..=MESSAGE_BYTES_MAX).contains(&input.len()) => {
                 Ok(Self {
                     algorithm: "ED25519_SHA_512".to_owned(),
                     kind: "RAW",
                     bytes: input.to_vec(),
                     curve: None,
+                    salt: None,
                 })
             }
             KeySpec::EccNistEdwards25519 => Err(Error::invalid(
@@ -175,6 +202,7 @@ impl Message {
             kind: "DIGEST",
             bytes,
             curve: Some(curve),
+            salt: None,
         }
     }
 
@@ -188,13 +216,24 @@ impl Message {
     }
 }
 
-fn padding(request: Parameters<'_>) -> Result<&'static str, Error> {
-    if !matches!(request.option("salt_length")?, None | Some("auto" | "hash")) {
-        return Err(Error::invalid("salt_length must be auto or hash"));
-    }
+/// Returns the salt of RSA-PSS, or `None` if the request selects PKCS #1 v1.5.
+fn pss_salt(request: Parameters<'_>, hash: Hash) -> Result<Option<Salt>, Error> {
+    let invalid = || Error::invalid("salt_length must be auto, hash or a number of bytes");
+    let length = match request.get("salt_length") {
+        None => "auto",
+        Some(Json::String(length) | Json::Number(length)) => length,
+        Some(_) => return Err(invalid()),
+    };
+    // The numbers 0 and -1 are Go's names for the two words.
+    let salt = match length.to_ascii_lowercase().as_str() {
+        "" | "auto" | "0" => Salt::Any,
+        "hash" | "-1" => Salt::Hash,
+        length if length == hash.bytes().to_string() => Salt::Hash,
+        length => Salt::Other(length.parse().map_err(|_| invalid())?),
+    };
     match request.option("signature_algorithm")? {
-        None | Some("pss") => Ok("PSS"),
-        Some("pkcs1v15") => Ok("PKCS1_V1_5"),
+        None | Some("pss") => Ok(Some(salt)),
+        Some("pkcs1v15") => Ok(None),
         Some(_) => Err(Error::invalid(
             "signature_algorithm must be pss or pkcs1v15",
         )),

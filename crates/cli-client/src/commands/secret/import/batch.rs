@@ -36,6 +36,8 @@ pub(super) struct Item {
     pub(super) versions: Vec<Version>,
     /// Whether clients ask for versions by their position, as those of Vault do.
     pub(super) is_numbered: bool,
+    /// Whether the source drops old versions at least as early as a full secret here.
+    pub(super) drops_oldest: bool,
     /// Whether the source has deleted its current version.
     pub(super) is_deleted: bool,
     pub(super) description: Option<String>,

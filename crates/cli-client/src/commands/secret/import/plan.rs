@@ -164,7 +164,10 @@ impl<'a> Plan<'a> {
             let (operation, input) = match (self.action, index) {
                 (Action::Create, 0) => (
                     "CreateSecret",
-                    json!({ "KmsKeyId": key, "Description": item.description, "Tags": tags(item) }),
+                    json!({
+                        "KmsKeyId": key, "Description": item.description, "Tags": tags(item),
+                        "DropOldestVersions": item.drops_oldest.then_some(true),
+                    }),
                 ),
                 _ if version.is_current() => ("PutSecretValue", json!({})),
                 _ => (

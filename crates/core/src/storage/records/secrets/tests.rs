@@ -102,6 +102,7 @@ fn a_secret_has_fixed_bytes() {
             was_associated: true,
         })),
         policy_origins: None,
+        custom_metadata: None,
     };
     check(
         &secret,

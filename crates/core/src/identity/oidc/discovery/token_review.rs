@@ -1,0 +1,145 @@
+//! Asks a Kubernetes API server whether the pod and the service account of a token still exist
+//! (Kubernetes API, TokenReview).
+//!
+//! Only a provider with a `token_file` is asked, at the address that gets that token anyway.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use http::StatusCode;
+use serde::{Deserialize, Serialize};
+use strongroom_base::Secret;
+use strongroom_client::exchange::{Exchange, secure_origin};
+use tokio::sync::Semaphore;
+
+use super::{Discovery, ReadSecret};
+
+const PATH: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
+const WAIT_MAX: Duration = Duration::from_secs(5);
+/// The maximum number of reviews in progress at one API server.
+const REVIEWS_MAX: usize = 64;
+
+/// What is known of a token beyond its signature.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Review {
+    /// The API server accepts it.
+    Confirmed,
+    /// The API server refuses it.
+    Rejected,
+    /// There are too many reviews. A client can cause that, so it must not pass for an outage.
+    Busy,
+    /// The API server is unknown, does not answer, or does not let this server ask.
+    Unavailable,
+}
+
+/// The state of the reviews at one API server.
+pub(super) struct Reviews {
+    permits: Semaphore,
+    /// Limits the log to one warning for each outage.
+    is_failing: AtomicBool,
+}
+
+impl Default for Reviews {
+    fn default() -> Self {
+        Self {
+            permits: Semaphore::new(REVIEWS_MAX),
+            is_failing: AtomicBool::new(false),
+        }
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Request<'r> {
+    api_version: &'static str,
+    kind: &'static str,
+    spec: Spec<'r>,
+}
+
+#[derive(Serialize)]
+struct Spec<'s> {
+    token: &'s str,
+    audiences: [&'s str; 1],
+}
+
+#[derive(Deserialize)]
+struct Response {
+    status: Status,
+}
+
+#[derive(Deserialize)]
+struct Status {
+    /// Kubernetes omits it if it is false.
+    #[serde(default)]
+    authenticated: bool,
+}
+
+impl Discovery {
+    /// Asks about a `token` of this provider for `audience`. Verify the token first, so that
+    /// strangers cause no request.
+    pub async fn review(&self, token: &str, audience: &str) -> Review {
+        let Some(own_token) = &self.options.token else {
+            return Review::Unavailable;
+        };
+        let Ok(_permit) = self.reviews.permits.try_acquire() else {
+            return Review::Busy;
+        };
+        let result = self.ask(own_token, token, audience).await;
+        let is_failing = &self.reviews.is_failing;
+        let was_failing = is_failing.swap(result.is_err(), Ordering::Relaxed);
+        result.unwrap_or_else(|cause| {
+            if !was_failing {
+                tracing::warn!(
+                    issuer = self.options.issuer,
+                    cause,
+                    "the API server reviews no tokens, so on the Vault port long-lived ones are \
+                     refused, and those of deleted pods log in until they expire"
+                );
+            }
+            Review::Unavailable
+        })
+    }
+
+    /// The error is a cause for the log.
+    async fn ask(
+        &self,
+        own_token: &ReadSecret,
+        token: &str,
+        audience: &str,
+    ) -> Result<Review, String> {
+        let own_token = own_token().map_err(|fault| fault.to_string())?;
+        let origin = secure_origin(&self.options.url).map_err(|reason| reason.to_string())?;
+        let request = Request {
+            api_version: "authentication.k8s.io/v1",
+            kind: "TokenReview",
+            spec: Spec {
+                token,
+                audiences: [audience],
+            },
+        };
+        let body = Secret::new(serde_json::to_string(&request).map_err(|error| error.to_string())?);
+        let url = format!("{origin}{PATH}");
+        let exchange = Exchange {
+            url: &url,
+            form: Some(body.expose()),
+            authorization: Some(Secret::new(format!("Bearer {}", own_token.expose()))),
+            trusted: self.options.trusted.clone(),
+        };
+        let response = exchange.send_as("application/json", WAIT_MAX).await;
+        let response = response.map_err(|error| format!("{url}: {error}"))?;
+        match response.status() {
+            StatusCode::OK | StatusCode::CREATED => match serde_json::from_slice(response.body()) {
+                Ok(Response { status }) if status.authenticated => Ok(Review::Confirmed),
+                Ok(_) => Ok(Review::Rejected),
+                // The parser's message could quote the token, which the response repeats.
+                Err(_) => Err(format!("{url}: the response is no TokenReview")),
+            },
+            StatusCode::TOO_MANY_REQUESTS => Ok(Review::Busy),
+            StatusCode::FORBIDDEN => Err(format!(
+                "{url}: HTTP status 403; bind the service account of token_file to the cluster \
+                 role system:auth-delegator"
+            )),
+            status => Err(format!("{url}: HTTP status {}", status.as_u16())),
+        }
+    }
+}

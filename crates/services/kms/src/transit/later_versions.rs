@@ -1,0 +1,95 @@
+//! The versions that rotations add to a key that signs or computes MACs.
+//!
+//! They are materials of that key, so its state, policy, grants, backups and deletion cover them all.
+//! KMS's own API keeps using the first material, as such a key never changes in AWS.
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::kms::RotateKeyOnDemandResponse;
+use strongroom_aws::transit::{KEY_TYPES, VERSIONS_MAX};
+use strongroom_core::access::authorize::{Authorized, Operation};
+use strongroom_core::access::key_versions;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::keys::material;
+use strongroom_core::keys::rotation::rotate;
+use strongroom_core::storage::key::{Key, USABLE};
+use strongroom_core::storage::records::{MaterialRecord, MaterialRole, Record, RotationKind};
+use strongroom_store::StoreVersion;
+
+use super::{invalid, versions};
+use crate::{key_stores, turns};
+
+/// Leaves room in the store's largest record for another version, and for tags.
+const RECORD_BYTES_MAX: usize = 160 * 1024;
+
+/// Adds a version to the request's key.
+pub(crate) async fn add_version<O: Operation>(
+    mut request: Authorized<'_, O>,
+) -> Result<RotateKeyOnDemandResponse, Failure> {
+    let kms = request.call().kms;
+    kms.records.require_version(
+        StoreVersion::V4,
+        "Rotating a key that signs or computes HMACs",
+        unsupported,
+    )?;
+    require_rotatable(request.key()?)?;
+    let spec = request.key()?.record.spec;
+    turns::to_generate(&mut request, spec).await?;
+    // It may have changed during the wait.
+    let key = request.key()?;
+    require_rotatable(key)?;
+    let _making = kms.making_token();
+    let changes = rotate(kms, key, RotationKind::OnDemand).await?;
+    material::require_wanted(spec)?;
+    request.commit(changes).await?;
+    Ok(RotateKeyOnDemandResponse {
+        key_id: Some(key.arn.as_str().into()),
+    })
+}
+
+/// Returns the material of `version`. Errors: ValidationException.
+pub(crate) fn material_of(key: &Key, version: u32) -> Result<&MaterialRecord, Failure> {
+    let mut numbered = (key_versions::first(key)..).zip(versions(key));
+    let found = numbered.find_map(|(number, material)| (number == version).then_some(material));
+    found.ok_or_else(|| invalid(format!("the key has no version {version}")))
+}
+
+/// Returns whether a rotation has added a version to `key`.
+pub(super) fn is_rotated(key: &Key) -> bool {
+    let mut materials = key.record.materials.iter();
+    materials.any(|material| material.role == MaterialRole::TransitVersion)
+}
+
+fn require_rotatable(key: &Key) -> Result<(), Failure> {
+    key_stores::require_none(key)?;
+    key.require_state(USABLE)?;
+    let record = &key.record;
+    let kind = (record.spec.wire().as_str(), record.usage.wire().as_str());
+    if !KEY_TYPES
+        .iter()
+        .any(|known| (known.spec, known.usage) == kind)
+    {
+        return Err(unsupported(
+            "Vault's API lacks the type of this key, so it does not rotate".to_owned(),
+        ));
+    }
+    if record.multi_region.is_some() || record.certificate_authority.is_some() {
+        return Err(unsupported(
+            "a multi-Region key that signs or computes HMACs does not rotate, nor does the key of \
+             a certificate authority; create a key with another name"
+                .to_owned(),
+        ));
+    }
+    if super::Settings::of(key).latest_version >= VERSIONS_MAX
+        || record.to_bytes().len() > RECORD_BYTES_MAX
+    {
+        return Err(refuse_with(
+            KmsException::LimitExceeded,
+            "the key has no room for another version; create a key with another name",
+        ));
+    }
+    Ok(())
+}
+
+fn unsupported(message: String) -> Failure {
+    refuse_with(KmsException::UnsupportedOperation, message)
+}
