@@ -19,6 +19,7 @@ mod run;
 mod secret;
 mod sign;
 mod team;
+mod vault_plan;
 mod vault_token;
 mod whoami;
 
@@ -179,6 +180,13 @@ pub enum Command {
         "strongroom report --format csv --unused-days 45 --output keys.csv",
     ]))]
     Report(report::Arguments),
+    /// Print the commands that move an OpenBao or Vault here
+    ///
+    /// It prints a shell script for the mounts, login roles and policies, and lists what cannot move.
+    /// It only reads, with BAO_ADDR, BAO_TOKEN, BAO_CACERT and BAO_NAMESPACE, their equivalents with
+    /// VAULT_, or ~/.vault-token.
+    #[command(after_help = help::examples(&["strongroom vault-plan > plan.sh"]))]
+    VaultPlan(vault_plan::Arguments),
     /// Print a token for clients of Vault and OpenBao
     #[command(after_help = help::examples(&["strongroom vault-token --region us-east-1"]))]
     VaultToken(vault_token::Arguments),
@@ -221,6 +229,7 @@ impl Command {
             Self::Access(arguments) => team::access::run(arguments),
             Self::Ca(arguments) => ca::run(arguments),
             Self::Report(arguments) => report::run(arguments),
+            Self::VaultPlan(arguments) => vault_plan::run(arguments),
             Self::VaultToken(arguments) => vault_token::run(arguments),
             Self::Credentials(arguments) => login::print_credentials(arguments),
             Self::Env(arguments) => env::run(arguments),

@@ -67,6 +67,7 @@ pub const GROUPS: [(&str, &[&str]); 8] = [
             "s3",
             "kmip",
             "kubernetes",
+            "vault-plan",
             "vault-token",
             "credentials",
             "env",

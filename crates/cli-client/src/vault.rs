@@ -77,6 +77,13 @@ impl Client {
         }
     }
 
+    /// Returns the names below `path`, which end with a slash if they are folders.
+    pub(crate) fn list(&mut self, path: &str) -> Result<Vec<String>, Failed> {
+        let listed = self.get_json(path, "?list=true")?;
+        let names = items(&listed, "keys").iter().filter_map(Value::as_str);
+        Ok(names.map(str::to_owned).collect())
+    }
+
     /// Posts `body`, and returns the response's `data`, or null if it has no body.
     pub(crate) fn post(&mut self, path: &str, body: &Value) -> Result<Value, Failed> {
         let response = self.send(Method::POST, path, "", body.to_string().into())?;

@@ -10,7 +10,7 @@ mod list;
 mod material;
 mod recent_use;
 mod source;
-mod transit;
+pub(super) mod transit;
 
 use std::collections::HashMap;
 use std::io::{self, Write};

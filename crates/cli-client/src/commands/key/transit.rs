@@ -2,7 +2,7 @@
 //! their versions. Every key is checked before one is changed on either side.
 
 mod destination;
-mod source;
+pub(crate) mod source;
 mod standalone;
 mod symmetric;
 

@@ -9,7 +9,7 @@ use strongroom_aws::transit::{
 use strongroom_base::Secret;
 
 use crate::Failed;
-use crate::json::{items, member, text};
+use crate::json::{member, text};
 use crate::table::printable;
 use crate::vault::Client;
 
@@ -17,13 +17,13 @@ use crate::vault::Client;
 pub(super) const PROBE: &[u8] = b"strongroom key import-transit";
 
 /// A transit mount of the source.
-pub(super) struct Mount {
+pub(crate) struct Mount {
     client: Client,
     path: String,
 }
 
 /// A key as the source describes it.
-pub(super) struct SourceKey {
+pub(crate) struct SourceKey {
     pub name: String,
     pub alias: String,
     /// The Description of its KMS keys, by which a repeated import knows them.
@@ -44,7 +44,7 @@ pub(super) struct SourceKey {
 pub(super) struct Exported(Value);
 
 impl Mount {
-    pub(super) fn open(path: &str) -> Result<Self, Failed> {
+    pub(crate) fn open(path: &str) -> Result<Self, Failed> {
         let mut client = Client::from_environment()?;
         let mount = client.get_json(&format!("sys/internal/ui/mounts/{path}"), "")?;
         if text(&mount, "type") != "transit" || text(&mount, "path") != format!("{path}/") {
@@ -56,16 +56,12 @@ impl Mount {
         })
     }
 
-    pub(super) fn list(&mut self) -> Result<Vec<String>, Failed> {
-        let listed = self
-            .client
-            .get_json(&format!("{}/keys", self.path), "?list=true")?;
-        let names = items(&listed, "keys").iter().filter_map(Value::as_str);
-        Ok(names.map(str::to_owned).collect())
+    pub(crate) fn list(&mut self) -> Result<Vec<String>, Failed> {
+        self.client.list(&format!("{}/keys", self.path))
     }
 
     /// Fails for a key that cannot move.
-    pub(super) fn describe(&mut self, name: &str) -> Result<SourceKey, Failed> {
+    pub(crate) fn describe(&mut self, name: &str) -> Result<SourceKey, Failed> {
         let alias = alias(&self.path, name).ok_or("no alias can have this name")?;
         let key = self
             .client
@@ -147,8 +143,20 @@ impl Mount {
 }
 
 impl SourceKey {
-    /// Returns what does not move with the key.
+    /// Returns its losses, and how KMS holds it.
     pub(super) fn notes(&self) -> Vec<String> {
+        let mut notes = self.losses();
+        if self.kind.spec != SYMMETRIC && self.latest > self.oldest {
+            let alias = &self.alias;
+            notes.push(format!(
+                "each version N is the KMS key {alias}/-vN; on the Vault port, {alias} governs them all"
+            ));
+        }
+        notes
+    }
+
+    /// Returns what does not move with the key.
+    pub(crate) fn losses(&self) -> Vec<String> {
         let mut notes = Vec::new();
         if self.oldest > 1 {
             notes.push(format!(
@@ -169,12 +177,6 @@ impl SourceKey {
         }
         if self.kind.usage == "SIGN_VERIFY" {
             notes.push("HMACs under it do not move".to_owned());
-        }
-        if self.kind.spec != SYMMETRIC && self.latest > self.oldest {
-            let alias = &self.alias;
-            notes.push(format!(
-                "each version N is the KMS key {alias}/-vN; on the Vault port, {alias} governs them all"
-            ));
         }
         if self.rotates {
             notes.push(

@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::batch::{Batch, CURRENT, Item, PREVIOUS, VERSIONS_MAX, Version, ranges};
-use crate::json::{items, member, text};
+use crate::json::{member, text};
 use crate::secrets::{Content, fields};
 use crate::table::printable;
 use crate::vault::Client;
@@ -33,8 +33,10 @@ pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), Failed> {
     if !mount.has_versions {
         output::note(VERSION_1);
     }
+    let mut is_mount_limited = false;
     if mount.has_versions {
         let config = mount.client.get_json(&format!("{}config", mount.path), "");
+        is_mount_limited = config.as_ref().is_ok_and(is_limited);
         if let Some(note) = dropped_settings(config.ok().as_ref()) {
             output::note(&printable(&format!(
                 "strongroom: warning: the mount {}: {note}",
@@ -60,6 +62,8 @@ pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), Failed> {
                 let settings = metadata
                     .as_ref()
                     .and_then(|read| dropped_settings(read.as_ref().ok()));
+                item.drops_oldest =
+                    is_mount_limited && matches!(&metadata, Some(Ok(own)) if is_limited(own));
                 match metadata.filter(|_| keeps_versions) {
                     Some(metadata) => mount.read_history(&path, &metadata?, item)?,
                     None => {
@@ -80,6 +84,13 @@ pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), Failed> {
         }
     }
     Ok(())
+}
+
+/// Returns whether the settings of a mount or a secret keep no more versions than fit here. The
+/// default, 0, keeps ten.
+fn is_limited(settings: &Value) -> bool {
+    let count = member(settings, "max_versions").as_u64();
+    count.is_some_and(|count| count <= VERSIONS_MAX as u64)
 }
 
 /// Lists the settings of a mount or a secret that are on. `None` stands for unreadable ones.
@@ -121,12 +132,7 @@ impl Mount {
 
     fn list(&mut self, folder: &str) -> Result<Vec<String>, Failed> {
         let route = self.route("metadata", folder);
-        let listed = self.client.get_json(&route, "?list=true")?;
-        Ok(items(&listed, "keys")
-            .iter()
-            .filter_map(Value::as_str)
-            .map(str::to_owned)
-            .collect())
+        self.client.list(&route)
     }
 
     fn value(&mut self, path: &str, query: &str) -> Result<Option<Content>, Failed> {

@@ -1,0 +1,101 @@
+//! `strongroom vault-plan`: prints a script that moves an OpenBao or Vault here. It only reads the
+//! source, and calls no Strongroom.
+//!
+//! INVARIANT: the script gives nobody more than the source does. Whatever is in doubt is listed instead.
+
+mod acl;
+mod engines;
+mod hcl;
+mod logins;
+mod permissions;
+mod policies;
+
+use serde::Serialize;
+
+use crate::table::printable;
+use crate::vault::Client;
+use crate::{Failed, json, output};
+use policies::Policies;
+
+const HEAD: &str = "\
+#!/bin/sh
+# Read this script, and run it as an administrator of Strongroom, with the variables of the source.
+# Whoever reads a secret here also sees its metadata, and whoever writes one can patch it.
+set -e
+";
+/// What no source can bring along.
+const ALWAYS_LEFT: [&str; 3] = [
+    "tokens, secret IDs and leases; each client logs in again, for one hour at a time",
+    "the settings and deleted versions of secrets, which `secret import --dry-run` names",
+    "child namespaces, audit devices and quotas, which were not examined",
+];
+
+#[derive(clap::Args)]
+pub struct Arguments {
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// The result. Its comments and remarks may have any text of the source.
+#[derive(Default, Serialize)]
+struct Plan {
+    steps: Vec<Step>,
+    cannot_move: Vec<String>,
+}
+
+/// The lines of the script for one mount or role.
+#[derive(Serialize)]
+struct Step {
+    about: String,
+    commands: Vec<String>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let (mut client, mut plan) = (Client::from_environment()?, Plan::default());
+    let engines = engines::read(&mut client, &mut plan)?;
+    let mut policies = Policies::read(&mut client)?;
+    for role in logins::read(&mut client, &mut plan)? {
+        let acl = policies.of_role(&role, &mut plan);
+        let mut commands = role.commands.clone();
+        commands.extend(permissions::translate(&role, &acl, &engines, &mut plan));
+        plan.steps.push(Step {
+            about: role.path,
+            commands,
+        });
+    }
+    policies.list_unused(&mut plan);
+    plan.cannot_move.extend(ALWAYS_LEFT.map(str::to_owned));
+    match arguments.json {
+        true => Ok(json::print(&serde_json::to_value(&plan)?)?),
+        false => Ok(output::print(&plan.script())?),
+    }
+}
+
+impl Plan {
+    /// Lists something that the script does not bring along.
+    fn leave(&mut self, subject: &str, remark: impl std::fmt::Display) {
+        self.cannot_move.push(format!("{subject}: {remark}"));
+    }
+
+    fn script(&self) -> String {
+        let mut lines = Vec::new();
+        for step in &self.steps {
+            lines.push(format!("\n# {}", printable(&step.about)));
+            lines.extend(step.commands.iter().cloned());
+        }
+        lines.push("\n# Cannot move:".to_owned());
+        let remarks = self.cannot_move.iter();
+        lines.extend(remarks.map(|remark| format!("# - {}", printable(remark))));
+        format!("{HEAD}{}\n", lines.join("\n"))
+    }
+}
+
+/// Returns whether `name` has only letters, digits and `others`, and cannot pass for an option.
+fn is_plain(name: &str, others: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || others.contains(letter);
+    !name.is_empty() && !name.starts_with('-') && name.chars().all(is_allowed)
+}
+
+#[cfg(test)]
+mod tests;
