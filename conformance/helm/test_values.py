@@ -223,6 +223,7 @@ def test_the_vault_port_is_open_from_the_ingress_to_the_server() -> None:
     assert {"port": 8200} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"][1]["ports"]
     assert {"name": "vault", "containerPort": 8200} in pod_of(objects)["containers"][0]["ports"]
     assert config_of(objects)["vault"] == {"listen": "0.0.0.0:8200"}
+    assert config_of(render({"vault": {"enabled": True, "audiences": ["k3s"]}}))["vault"]["audiences"] == ["k3s"]
 
 
 def test_extra_settings_can_still_open_the_vault_port() -> None:

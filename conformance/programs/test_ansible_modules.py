@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 import pytest
+import vault_port
 
 PLAYBOOKS = pathlib.Path(__file__).with_name("ansible")
 ANSIBLE = pathlib.Path(sys.executable).with_name("ansible-playbook")
@@ -71,3 +72,11 @@ def test_the_secret_module_changes_only_what_differs(environment: dict[str, str]
 def test_the_parameter_module_changes_only_what_differs(environment: dict[str, str]) -> None:
     for purpose, state in [("first", "present"), ("second", "present"), ("second", "absent")]:
         assert [changes(environment, "parameter.yml", purpose=purpose, state=state) for _ in range(2)] == [1, 0]
+
+
+def test_the_collection_for_vault(environment: dict[str, str], tmp_path: pathlib.Path) -> None:
+    with vault_port.from_setup() as port:
+        client = port.add_user(port.administrator(tmp_path), "ansible", "", "kms:*", "secretsmanager:*")
+        settings = environment | vault_port.variables(client)
+        assert [changes(settings, "hashi_vault.yml", remove=remove) for remove in [False, False, True]] == [1, 0, 1]
+        assert vault_port.send(client, "GET secret/data/ansible/db")[0] == 404

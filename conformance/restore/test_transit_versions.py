@@ -9,11 +9,12 @@ import openbao
 import pytest
 from dev_server import Client
 from journal_site import Site, accept, destroy
-from nodes import Node
 from pages import free_ports
 from recovering import lost, recover
 from secret_clients import allow, create_user
 from workstation import Workstation
+
+from nodes import Node
 
 TEXT = base64.b64encode(b"text").decode()
 
@@ -63,3 +64,27 @@ def test_a_recovered_version_has_its_number(site: Site, tmp_path: Path) -> None:
     recover(node, "alias/k")
     assert [ours.decrypt_data("k", it)["data"]["plaintext"] for it in ciphertexts] == [TEXT] * 3
     assert ours.verify_signed_data("k", TEXT, hmac=mac)["data"]["valid"]
+
+
+def sign_twice(transit: Client) -> list[str]:
+    """Returns a signature from before a rotation, and one from after it."""
+    first = transit.sign_data("s", TEXT)["data"]["signature"]
+    transit.rotate_key("s")
+    return [first, transit.sign_data("s", TEXT)["data"]["signature"]]
+
+
+@pytest.mark.parametrize("journal", ["required", "off"])
+def test_the_versions_of_a_signing_key_come_back(site: Site, tmp_path: Path, journal: str) -> None:
+    node, _, ours = begin(site, tmp_path, journal)
+    ours.create_key("s", key_type="ecdsa-p256")
+    signatures, public = sign_twice(ours), node.connect("kms").get_public_key(KeyId="alias/s")["PublicKey"]
+    if journal == "required":
+        destroy(node)
+        accept(node, site.restore(node, "--until", "end"))
+    else:
+        with lost(node):
+            signatures += sign_twice(ours)
+        recover(node, "alias/s")
+        signatures += sign_twice(ours)
+    assert all(ours.verify_signed_data("s", TEXT, signature=it)["data"]["valid"] for it in signatures)
+    assert node.connect("kms").get_public_key(KeyId="alias/s")["PublicKey"] == public

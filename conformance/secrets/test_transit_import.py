@@ -303,3 +303,21 @@ def test_naming_a_key_anew_revives_no_version(port: Port, me: Workstation) -> No
         assert "the source cannot confirm alias/mac/-v1" in me.refused("key import-transit transit")
         post(bao, "keys/mac/config", min_decryption_version=1)
         me.run("key import-transit transit")
+
+
+def test_an_imported_key_rotates_and_no_later_import_hides_its_versions(port: Port, me: Workstation) -> None:
+    ours = port.client(me, "kms:*")
+    with openbao.running(me.folder) as bao:
+        me.environment |= openbao.variables(bao)
+        bao.sys.enable_secrets_engine("transit")
+        post(bao, "keys/ec", exportable=True, **KEYS["ec"])
+        post(bao, "keys/ec/rotate")
+        me.run("key import-transit transit")
+        assert post(ours, "keys/ec/rotate")["latest_version"] == 3
+        signers = [(bao, 1), (bao, 2), (ours, 1), (ours, 2), (ours, 3)]
+        signatures = [post(client, "sign/ec", input=TEXT, key_version=n)["signature"] for client, n in signers]
+        assert actions(me) == {"ec": "verified"}
+        post(bao, "keys/ec/rotate")
+        assert "both sides have rotated" in me.refused("key import-transit transit")
+    assert [post(ours, "verify/ec", input=TEXT, signature=it)["valid"] for it in signatures] == [True] * 5
+    assert len({key["public_key"] for key in send(ours, "GET transit/keys/ec")[1]["keys"].values()}) == 3

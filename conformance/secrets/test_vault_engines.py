@@ -11,23 +11,21 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+import dev_server
 import hvac
 import openbao
 import pytest
 import requests
 import vault_port
+from botocore.exceptions import ClientError
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from deployment import eventually
 from dev_server import Client
-from secret_clients import allow, policy
+from secret_clients import allow, create_user, policy
 from vault_port import Port, send
+from vault_transcript import Transcript, differences
 from workstation import Workstation
-
-# Members that are random, or depend on the time or on the wording of a message.
-VARYING = {"created_time", "updated_time", "creation_time", "deletion_time", "public_key", "error"}
-VERSIONED = {"ciphertext", "signature", "hmac"}
-OPENBAO_ONLY = {"current_metadata_version", "metadata_cas_required", "kdf", "convergent_encryption"}
-# What keys of these types can do only in OpenBao.
-LACKING = {"ed25519": {"supports_derivation"}, "rsa-2048": {"supports_encryption", "supports_decryption"}}
 
 
 def encode(data: bytes) -> str:
@@ -59,32 +57,6 @@ def me(tmp_path: Path, port: Port) -> Workstation:
 @pytest.fixture
 def ours(port: Port, me: Workstation) -> Client:
     return port.client(me, "kms:*", "secretsmanager:*")
-
-
-def comparable(found: Any, name: str = "") -> Any:  # noqa: ANN401 (JSON)
-    if isinstance(found, dict):
-        ignored = OPENBAO_ONLY | LACKING.get(found.get("type", ""), set())
-        members = {key: comparable(value, key) for key, value in found.items() if key not in ignored}
-        # In a batch of HMACs, OpenBao omits a `valid` that is false.
-        return {"valid": False} | members if "reference" in members else members
-    if isinstance(found, list):
-        return [comparable(item) for item in found]
-    if name in VERSIONED:
-        return found.rsplit(":", 1)[0]
-    return bool(found) if name in VARYING or name.isdigit() else found
-
-
-class Transcript:
-    """Sends requests, and keeps what two servers must agree on."""
-
-    def __init__(self, client: Client) -> None:
-        self.client = client
-        self.lines: list[tuple[str, int, object]] = []
-
-    def __call__(self, line: str, **body: object) -> Any:  # noqa: ANN401 (JSON)
-        status, found = send(self.client, line, body or None)
-        self.lines.append((f"{line} {sorted(body)}", status, comparable(found) if isinstance(found, dict) else None))
-        return found
 
 
 def encrypt_and_rotate(call: Transcript) -> None:
@@ -199,10 +171,7 @@ def patch_and_hash(call: Transcript) -> None:
     [encrypt_and_rotate, derive_in_batches, sign_and_verify, delete_and_undelete, prune_and_destroy, patch_and_hash],
 )
 def test_answers_are_those_of_openbao(bao: Client, ours: Client, scenario: Any) -> None:  # noqa: ANN401 (a function)
-    expected, found = Transcript(bao), Transcript(ours)
-    scenario(expected)
-    scenario(found)
-    assert [pair for pair in zip(found.lines, expected.lines, strict=True) if pair[0] != pair[1]] == []
+    assert differences(scenario, ours, bao) == []
 
 
 @pytest.mark.parametrize("kind", ["ecdsa-p256", "ecdsa-p384", "ecdsa-p521", "rsa-2048"])
@@ -229,7 +198,8 @@ def test_what_is_lacking_is_refused_and_creates_nothing(ours: Client) -> None:
         ("POST transit/encrypt/k", {"plaintext": TEXT, "convergent_encryption": True}, "convergent"),
         ("POST kv/keys/k", {"password": "hunter2"}, "KV version 1"),
         ("POST kv/metadata/k", {"max_versions": 1001}, "1,000"),
-        ("POST kv/metadata/k", {"custom_metadata": {"a": "b"}}, "custom_metadata"),
+        ("POST kv/metadata/k", {"custom_metadata": {"a": "b" * 513}}, "512 bytes"),
+        ("POST kv/metadata/k", {"delete_version_after": "1h"}, "delete_version_after"),
         ("POST transit/encrypt/k", {"batch_input": [{"plaintext": TEXT}] * 1001}, "1,000"),
         ("POST transit/encrypt/k", {"plaintext": encode(bytes(512 * 1024 + 1))}, "512 KiB"),
         ("PUT sys/policies/acl/app", {"policy": ""}, "strongroom allow"),
@@ -383,6 +353,36 @@ def test_only_a_caller_who_may_delete_without_recovery_drops_versions(port: Port
     assert list(send(ours, "GET kv/metadata/a")[1]["versions"]) == ["1", "4"]
 
 
+def test_only_a_caller_who_may_delete_makes_a_secret_drop_its_oldest_versions(me: Workstation) -> None:
+    secrets, tags = me.client("secretsmanager"), [{"Key": "strongroom:keep-versions", "Value": "newest"}]
+    secrets.create_secret(Name="kv/a", Tags=[tags[0] | {"Value": "true"}])
+    user = create_user(me.client("iam"), allow("secretsmanager:TagResource"))
+    with pytest.raises(ClientError, match="secretsmanager:DeleteSecret"):
+        dev_server.client(me.endpoint, "secretsmanager", user).tag_resource(SecretId="kv/a", Tags=tags)
+    secrets.tag_resource(SecretId="kv/a", Tags=tags)
+
+
+def test_a_pss_signature_verifies_with_any_salt(me: Workstation, ours: Client) -> None:
+    key = rsa.generate_private_key(65537, 2048)
+    form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    me.write("key.pem", key.private_bytes(*form))
+    me.run("key import key.pem --alias k --usage SIGN_VERIFY")
+    for salt in [0, 1, 20, 32, 222]:
+        signature = key.sign(b"text", padding.PSS(padding.MGF1(hashes.SHA256()), salt), hashes.SHA256())
+        for text, length, is_valid in [
+            (TEXT, "auto", True),
+            (OTHER, "auto", False),
+            (TEXT, salt, True),
+            (TEXT, "21", False),
+            (TEXT, "hash", salt == 32),
+        ]:
+            body = {"input": text, "signature": f"vault:v1:{encode(signature)}", "salt_length": length}
+            assert send(ours, "POST transit/verify/k", body) == (200, {"valid": is_valid}), (salt, length)
+    for damaged in [b"", b"\xff" * 256, bytes(256), bytes(300)]:
+        body = {"input": TEXT, "signature": f"vault:v1:{encode(damaged)}"}
+        assert send(ours, "POST transit/verify/k", body)[1] != {"valid": True}
+
+
 def test_random_bytes_have_the_length_of_openbaos(bao: Client, ours: Client) -> None:
     for path, body in [("", None), ("/7", {"bytes": 9}), ("/all", {"bytes": 9}), ("/platform/5", {"format": "hex"})]:
         found = [send(client, f"POST transit/random{path}", body)[1]["random_bytes"] for client in [bao, ours, ours]]
@@ -397,7 +397,8 @@ def test_concurrent_writes_succeed_although_each_prunes_the_last(ours: Client) -
 
 
 @pytest.mark.long
-def test_a_full_path_drops_nothing_until_it_gets_a_limit(ours: Client) -> None:
+def test_a_full_path_drops_nothing_until_it_gets_a_limit(me: Workstation, ours: Client) -> None:
+    me.client("secretsmanager").create_secret(Name="kv/a", Tags=[{"Key": "strongroom:keep-versions", "Value": "true"}])
     for number in range(1000):
         assert send(ours, "POST kv/data/a", {"data": {"n": number}})[0] == 200
     status, errors = send(ours, "POST kv/data/a", {"data": {}})

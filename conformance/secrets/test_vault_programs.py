@@ -11,6 +11,7 @@ import identity_provider
 import openbao
 import pytest
 import vault_port
+from botocore.exceptions import ClientError
 from deployment import eventually
 from dev_server import Client
 from pages import Shell, block, free_ports, is_free, process_group
@@ -114,6 +115,19 @@ def test_the_token_of_a_pod_needs_the_audience_and_a_short_life(port: Production
 
     status, message = log_in("web", subject, 365 * day, aud=["https://kubernetes.default.svc"])
     assert (status, "sts.amazonaws.com" in message, "projected" in message) == (400, True, True)
+    several = ["https://kubernetes.default.svc", identity_provider.AUDIENCE]
+    assert log_in("web", subject, day, aud=several)[0] == 200
+    assert (
+        log_in("web", subject, day, aud=several, azp="other")[0]
+        == log_in("web", subject, day, aud=["a", "b"])[0]
+        == 400
+    )
+    with pytest.raises(ClientError, match="Incorrect token audience"):
+        port.server.client("sts").assume_role_with_web_identity(
+            RoleArn=f"arn:aws:iam::{ACCOUNT}:role/apps/web",
+            RoleSessionName="web",
+            WebIdentityToken=identity_provider.token(subject, aud=several),
+        )
     status, message = log_in("web", subject, day + 1)
     assert (status, "24 hours" in message) == (403, True)
     assert "24 hours" not in log_in("pipeline", subject, day + 1)[1]

@@ -70,14 +70,15 @@ class Production:
 
 
 @contextlib.contextmanager
-def from_setup() -> Iterator[Production]:
+def from_setup(more: str = "") -> Iterator[Production]:
+    """`more` continues the table `[vault]`, and can add others."""
     with NewServer() as server:
         [port] = free_ports(1)
         shares = shares_in(server.setup("--account", ACCOUNT, *SHARES))
-        table = block(PAGE, "[vault]", "toml").replace("8200", str(port))
+        table = block(PAGE, "listen", "toml").replace("8200", str(port))
         providers = PROVIDERS.read_text().replace("oidc-keys.json", str(PROVIDERS.with_name("oidc-keys.json")))
         with server.config.open("a") as config:
-            config.write(f'\n{table}\naccount = "{ACCOUNT}"\n{providers}')
+            config.write(f'\n{table}\naccount = "{ACCOUNT}"\n{more}\n{providers}')
         server.start()
         server.unseal(shares)
         yield Production(server, f"https://localhost:{port}")

@@ -14,7 +14,7 @@ use self::needs::{
     BOOT_IMAGE, COMPOSE, CONSOLE_PACKAGES, COSIGN, CRATE_SOURCES, EARLIER_RELEASES, HELM,
     JAVASCRIPT_SDK, KUBE_APISERVER, KUBECTL, MOTO_SERVER, MOTO_SOURCES, NEWER_CEPH, NEWEST_JAVA,
     NODE, OPENTOFU, PIPELINES, PKCS11_PROVIDER, PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE,
-    SEAWEEDFS, SECOND_ETCD, SLOW_CLIENTS, SYSTEMD_IMAGE,
+    SEAWEEDFS, SECOND_ETCD, SLOW_CLIENTS, SYSTEMD_IMAGE, VAULT_CLIENTS,
 };
 use crate::Outcome;
 use crate::run::root;
@@ -74,6 +74,8 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[Programs(FOR_OPENSSL), PKCS11_PROVIDER]),
     ci("radosgw", "kmip_clients/test_radosgw.py", "Ceph's gateway through outages")
         .needs(&[Programs(CEPH)]),
+    ci("vault-clients", "vault_clients", "node-vault, the Vault provider, and Kubernetes' review of tokens")
+        .needs(&[Programs(&[MICROMAMBA]), Programs(FOR_NODES), VAULT_CLIENTS, KUBE_APISERVER]),
     ci("xks", "xks", "the XKS proxy"),
     ci("encryption-sdk", "encryption_sdk", "the AWS Encryption SDK"),
     ci("helm", "helm", "the chart's lint, schema and dry runs, and trusting two clusters")

@@ -52,6 +52,7 @@ const COSIGN_VERSION: &str = "3.0.4";
 const HELM_VERSION: &str = "4.2.0";
 const OPENTOFU_VERSION: &str = "1.11.5";
 const AWS_PROVIDER_VERSION: &str = "6.46.0";
+const VAULT_PROVIDER_VERSION: &str = "5.9.0";
 const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
 
 /// The folder in `target` with the unpacked packages of `ci`.
@@ -527,10 +528,16 @@ pub(crate) fn install_cosign() -> Outcome<PathBuf> {
 
 /// Installs OpenTofu and the AWS provider, and returns the directory with `bin` and `plugins`.
 pub(crate) fn install_opentofu() -> Outcome<PathBuf> {
-    let packages = [
-        ("opentofu", OPENTOFU_VERSION),
-        ("terraform-provider-aws", AWS_PROVIDER_VERSION),
-    ];
+    install_opentofu_with(("terraform-provider-aws", AWS_PROVIDER_VERSION))
+}
+
+/// As [`install_opentofu`], with the Vault provider.
+pub(crate) fn install_opentofu_for_vault() -> Outcome<PathBuf> {
+    install_opentofu_with(("terraform-provider-vault", VAULT_PROVIDER_VERSION))
+}
+
+fn install_opentofu_with(provider: (&str, &str)) -> Outcome<PathBuf> {
+    let packages = [("opentofu", OPENTOFU_VERSION), provider];
     let mut prefix = install_from_conda_forge(&packages, ["tofu", "version"])?;
     prefix.pop();
     Ok(prefix)

@@ -45,6 +45,11 @@ def test_cosign_signs_and_verifies(port: Production, me: Workstation) -> None:
     for key in ["hashivault://signing", "key.pub"]:
         verify = f"verify-blob --key {key} --insecure-ignore-tlog --signature sig"
         assert [cosign(f"{verify} {file}") for file in ["signed", "changed"]] == [0, 1]
+    assert send(port.add_user(me, "keeper", "--key signing --administer"), "POST transit/keys/signing/rotate")[0] == 200
+    assert cosign("public-key --key hashivault://signing --outfile new.pub") == 0
+    assert cosign(f"sign-blob --yes --key hashivault://signing {offline} --output-signature sig signed") == 0
+    verify = "verify-blob --insecure-ignore-tlog --signature sig signed --key"
+    assert [cosign(f"{verify} {key}") for key in ["new.pub", "key.pub"]] == [0, 1]
 
 
 def test_cosign_follows_its_recipe(me: Workstation) -> None:

@@ -90,7 +90,7 @@ def stop_during_a_step(machine: Machine) -> None:
 def test_mariadb_encryption(machine: Machine) -> None:
     page = "docs/operations/database-encryption.md"
     set_up(machine, "--auto-unseal")
-    configure(machine, block("docs/operations/vault.md", "[vault]", "toml"))
+    configure(machine, block("docs/operations/vault.md", "listen", "toml"))
     machine.install("mariadb-server")
     create, user, plugin, rotate, disable, revoke, _ = blocks(page)
     machine.run("systemctl restart strongroom\nmariadb -e 'CREATE DATABASE shop'")

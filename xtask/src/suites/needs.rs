@@ -6,7 +6,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use super::folder_of;
-use crate::conform::{install_node_packages, python, python_programs};
+use crate::conform::{install_node_packages, python, python_programs, replace_node_packages};
 use crate::python::{environment, install, install_alone, unpack};
 use crate::run::{cargo, output, root, run_buffered, target};
 use crate::tools::{self, Tool};
@@ -40,6 +40,14 @@ pub(super) const SYSTEMD_IMAGE: Need = Need::Step(build_systemd_image);
 
 pub(super) const KUBE_APISERVER: Need = Need::Located("KUBE_APISERVER", || {
     Ok(tools::install_kube_apiserver()?.join("kube-apiserver"))
+});
+
+pub(super) const VAULT_CLIENTS: Need = Need::Step(|tests| {
+    tests.env(
+        "OPENTOFU_VAULT_PREFIX",
+        tools::install_opentofu_for_vault()?,
+    );
+    replace_node_packages(&folder_of("vault_clients"))
 });
 
 pub(super) const KUBECTL: Need =
