@@ -10,8 +10,9 @@ from contextlib import AbstractContextManager
 from unittest import mock
 
 import pytest
-from hsm import Hsm
 from pkcs11 import Attribute, KeyType, Mechanism, ObjectClass
+
+from hsm import Hsm
 
 Buffer = ctypes.Array[ctypes.c_char]
 Template = dict[int, "int | bytes | list[int] | Template"]
@@ -25,7 +26,12 @@ class Rv(enum.IntEnum):
     ATTRIBUTE_TYPE_INVALID = 0x12
     ATTRIBUTE_VALUE_INVALID = 0x13
     ACTION_PROHIBITED = 0x1B
+    DATA_INVALID = 0x20
+    DATA_LEN_RANGE = 0x21
+    DEVICE_ERROR = 0x30
     DEVICE_MEMORY = 0x31
+    ENCRYPTED_DATA_INVALID = 0x40
+    ENCRYPTED_DATA_LEN_RANGE = 0x41
     KEY_HANDLE_INVALID = 0x60
     KEY_SIZE_RANGE = 0x62
     KEY_FUNCTION_NOT_PERMITTED = 0x68
@@ -37,11 +43,14 @@ class Rv(enum.IntEnum):
     PIN_INCORRECT = 0xA0
     PIN_LOCKED = 0xA4
     TEMPLATE_INCONSISTENT = 0xD1
+    TOKEN_WRITE_PROTECTED = 0xE2
     USER_NOT_LOGGED_IN = 0x101
+    USER_TYPE_INVALID = 0x103
     WRAPPED_KEY_INVALID = 0x110
     BUFFER_TOO_SMALL = 0x150
     SAVED_STATE_INVALID = 0x160
     STATE_UNSAVEABLE = 0x180
+    FUNCTION_REJECTED = 0x200
 
 
 class CryptokiError(Exception):

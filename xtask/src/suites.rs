@@ -23,7 +23,8 @@ use crate::tools::{
     self, CEPH, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, DIRENV, EXPECT, FOR_BOOTING,
     FOR_CRYPTENROLL, FOR_DISKS, FOR_HARDWARE, FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL,
     FOR_OPENTOFU, FOR_RECIPES, FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, FOR_VAULT_CLIENTS,
-    JDK, KEY_CONSUMERS, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS, ROOT_ON_DEBIAN, TOMCAT, Tool,
+    JDK, KEY_CONSUMERS, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS, ROOT_ON_DEBIAN, SIGNERS,
+    TOMCAT, Tool,
 };
 
 /// The suites of a tier start in this order, so the longest come first. One that mostly waits
@@ -72,6 +73,8 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[Programs(&[JDK, TOMCAT])]),
     ci("openssl", "openssl", "OpenSSL and nginx with pkcs11-provider")
         .needs(&[Programs(FOR_OPENSSL), PKCS11_PROVIDER]),
+    ci("signing", "signing", "PKCS#11 programs with KMS keys")
+        .needs(&[Programs(FOR_OPENSSL), Programs(SIGNERS), PKCS11_PROVIDER]),
     ci("radosgw", "kmip_clients/test_radosgw.py", "Ceph's gateway through outages")
         .needs(&[Programs(CEPH)]),
     ci("vault-clients", "vault_clients", "node-vault, the Vault provider, and Kubernetes' review of tokens")

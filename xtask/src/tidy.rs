@@ -45,6 +45,8 @@ const UNSAFE_ALLOWED: &[&str] = &[
     // What callers of the PKCS#11 library give it, and its own test as such a caller.
     "crates/pkcs11/src/ffi",
     "crates/pkcs11/tests/it/",
+    // The signal mask and the privileges of the program that has loaded the library.
+    "crates/pkcs11/src/host.rs",
     // One call that exits without running a module's destructors.
     "crates/token/src/exit.rs",
 ];

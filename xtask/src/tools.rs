@@ -117,6 +117,27 @@ pub(crate) const PKCS11_CLIENTS: &[Tool] = &[
     PKCS11_ENGINE,
     JDK,
 ];
+/// The programs of the guide "Sign releases".
+pub(crate) const SIGNERS: &[Tool] = &[
+    tool(
+        &["sh", "-c", "command -v ssh-keygen"],
+        "openssh-client",
+        "ssh-keygen",
+    ),
+    tool(
+        &["osslsigncode", "--version"],
+        "osslsigncode",
+        "osslsigncode",
+    ),
+    tool(&["sbsign", "--version"], "sbsigntool", "sbsign"),
+    tool(&["rauc", "--version"], "rauc", "RAUC"),
+    tool(
+        &["sh", "-c", "command -v mksquashfs"],
+        "squashfs-tools",
+        "mksquashfs",
+    ),
+    JDK,
+];
 /// The simulators of a TPM and of a token, and the programs that inspect them.
 pub(crate) const FOR_HARDWARE: &[Tool] = &[
     OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE, ETCD, ETCDCTL,

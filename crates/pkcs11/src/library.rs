@@ -1,19 +1,20 @@
 //! The slots and sessions that exist between C_Initialize and C_Finalize.
 
 use std::collections::HashMap;
+use std::fmt::Display;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use cryptoki_sys::{
     CK_SESSION_HANDLE, CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_SESSION_COUNT,
     CKR_SESSION_HANDLE_INVALID, CKR_SLOT_ID_INVALID, CKR_TOKEN_NOT_RECOGNIZED,
 };
-use strongroom_hsm_client::{Cluster, Configuration};
+use strongroom_hsm_client::{Cluster, Configuration, PATH_VARIABLE};
 
 use crate::error::{Result, Rv};
-use crate::handles;
 use crate::session::Session;
 use crate::slot::Slot;
 use crate::sync::lock;
+use crate::{handles, kms, log};
 
 /// The maximum number of sessions per application.
 pub(crate) const SESSIONS_MAX: usize = 1024;
@@ -26,17 +27,42 @@ pub(crate) struct Library {
 }
 
 impl Library {
-    /// Reads the configuration and creates a slot for each cluster.
+    /// Reads the configuration and creates a slot for each cluster. The KMS slot follows them if the
+    /// environment asks for it, or if no HSM is configured: a program that uses an HSM sees no other
+    /// keys and calls no other server.
     ///
     /// # Errors
     /// `CKR_GENERAL_ERROR` if the configuration is unusable.
     pub(crate) fn new() -> Result<Self> {
-        let configuration =
-            Configuration::read(&Configuration::default_path()).map_err(|error| {
-                report_configuration_error(&error);
-                Rv(CKR_GENERAL_ERROR)
-            })?;
-        Self::with_clusters(&configuration.clusters)
+        let path = Configuration::default_path();
+        let is_named = std::env::var_os(PATH_VARIABLE).is_some_and(|path| !path.is_empty());
+        let is_missing = !is_named && path.is_absolute() && matches!(path.try_exists(), Ok(false));
+        let mut library = match is_missing {
+            true => Self::with_clusters(&[])?,
+            false => Self::with_clusters(&Configuration::read(&path).map_err(unusable)?.clusters)?,
+        };
+        let is_requested = kms::Token::is_requested();
+        if !is_requested && (is_named || !library.slots.is_empty()) {
+            return Ok(library);
+        }
+        match kms::Token::new() {
+            Ok(token) => {
+                let slot = Slot::for_kms(library.slot_count(), token);
+                library.slots.push(Arc::new(slot));
+            }
+            Err(cause) if is_requested => {
+                return Err(unusable(format_args!("no KMS keys: {cause}")));
+            }
+            Err(cause) if is_missing => {
+                return Err(unusable(format_args!(
+                    "no HSM: {} does not exist, and {PATH_VARIABLE} is not set; no KMS keys: {cause}",
+                    path.display()
+                )));
+            }
+            // With the package's empty file, p11-kit loads the library into unrelated programs.
+            Err(_) => {}
+        }
+        Ok(library)
     }
 
     /// Creates a slot for each cluster.
@@ -53,9 +79,14 @@ impl Library {
         })
     }
 
-    /// Returns the slots of all clusters, in the order of the configuration.
+    /// Returns the slots, in the order of the configuration.
     pub(crate) fn slots(&self) -> &[Arc<Slot>] {
         &self.slots
+    }
+
+    /// Returns the token of the KMS slot, if there is one.
+    pub(crate) fn kms(&self) -> Option<&kms::Token> {
+        self.slots.last()?.kms()
     }
 
     /// Returns the number of slots, including unused ones. Their IDs count from 0.
@@ -147,11 +178,8 @@ impl Library {
     }
 }
 
-/// Prints the cause of a failed C_Initialize, which a return value cannot convey.
-#[allow(
-    clippy::print_stderr,
-    reason = "PKCS#11 has no way to return an error message"
-)]
-fn report_configuration_error(error: &dyn std::error::Error) {
-    eprintln!("strongroom: {error}");
+/// Logs the cause of a failed C_Initialize.
+fn unusable(cause: impl Display) -> Rv {
+    log::write(cause);
+    Rv(CKR_GENERAL_ERROR)
 }

@@ -1,5 +1,5 @@
 //! Slots (§5.5). Each configured cluster is a slot, and its token is present while an HSM of the
-//! cluster is reachable.
+//! cluster is reachable. The token of the KMS slot is always present.
 
 pub(crate) mod login_state;
 mod object_cache;
@@ -10,22 +10,24 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use cryptoki_sys::{
     CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_KEY_HANDLE_INVALID, CKR_OBJECT_HANDLE_INVALID,
-    CKR_TOKEN_NOT_PRESENT,
+    CKR_TOKEN_NOT_PRESENT, CKR_TOKEN_WRITE_PROTECTED,
 };
 use strongroom_hsm_api::application::{self as api, Command, Greeting, TokenState};
+use strongroom_hsm_api::mechanism::Mechanism;
 use strongroom_hsm_api::mode::Mode;
 use strongroom_hsm_client::{ClientError, Cluster, Hsm};
 
 use self::login_state::LoginState;
 use self::object_cache::ObjectCache;
 use crate::error::{Result, Rv};
+use crate::kms;
 use crate::sync::lock;
 
-/// The connection to one cluster, with the application's login and cached objects.
+/// The connection to one cluster or to KMS, with the application's login and cached objects.
 pub(crate) struct Slot {
     pub(crate) id: CK_SLOT_ID,
     pub(crate) name: String,
-    hsm: Hsm,
+    backend: Backend,
     greeting: Mutex<Option<Arc<Greeting>>>,
     pub(crate) login: Mutex<LoginState>,
     logouts: AtomicU64,
@@ -34,31 +36,51 @@ pub(crate) struct Slot {
     pub(crate) cache: ObjectCache,
 }
 
+/// Where the private keys of a slot are.
+enum Backend {
+    Hsm(Box<Hsm>),
+    Kms(Box<kms::Token>),
+}
+
 impl Slot {
     /// Creates the slot for a cluster, without connecting to it.
     ///
     /// # Errors
     /// `CKR_GENERAL_ERROR` if no client can be built from the cluster's configuration.
     pub(crate) fn new(id: CK_SLOT_ID, cluster: &Cluster) -> Result<Self> {
-        Ok(Self {
+        let hsm = Hsm::new(cluster).map_err(|_| Rv(CKR_GENERAL_ERROR))?;
+        Ok(Self::with_backend(
             id,
-            name: cluster.name.clone(),
-            hsm: Hsm::new(cluster).map_err(|_| Rv(CKR_GENERAL_ERROR))?,
+            &cluster.name,
+            Backend::Hsm(Box::new(hsm)),
+        ))
+    }
+
+    /// Creates the KMS slot.
+    pub(crate) fn for_kms(id: CK_SLOT_ID, token: kms::Token) -> Self {
+        Self::with_backend(id, "KMS", Backend::Kms(Box::new(token)))
+    }
+
+    fn with_backend(id: CK_SLOT_ID, name: &str, backend: Backend) -> Self {
+        Self {
+            id,
+            name: name.to_owned(),
+            backend,
             greeting: Mutex::default(),
             login: Mutex::default(),
             logouts: AtomicU64::new(0),
             mode: OnceLock::new(),
             listed_mode: OnceLock::new(),
             cache: ObjectCache::default(),
-        })
+        }
     }
 
     /// Sends a command to the HSM and waits for the reply.
     ///
     /// # Errors
-    /// The HSM's error, or `CKR_DEVICE_ERROR` if it is unreachable.
+    /// The HSM's error, `CKR_DEVICE_ERROR` if it is unreachable, or that of [`Self::hsm`].
     pub(crate) fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply> {
-        let reply = self.hsm.call(command);
+        let reply = self.hsm()?.call(command);
         if matches!(reply, Err(ClientError::Unreachable)) {
             self.invalidate_greeting();
         }
@@ -66,8 +88,36 @@ impl Slot {
     }
 
     /// Returns the HSM client, for logging in and out.
-    pub(crate) fn hsm(&self) -> &Hsm {
-        &self.hsm
+    ///
+    /// # Errors
+    /// `CKR_TOKEN_WRITE_PROTECTED` in the KMS slot, which serves the functions that change nothing
+    /// before they get here.
+    pub(crate) fn hsm(&self) -> Result<&Hsm> {
+        match &self.backend {
+            Backend::Hsm(hsm) => Ok(hsm),
+            Backend::Kms(_) => Err(Rv(CKR_TOKEN_WRITE_PROTECTED)),
+        }
+    }
+
+    /// Returns the token if this is the KMS slot.
+    pub(crate) fn kms(&self) -> Option<&kms::Token> {
+        match &self.backend {
+            Backend::Hsm(_) => None,
+            Backend::Kms(token) => Some(token),
+        }
+    }
+
+    /// Returns whether the token is present, which takes a round trip to an HSM.
+    pub(crate) fn is_present(&self) -> bool {
+        self.kms().is_some() || self.probe().is_ok()
+    }
+
+    /// Returns the flags with which a mechanism is listed, or 0.
+    pub(crate) fn listed_uses(&self, mechanism: &Mechanism) -> u32 {
+        match &self.backend {
+            Backend::Hsm(_) => self.listed_mode().uses(mechanism),
+            Backend::Kms(_) => kms::uses(mechanism),
+        }
     }
 
     /// Returns the HSM's description of itself, which is cached after the first call.
@@ -78,7 +128,7 @@ impl Slot {
         if let Some(greeting) = &*lock(&self.greeting) {
             return Ok(Arc::clone(greeting));
         }
-        let greeting = match self.hsm.greet() {
+        let greeting = match self.hsm()?.greet() {
             Ok(greeting) => Arc::new(greeting),
             Err(ClientError::Refused(code)) => return Err(code.into()),
             Err(
@@ -99,13 +149,16 @@ impl Slot {
         if let Some(mode) = self.mode.get() {
             return Ok(*mode);
         }
-        let mode = self.hsm.mode()?;
+        let mode = match &self.backend {
+            Backend::Hsm(hsm) => hsm.mode()?,
+            Backend::Kms(_) => Mode::Unrestricted,
+        };
         Ok(*self.mode.get_or_init(|| mode))
     }
 
     /// Returns the mode whose mechanisms are listed. Applications list them when they start, which
     /// must not wait for a silent HSM. So it asks only a cluster that has answered, and only once.
-    pub(crate) fn listed_mode(&self) -> Mode {
+    fn listed_mode(&self) -> Mode {
         if self.listed_mode.get().is_none() && lock(&self.greeting).is_none() {
             return Mode::Unrestricted;
         }
@@ -121,6 +174,9 @@ impl Slot {
     pub(crate) fn attributes(&self, object: u64) -> Result<Arc<[u8]>> {
         if let Some(attributes) = profiles::attributes(object) {
             return Ok(attributes.into());
+        }
+        if let Some(token) = self.kms() {
+            return token.attributes(object);
         }
         let fetched = self.call(&api::GetObject { object });
         let fetched = fetched.inspect_err(|_| self.cache.remove(object))?;
@@ -160,6 +216,9 @@ impl Slot {
     /// Ends the login and closes all connections.
     pub(crate) fn disconnect(&self) {
         self.end_login(&mut lock(&self.login));
-        self.hsm.reset();
+        match &self.backend {
+            Backend::Hsm(hsm) => hsm.reset(),
+            Backend::Kms(token) => token.disconnect(),
+        }
     }
 }

@@ -53,7 +53,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "strongroom-pkcs11",
-        &["base", "crypto", "hsm-api", "hsm-client"],
+        &[
+            "base",
+            "crypto",
+            "aws",
+            "client",
+            "credentials",
+            "hsm-api",
+            "hsm-client",
+        ],
     ),
     ("strongroom-cli-common", &["base", "client"]),
     (
@@ -84,7 +92,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "client",
             "hsm-api",
             "hsm-client",
+            "cli-client",
             "cli-common",
+            "credentials",
         ],
     ),
     ("strongroom-common-features", &[]),

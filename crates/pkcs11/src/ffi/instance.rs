@@ -35,7 +35,17 @@ pub(crate) fn initialize() -> Result<()> {
     #[cfg(unix)]
     fork::mark_process();
     // In a child of fork() this replaces the parent's state, whose connections must not be shared.
-    CURRENT.store(Some(Arc::new(library)));
+    let library = Arc::new(library);
+    if let Some(parent) = CURRENT.swap(Some(Arc::clone(&library)))
+        && let Some(inherited) = parent.kms()
+    {
+        if let Some(own) = library.kms() {
+            own.inherit(inherited);
+        }
+        // Both processes have the same epoll instances. Closing a connection here would remove it
+        // from the parent's too.
+        std::mem::forget(parent);
+    }
     Ok(())
 }
 

@@ -34,6 +34,7 @@ pub(crate) fn init(
     }
     mechanism.require(required_use)?;
     let key = Key::for_use(&session.slot, key, usage, mechanism.info)?;
+    key.check_parameter(&session.slot, &mechanism)?;
     let cipher = CipherOperation::new(direction, mechanism, key);
     cipher.check_protection(&session.slot)?;
     *session.state().cipher(direction) = Some(cipher);

@@ -77,6 +77,11 @@ pub(crate) fn log_in(
         Some(_) => return Err(Rv(CKR_USER_ANOTHER_ALREADY_LOGGED_IN)),
         None => {}
     }
+    if slot.kms().is_some() {
+        // The caller's credentials decide. Programs that insist on a PIN may send any.
+        login.role = Some(role).filter(|role| *role == Role::CryptoUser);
+        return login.role.map(drop).ok_or(Rv(CKR_USER_TYPE_INVALID));
+    }
     let (sessions, read_write) = library.session_counts(slot);
     if role == Role::Admin && sessions != read_write {
         return Err(Rv(CKR_SESSION_READ_ONLY_EXISTS));
@@ -94,7 +99,7 @@ pub(crate) fn log_in(
     }
     login.set_name(role, credentials.name);
     let logged_in = slot
-        .hsm()
+        .hsm()?
         .log_in(credentials.role, credentials.name, credentials.password);
     logged_in.map_err(|error| login_error(error.into()))?;
     login.role = Some(role);
@@ -142,7 +147,7 @@ pub(crate) fn init_token(library: &Library, slot: &Slot, pin: &[u8], label: &[u8
         return Err(Rv(CKR_FUNCTION_NOT_SUPPORTED));
     }
     let officer = Credentials::with_default_name(Role::Admin, pin)?;
-    let hsm = slot.hsm();
+    let hsm = slot.hsm()?;
     hsm.log_in(officer.role, officer.name, officer.password)?;
     let initialize = || {
         while slot.call(&api::ClearToken {})?.has_more {}

@@ -1,10 +1,11 @@
 //! Random number generation (§5.19), with the HSM's generator.
 
+use cryptoki_sys::CKR_RANDOM_NO_RNG;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::kdf::x963;
 use strongroom_hsm_api::application::{self as api, RANDOM_LENGTH_MAX};
 
-use crate::error::Result;
+use crate::error::{Result, Rv};
 use crate::session::Session;
 
 const SEED_BYTES: usize = 32;
@@ -21,6 +22,9 @@ pub(crate) fn seed(session: &Session, seed: &[u8]) {
 
 /// Implements C_GenerateRandom.
 pub(crate) fn generate(session: &Session, out: &mut [u8]) -> Result<()> {
+    if session.slot.kms().is_some() {
+        return Err(Rv(CKR_RANDOM_NO_RNG));
+    }
     for part in out.chunks_mut(RANDOM_LENGTH_MAX) {
         let length = u16::try_from(part.len()).unwrap_or(u16::MAX);
         let random = session.slot.call(&api::GenerateRandom { length })?;

@@ -35,7 +35,10 @@ pub(crate) fn open(
     if flags & CKF_ASYNC_SESSION != 0 {
         return Err(Rv(CKR_SESSION_ASYNC_NOT_SUPPORTED));
     }
-    slot.greeting()?;
+    // The KMS slot is write-protected, but OpenSSH asks for a read/write session of every token.
+    if slot.kms().is_none() {
+        slot.greeting()?;
+    }
     let is_read_write = flags & CKF_RW_SESSION != 0;
     let was_admin = lock(&slot.login).role == Some(Role::Admin);
     if !is_read_write && was_admin && slot.current_role() == Some(Role::Admin) {

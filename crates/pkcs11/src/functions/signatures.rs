@@ -56,6 +56,7 @@ pub(crate) fn key_for(
         return Err(Rv(CKR_MECHANISM_PARAM_INVALID));
     }
     let key = Key::for_use(&session.slot, key, usage, mechanism.info)?;
+    key.check_parameter(&session.slot, mechanism)?;
     // RFC 8017 §9.1.1, step 3.
     if let Parameter::Pss { hash, salt, .. } = mechanism.parameter()?
         && hash.bytes() + usize::from(salt) + 2 > public_key::modulus_bytes(key.attributes())

@@ -20,6 +20,8 @@ use crate::slot::Slot;
 
 const MANUFACTURER: &str = "Strongroom";
 const MODEL: &str = "Software HSM";
+const KMS_MODEL: &str = "KMS keys";
+const KMS_LABEL: &str = "kms";
 const UNUSED: &str = "Unused slot";
 pub(crate) const VERSION: CK_VERSION = CK_VERSION {
     major: version_part(env!("CARGO_PKG_VERSION_MAJOR")),
@@ -38,7 +40,7 @@ const fn version_part(digits: &str) -> u8 {
 /// # Errors
 /// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn list(library: &Library, token_present: bool, out: &mut ListOutput<'_>) -> Result<()> {
-    let is_down = |id| library.slot(id).is_ok_and(|slot| slot.probe().is_err());
+    let is_down = |id| library.slot(id).is_ok_and(|slot| !slot.is_present());
     let ids = (0..library.slot_count()).filter(|id| !(token_present && is_down(*id)));
     let ids: Vec<CK_ULONG> = ids.collect();
     out.write(&ids)
@@ -62,11 +64,14 @@ pub(crate) fn slot_info(library: &Library, id: CK_SLOT_ID) -> Result<CK_SLOT_INF
     let slot = library.slot(id)?;
     // §3.2 allows only a removable slot to be empty. The flag makes applications poll, so it is
     // set only while the token is absent.
-    let flags = match slot.probe() {
-        Ok(_) => CKF_TOKEN_PRESENT,
-        Err(_) => CKF_REMOVABLE_DEVICE,
+    let flags = match slot.is_present() {
+        true => CKF_TOKEN_PRESENT,
+        false => CKF_REMOVABLE_DEVICE,
     };
-    Ok(info(&format!("Cluster {}", slot.name), flags))
+    Ok(match slot.kms() {
+        Some(_) => info(KMS_MODEL, flags),
+        None => info(&format!("Cluster {}", slot.name), flags),
+    })
 }
 
 /// Implements C_GetTokenInfo.
@@ -78,6 +83,19 @@ pub(crate) fn token_info(library: &Library, id: CK_SLOT_ID) -> Result<CK_TOKEN_I
         return Ok(uninitialized_token());
     }
     let slot = library.slot(id)?;
+    let (sessions, read_write) = library.session_counts(slot);
+    if slot.kms().is_some() {
+        return Ok(CK_TOKEN_INFO {
+            label: padded(KMS_LABEL),
+            model: padded(KMS_MODEL),
+            serialNumber: padded(KMS_LABEL),
+            flags: CKF_TOKEN_INITIALIZED | CKF_USER_PIN_INITIALIZED | CKF_WRITE_PROTECTED,
+            ulSessionCount: ulong(sessions),
+            ulRwSessionCount: ulong(read_write),
+            ulMinPinLen: 0,
+            ..uninitialized_token()
+        });
+    }
     let (greeting, state) = slot.probe()?;
     let (label, is_activated, pins) = match &state {
         Some(state) => (&state.label, state.is_activated, pin_flags(state)),
@@ -91,9 +109,8 @@ pub(crate) fn token_info(library: &Library, id: CK_SLOT_ID) -> Result<CK_TOKEN_I
         true => PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
         false => PASSWORD_LENGTH_MIN,
     };
-    let (sessions, read_write) = library.session_counts(slot);
     Ok(CK_TOKEN_INFO {
-        label: padded(&slot.hsm().token_label(label)?),
+        label: padded(&slot.hsm()?.token_label(label)?),
         serialNumber: padded(&greeting.serial),
         flags: CKF_RNG | CKF_LOGIN_REQUIRED | initialized | pins,
         ulSessionCount: ulong(sessions),
@@ -142,8 +159,10 @@ pub(crate) fn mechanisms(
     if library.is_unused(id) {
         return out.write(&[]);
     }
-    let mode = library.slot(id)?.listed_mode();
-    let all = mechanism::TABLE.iter().filter(|row| mode.uses(row) != 0);
+    let slot = library.slot(id)?;
+    let all = mechanism::TABLE
+        .iter()
+        .filter(|row| slot.listed_uses(row) != 0);
     let all: Vec<CK_ULONG> = all.map(|mechanism| mechanism.number.into()).collect();
     out.write(&all)
 }
@@ -155,7 +174,7 @@ pub(crate) fn mechanisms(
 pub(crate) fn mechanism_info(slot: &Slot, number: CK_MECHANISM_TYPE) -> Result<CK_MECHANISM_INFO> {
     let info = u32::try_from(number).ok().and_then(mechanism::find);
     let info = info.ok_or(Rv(CKR_MECHANISM_INVALID))?;
-    let flags = slot.listed_mode().uses(info);
+    let flags = slot.listed_uses(info);
     if flags == 0 {
         return Err(Rv(CKR_MECHANISM_INVALID));
     }

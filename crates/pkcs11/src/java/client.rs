@@ -104,7 +104,7 @@ impl Client {
 
     /// Returns the cause and remedy of `rv`, if it means that no HSM could be reached.
     pub(super) fn explain(&self, rv: Rv) -> Option<String> {
-        (rv == Rv(CKR_DEVICE_ERROR)).then(|| self.slot.hsm().connect_error())?
+        (rv == Rv(CKR_DEVICE_ERROR)).then(|| self.slot.hsm().ok()?.connect_error())?
     }
 
     fn dispatch(&self, function: Function, request: &mut Reader<'_>, data: &[u8]) -> Result<Bytes> {

@@ -264,6 +264,9 @@ impl CipherOperation {
             self.key.revalidate(slot)?;
             return public_key::encrypt(&self.mechanism, self.key.attributes(), data);
         }
+        if let Some(token) = slot.kms() {
+            return token.decrypt(&self.mechanism, self.key.handle, data);
+        }
         let encrypts = self.direction == Direction::Encrypt;
         if !encrypts && !self.is_ciphertext_length(data.len()) {
             return Err(Rv(CKR_ENCRYPTED_DATA_LEN_RANGE));

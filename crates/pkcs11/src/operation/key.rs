@@ -13,6 +13,7 @@ use strongroom_hsm_api::mechanism::{self, uses};
 use strongroom_hsm_api::mode::Mode;
 
 use crate::error::{Result, Rv};
+use crate::kms;
 use crate::mechanism::Mechanism;
 use crate::slot::Slot;
 use crate::sync::lock;
@@ -25,6 +26,8 @@ pub(crate) struct Key {
     /// The attribute that must permit the operation, such as CKA_SIGN.
     usage: u32,
     mechanism: &'static mechanism::Mechanism,
+    /// False in the KMS slot, where the caller's credentials take the place of a login.
+    has_login: bool,
     /// With CKA_ALWAYS_AUTHENTICATE: whether the operation has an unused context-specific login.
     authenticated: Option<Arc<AtomicBool>>,
 }
@@ -46,16 +49,27 @@ impl Key {
         check_mode(slot, usage, mechanism)?;
         // The HSM never sees the use of a public key, so its attributes must be current.
         if let Some(attributes) = slot.cache.get(handle)
-            && let key = Self::new(handle, attributes, usage, mechanism)
+            && let key = Self::new(slot, handle, attributes, usage, mechanism)
             && !key.is_public()
             && key.check(slot).is_ok()
         {
             return Ok(key);
         }
         let attributes = slot.key_attributes(handle)?;
-        let key = Self::new(handle, attributes, usage, mechanism);
+        let key = Self::new(slot, handle, attributes, usage, mechanism);
         key.check(slot)?;
         Ok(key)
+    }
+
+    /// Refuses parameters that KMS cannot honour, if this is a private key of the KMS slot.
+    ///
+    /// # Errors
+    /// `CKR_MECHANISM_PARAM_INVALID`.
+    pub(crate) fn check_parameter(&self, slot: &Slot, mechanism: &Mechanism) -> Result<()> {
+        match slot.kms().is_some() && !self.is_public() {
+            true => kms::check_parameter(mechanism),
+            false => Ok(()),
+        }
     }
 
     /// Repeats the checks of `C_*Init` before a public key is used in the library, where the HSM
@@ -69,7 +83,7 @@ impl Key {
             Some(attributes) => attributes,
             None => slot.key_attributes(self.handle)?,
         };
-        Self::new(self.handle, attributes, self.usage, self.mechanism).check(slot)
+        Self::new(slot, self.handle, attributes, self.usage, self.mechanism).check(slot)
     }
 
     /// Asks the HSM whether its key protection rules allow an AES or MAC operation, if they might
@@ -120,6 +134,7 @@ impl Key {
     }
 
     fn new(
+        slot: &Slot,
         handle: u64,
         attributes: Arc<[u8]>,
         usage: u32,
@@ -132,6 +147,7 @@ impl Key {
             attributes,
             usage,
             mechanism,
+            has_login: slot.kms().is_none(),
             authenticated: always.then(Arc::default),
         }
     }
@@ -153,7 +169,7 @@ impl Key {
     }
 
     pub(crate) fn needs_login(&self) -> bool {
-        !self.is_public() || self.attributes().flag(cka::PRIVATE) == Some(true)
+        self.has_login && (!self.is_public() || self.attributes().flag(cka::PRIVATE) == Some(true))
     }
 
     pub(crate) fn always_authenticates(&self) -> bool {

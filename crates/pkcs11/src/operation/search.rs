@@ -26,12 +26,16 @@ impl Search {
         let template = template::encode(template);
         let can_match = template.is_ok();
         let template = template.unwrap_or_else(|_| Vec::new().into());
-        let profiles = profiles::find(Attributes::from_encoded(template.expose()));
+        let wanted = Attributes::from_encoded(template.expose());
+        let complete = match (profiles::find(wanted), slot.kms()) {
+            (None, Some(token)) if can_match => Some(token.find(wanted)?),
+            (profiles, _) => profiles,
+        };
         let mut search = Self {
             template,
             last: 0,
-            has_more: can_match && profiles.is_none(),
-            found: profiles.unwrap_or_default().into(),
+            has_more: can_match && complete.is_none(),
+            found: complete.unwrap_or_default().into(),
         };
         search.fetch_page(slot)?;
         Ok(search)
@@ -56,7 +60,7 @@ impl Search {
     /// Discards the results that have not been returned yet, so that they are fetched again with
     /// the application's current login.
     pub(crate) fn refresh(&mut self) {
-        // Profile objects do not come from the HSM, and leave `last` at 0.
+        // Profile objects and KMS keys do not come from an HSM, and leave `last` at 0.
         if let Some(next) = self.found.front().filter(|_| self.last != 0) {
             self.last = next.saturating_sub(1);
             self.has_more = true;

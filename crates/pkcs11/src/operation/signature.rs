@@ -153,7 +153,7 @@ impl SignatureOperation {
     }
 
     fn absorb(&mut self, slot: &Slot, data: &[u8]) -> Result<()> {
-        let can_stream = self.can_stream();
+        let can_stream = self.can_stream() && slot.kms().is_none();
         match &mut self.input {
             Input::Digest(hasher) => {
                 hasher.update(data);
@@ -214,7 +214,11 @@ impl SignatureOperation {
     }
 
     fn sign(&mut self, slot: &Slot) -> Result<Secret<Vec<u8>>> {
-        let reply = match self.take_input() {
+        let input = self.take_input();
+        if let (Ok(input), Some(token)) = (&input, slot.kms()) {
+            return token.sign(&self.mechanism, self.key.handle, input.expose());
+        }
+        let reply = match input {
             Ok(input) => slot.call(&api::Sign {
                 mechanism: self.mechanism.info.number,
                 parameter: self.mechanism.parameter()?,

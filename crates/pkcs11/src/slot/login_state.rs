@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use strongroom_hsm_api::application::{GetTokenState, Role, TokenState};
 use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_client::ClientError;
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use crate::error::Result;
 use crate::slot::Slot;
@@ -60,7 +60,7 @@ impl Slot {
             let login = lock(&self.login);
             (login.clone(), self.logouts())
         };
-        let state = self.hsm.call(&GetTokenState {
+        let state = self.hsm()?.call(&GetTokenState {
             user: before.name(Role::CryptoUser).as_bytes(),
             admin: before.name(Role::Admin).as_bytes(),
         });
@@ -82,7 +82,8 @@ impl Slot {
     pub(crate) fn log_out(&self) -> Result<()> {
         let mut login = lock(&self.login);
         login.role.ok_or(ErrorCode::UserNotLoggedIn)?;
-        let logged_out = self.hsm.log_out();
+        // The KMS slot has no login to end elsewhere.
+        let logged_out = self.hsm().map_or(Ok(()), Hsm::log_out);
         self.end_login(&mut login);
         Ok(logged_out?)
     }

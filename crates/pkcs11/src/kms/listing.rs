@@ -1,0 +1,211 @@
+//! Lists the keys for a search that names none: those that `allow` gave the caller and, with
+//! kms:ListKeys, the others that the caller may use. The server answers both questions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cryptoki_sys::CKR_DEVICE_ERROR;
+use strongroom_aws::kms::{DescribeKeyRequest, DescribeKeyResponse, KeyMetadata, KeyUsageType};
+use strongroom_aws::shape::Shape;
+use strongroom_aws::strongroom::{
+    ActionList, AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, InventoryKey,
+    InventoryPageSize, KeyFilter, KeyFilterList, PermissionLevel, SearchKeysRequest,
+    SearchKeysResponse,
+};
+use strongroom_base::id::KeyId;
+use strongroom_client::Service;
+
+use super::KEYS_VARIABLE;
+use super::api::Api;
+use super::key::{self, ALIAS_PREFIX, Key};
+use crate::error::{Result, Rv};
+use crate::log;
+
+/// The most keys of an account that are examined one by one. Each costs two calls.
+const INVENTORY_KEYS_MAX: i32 = 200;
+const SPECS: [&str; 8] = [
+    "RSA_2048",
+    "RSA_3072",
+    "RSA_4096",
+    "ECC_NIST_P256",
+    "ECC_NIST_P384",
+    "ECC_NIST_P521",
+    "ECC_SECG_P256K1",
+    "ECC_NIST_EDWARDS25519",
+];
+
+/// Returns the keys with these names, each once.
+pub(super) fn named(api: &Api, names: &[String]) -> Result<Vec<Arc<Key>>> {
+    let mut keys: Vec<Arc<Key>> = Vec::new();
+    for name in names {
+        let key = Key::fetch(api, &key::reference(name), label(name))?;
+        let key = key.filter(|key| keys.iter().all(|other| other.id() != key.id()));
+        keys.extend(key);
+    }
+    Ok(keys)
+}
+
+/// Returns the keys with which the caller may sign or decrypt, in the order of their labels.
+pub(super) fn usable(api: &Api) -> Result<Vec<Arc<Key>>> {
+    let access = own_access(api)?;
+    let mut labels = BTreeMap::new();
+    for held in access.iter().flat_map(|access| &access.permissions.0) {
+        let arn = held.pattern.as_str();
+        let is_usable = held.kind == AssetType::Key
+            && match held.level {
+                // These levels are also given for symmetric keys, which have no public key.
+                PermissionLevel::Sign | PermissionLevel::Use => is_suitable(api, arn)?,
+                _ => false,
+            };
+        if is_usable {
+            labels.insert(arn.to_owned(), label(held.name.as_str()).to_owned());
+        }
+    }
+    if access.as_ref().is_some_and(may_list) {
+        for entry in inventory(api)? {
+            if !labels.contains_key(entry.arn.as_str()) && may_use(api, &entry)? {
+                labels.insert(entry.arn.as_str().to_owned(), label_in(&entry).to_owned());
+            }
+        }
+    }
+    let mut keys = Vec::new();
+    for (arn, label) in &labels {
+        keys.extend(Key::fetch(api, arn, label)?);
+    }
+    if keys.is_empty() {
+        log::write(format_args!(
+            "found no key to use; an administrator can run `strongroom allow NAME --key KEY --sign`, \
+             or name the keys of other policies in {KEYS_VARIABLE}"
+        ));
+    }
+    keys.sort_by(|first, second| first.label.cmp(&second.label));
+    Ok(keys)
+}
+
+/// Returns the first alias of a key if the caller may know it, and otherwise its ID.
+pub(super) fn label_of(api: &Api, id: &KeyId) -> Result<String> {
+    let (id, access) = (id.as_str(), own_access(api)?);
+    let mut given = access.iter().flat_map(|access| &access.permissions.0);
+    let suffix = format!(":key/{id}");
+    if let Some(held) = given.find(|held| held.pattern.as_str().ends_with(&suffix)) {
+        return Ok(label(held.name.as_str()).to_owned());
+    }
+    let page = match access.as_ref().is_some_and(may_list) {
+        true => search(api, &[("name", id)])?,
+        false => None,
+    };
+    let mut entries = page.iter().flat_map(|page| &page.keys.0);
+    let entry = entries.find(|entry| entry.key_id.as_str() == id);
+    Ok(entry.map_or(id, label_in).to_owned())
+}
+
+/// Returns the label for an alias, a key ID or an ARN.
+fn label(name: &str) -> &str {
+    match name.split_once(":key/") {
+        Some((_, id)) => id,
+        None => name.split_once(ALIAS_PREFIX).map_or(name, |(_, rest)| rest),
+    }
+}
+
+fn label_in(entry: &InventoryKey) -> &str {
+    let alias = entry.aliases.as_ref().and_then(|all| all.0.first());
+    label(alias.unwrap_or(&entry.key_id).as_str())
+}
+
+fn own_access(api: &Api) -> Result<Option<DescribeOwnAccessResponse>> {
+    let request = DescribeOwnAccessRequest {
+        resource: None,
+        actions: None,
+    };
+    ask(api, Service::STRONGROOM, "DescribeOwnAccess", &request)
+}
+
+/// Asking first keeps a denial out of the audit log.
+fn may_list(access: &DescribeOwnAccessResponse) -> bool {
+    let mut denied = access.denied_actions.0.iter();
+    denied.all(|action| action.as_str() != "kms:ListKeys")
+}
+
+fn is_suitable(api: &Api, arn: &str) -> Result<bool> {
+    let request = DescribeKeyRequest {
+        key_id: arn.into(),
+        grant_tokens: None,
+    };
+    let response: Option<DescribeKeyResponse> = ask(api, Service::KMS, "DescribeKey", &request)?;
+    let metadata = response.and_then(|response| response.key_metadata);
+    Ok(metadata.as_ref().and_then(action_on).is_some())
+}
+
+/// Returns the action that the slot would take with a key, if it can show the key.
+fn action_on(key: &KeyMetadata) -> Option<&'static str> {
+    let usage = key.key_usage.filter(|_| {
+        key.key_spec
+            .is_some_and(|spec| SPECS.contains(&spec.as_str()))
+    });
+    match usage? {
+        KeyUsageType::SignVerify => Some("kms:Sign"),
+        KeyUsageType::EncryptDecrypt => Some("kms:Decrypt"),
+        _ => None,
+    }
+}
+
+/// Returns the account's asymmetric keys, or none if there are too many: a part of them would be
+/// an arbitrary one.
+fn inventory(api: &Api) -> Result<Vec<InventoryKey>> {
+    let filters = [("spec", &*SPECS.join(",")), ("state", "Enabled,Disabled")];
+    match search(api, &filters)? {
+        Some(page) if page.next_marker.is_none() => Ok(page.keys.0),
+        Some(_) => {
+            log::write(format_args!(
+                "the account has too many asymmetric keys to list, so only those from `strongroom \
+                 allow` are listed; select others by label, or name them in {KEYS_VARIABLE}"
+            ));
+            Ok(Vec::new())
+        }
+        None => Ok(Vec::new()),
+    }
+}
+
+fn search(api: &Api, filters: &[(&str, &str)]) -> Result<Option<SearchKeysResponse>> {
+    let filters = filters.iter().map(|(name, value)| KeyFilter {
+        name: (*name).into(),
+        value: (*value).into(),
+    });
+    let request = SearchKeysRequest {
+        filters: Some(KeyFilterList(filters.collect())),
+        limit: Some(InventoryPageSize(INVENTORY_KEYS_MAX)),
+        ..SearchKeysRequest::default()
+    };
+    ask(api, Service::STRONGROOM, "SearchKeys", &request)
+}
+
+fn may_use(api: &Api, entry: &InventoryKey) -> Result<bool> {
+    let Some(action) = entry.metadata.as_ref().and_then(action_on) else {
+        return Ok(false);
+    };
+    let request = DescribeOwnAccessRequest {
+        resource: Some(entry.arn.as_str().into()),
+        actions: Some(ActionList(vec![action.into(), "kms:GetPublicKey".into()])),
+    };
+    let access: Option<DescribeOwnAccessResponse> =
+        ask(api, Service::STRONGROOM, "DescribeOwnAccess", &request)?;
+    Ok(access.is_some_and(|access| access.denied_actions.0.is_empty()))
+}
+
+/// Calls an operation. A refusal of this question is logged, and leaves the other keys listed.
+fn ask<Output: Shape>(
+    api: &Api,
+    service: Service,
+    operation: &str,
+    request: &impl Shape,
+) -> Result<Option<Output>> {
+    api.call(service, operation, request)
+        .map(Some)
+        .or_else(|failure| {
+            failure.report("cannot list the keys");
+            match failure.is_about_resource() {
+                true => Ok(None),
+                false => Err(Rv(CKR_DEVICE_ERROR)),
+            }
+        })
+}
