@@ -12,6 +12,7 @@ mod finding;
 mod journal;
 mod keys;
 mod kmip;
+mod kms_slot;
 mod lab;
 mod lists;
 mod load;
@@ -78,6 +79,7 @@ const ROWS: &[Row] = &[
     Row::always("secrets", secrets::measure),
     Row::always("parameters", parameters::measure),
     Row::always("pkcs11", pkcs11::measure),
+    Row::always("kms-slot", kms_slot::measure),
     Row::always("symmetric", symmetric::measure),
     Row::always("open-loop", symmetric::open_loop),
     Row::always("audit-bytes", audit::bytes),

@@ -324,6 +324,7 @@ fn build_measuring() -> Outcome<()> {
     build_tools(&[
         "strongroom-audit-fill",
         "strongroom-hello",
+        "strongroom-kms-slot-times",
         "strongroom-lists",
         "strongroom-load",
         "strongroom-pkcs11-times",
