@@ -43,3 +43,19 @@ def test_settings_of_another_machine_load_in_powershell(tmp_path: Path) -> None:
         shutil.move(server.folder / "ca.pem", folder)
         variables = {"AWS_SESSION_TOKEN": "stale", "NO_PROXY": "localhost", "POWERSHELL_TELEMETRY_OPTOUT": "1"}
         assert "user/admin" in shell.run(f"cd '{folder}'", "$POWERSHELL -NoProfile load.ps1", **variables)
+
+
+def test_the_installed_client_and_library_sign_without_the_servers_program(tmp_path: Path) -> None:
+    pod = Pod(tmp_path)
+    (tmp_path / "programs/strongroom").unlink()
+    (tmp_path / "programs/strongroom").symlink_to(os.environ["STRONGROOM_STATIC_CLIENT"])
+    printed = pod.run(
+        "strongroom key create --alias release --spec RSA_2048 --usage SIGN_VERIFY",
+        "strongroom key public release --output release.pem; echo 1.0 > release",
+        "PKCS11_MODULE_PATH=$STRONGROOM_CLIENT_LIBRARY openssl dgst -engine pkcs11 -keyform engine -sha256"
+        ' -sign "pkcs11:object=release" -out signature release',
+        "openssl dgst -sha256 -verify release.pem -signature signature release",
+        STRONGROOM_PKCS11="/dev/null",
+        STRONGROOM_KMS_KEYS="release",
+    )
+    assert "Verified OK" in printed

@@ -1,23 +1,32 @@
 //! The client-only program for a release: static on Linux, and built with MinGW-w64 for Windows.
+//! It can be installed together with the PKCS#11 library.
 
-use std::path::PathBuf;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::count::Count;
 use crate::counts::Proof;
 use crate::options::Options;
 use crate::run::{host, root, run, run_and_keep, target};
+use crate::server::LIBRARY;
 use crate::tools::{install, install_from_conda_forge};
 use crate::{Outcome, conform, cross, licenses, windows};
 
 const POWERSHELL_VERSION: &str = "7.6.6";
 const NOTICES: &str = "notices";
 
-/// Builds the client and its licence notices, and prints their paths.
+/// Builds the client and its licence notices, and prints their paths. With `--install`, puts them
+/// and the library into that folder.
 pub(crate) fn client(words: &[&str]) -> Outcome<()> {
-    let options = Options::read(words, &["--target"])?;
+    let options = Options::read(words, &["--target", "--install"])?;
     let host = host()?;
     let triple = options.text("--target").unwrap_or(&host);
+    if let Some(prefix) = options.text("--install") {
+        let [program, library] = install_into(Path::new(prefix), triple)?;
+        println!("{}\n{}", program.display(), library.display());
+        return Ok(());
+    }
     let program = build(triple)?;
     let notices = program.with_file_name(NOTICES);
     println!("{}\n{}", program.display(), notices.display());
@@ -29,11 +38,13 @@ pub(crate) fn prove() -> Outcome<Proof> {
     install(windows::FOR_TESTS)?;
     let powershell =
         install_from_conda_forge(&[("powershell", POWERSHELL_VERSION)], ["pwsh", "--version"])?;
+    let [program, library] = install_into(&target()?.join("client/installed"), &host()?)?;
     let mut tests = Command::new(conform::python()?);
     tests
         .args(["-m", "pytest", "client"])
         .current_dir(root().join("conformance"))
-        .env("STRONGROOM_STATIC_CLIENT", build(&host()?)?)
+        .env("STRONGROOM_STATIC_CLIENT", program)
+        .env("STRONGROOM_CLIENT_LIBRARY", library)
         .env("STRONGROOM_WINDOWS_CLIENT", build(windows::TRIPLE)?)
         .env("POWERSHELL", powershell.join("pwsh"));
     run(cross::cargo_for("clippy", windows::TRIPLE)?.args([
@@ -46,6 +57,44 @@ pub(crate) fn prove() -> Outcome<Proof> {
     let programs = conform::build_debug()?;
     let (printed, succeeded) = conform::run_isolated("client", &programs, tests, run_and_keep)?;
     Ok(Count::of_suite(&printed, succeeded).into())
+}
+
+/// Installs the program, the library and their notices below `prefix`, and returns the paths of
+/// the first two.
+fn install_into(prefix: &Path, triple: &str) -> Outcome<[PathBuf; 2]> {
+    let library = match triple {
+        windows::TRIPLE => "strongroom_pkcs11.dll",
+        _ if triple.contains("-linux-") => LIBRARY,
+        _ => return Err("the library needs Linux or Windows; omit --install".to_owned()),
+    };
+    let prefix = std::path::absolute(prefix).map_err(|error| format!("--install: {error}"))?;
+    let [programs, libraries, notices] =
+        ["bin", "lib", "share/doc/strongroom-cli"].map(|folder| prefix.join(folder));
+    // Before the build, which takes minutes.
+    for folder in [&programs, &libraries, &notices] {
+        fs::create_dir_all(folder).map_err(|error| unwritable(folder, &error))?;
+    }
+    let program = build(triple)?;
+    run(cross::cargo_for("rustc", triple)?
+        .args(["--release", "--package", "strongroom-pkcs11"])
+        .args(["--crate-type", "cdylib"]))?;
+    let library = target()?.join(triple).join("release").join(library);
+    licenses::write_notices(&licenses::CLIENT_WITH_LIBRARY, triple, &notices)?;
+    Ok([place(&program, &programs)?, place(&library, &libraries)?])
+}
+
+/// Copies `file` into `folder`. Overwriting a library in place would crash the programs that use it.
+fn place(file: &Path, folder: &Path) -> Outcome<PathBuf> {
+    let path = folder.join(file.file_name().unwrap_or_default());
+    let draft = path.with_added_extension("new");
+    let placed = fs::copy(file, &draft).and_then(|_| fs::rename(&draft, &path));
+    placed.map_err(|error| unwritable(&path, &error))?;
+    Ok(path)
+}
+
+fn unwritable(path: &Path, error: &std::io::Error) -> String {
+    let path = path.display();
+    format!("{path}: {error}; pass --install a folder that you can write, such as ~/.local")
 }
 
 /// Builds the program, with its licence notices beside it.

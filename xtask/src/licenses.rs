@@ -41,6 +41,10 @@ pub(crate) const CLIENT: Artifact = Artifact {
     name: "strongroom-cli",
     parts: &["strongroom-cli-client"],
 };
+pub(crate) const CLIENT_WITH_LIBRARY: Artifact = Artifact {
+    parts: &["strongroom-cli-client", "strongroom-pkcs11"],
+    ..CLIENT
+};
 pub(crate) const DLL: Artifact = Artifact {
     name: "strongroom-pkcs11-dll",
     parts: &["strongroom-pkcs11", "strongroom-cng"],

@@ -77,8 +77,8 @@ cargo xtask package [BINARY]
                             and the library and strongroom-token beside it
 cargo xtask arm64 [--profile NAME]
                             cross-compiles the package and the image for ARM64, and tests them in qemu
-cargo xtask client [--target TRIPLE]
-                            builds the client-only program, and prints its path
+cargo xtask client [--target TRIPLE] [--install FOLDER]
+                            builds the client-only program and prints its path, or installs it with the PKCS#11 library
 cargo xtask windows         cross-compiles the PKCS#11 and CNG DLLs, and prints their paths
 cargo xtask previous        builds the previous release for the tests of upgrades, and prints its path
 cargo xtask conform SUITE [--profile dist]
