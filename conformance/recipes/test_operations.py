@@ -5,13 +5,14 @@ System paths move into the test's folder, and servers listen on free loopback po
 
 import re
 
-import hsm
 import pytest
 from pages import ROOT, Shell, block, blocks, development
 
+import hsm
+
 pytestmark = pytest.mark.timeout(900)
 SECRET = "correct horse battery"
-PROMPTING = re.compile("strongroom (init|unseal|cloudhsm cluster activate|cloudhsm user create)")
+PROMPTING = re.compile("strongroom (init|unseal|cloudhsm user create)")
 FUNCTIONS = r"""
 endpoint() { until grep -m 1 -oE 'https://[0-9.:]+' "$1"; do kill -0 $! || exit; sleep 0.1; done; }
 start() {
@@ -110,26 +111,26 @@ def test_s3_in_production(reader: Reader) -> None:
 
 def test_a_cluster_signs_a_file_and_is_restored(reader: Reader) -> None:
     page = "docs/operations/cloudhsm.md"
-    folders, create, unseal, verify, certify, activate, users, sign, *later = (
-        reader.step("cloudhsm", text) for text in blocks(page)
-    )
+    create, users, sign, *later = (reader.step("cloudhsm", text) for text in blocks(page))
+    sockets = "$PWD/strongroom-data/hsm"
+    later = [re.sub(r"CLUSTER=cluster-….*", "", step).replace("/run/strongroom/hsm", sockets) for step in later]
     sign = re.sub(r"^MODULE=\S+", f"MODULE='{hsm.module()}'", sign).replace("--login", f"-l --pin 'alice:{SECRET}'")
     cipher = f"pkcs11-tool --module '{hsm.module()}' --login --pin '{SECRET}' --id 01 --mechanism AES-ECB"
     restored = "aws cloudhsmv2 describe-clusters --query 'Clusters[?SourceBackupId].ClusterId' --output text"
+    state = "aws cloudhsmv2 describe-clusters --query 'Clusters[?SourceBackupId].Hsms[0].State' --output text"
     printed = reader.follow(
         development(blocks("docs/start.md")[0]),
-        folders.replace("var/lib/strongroom/data", "strongroom-data"),
-        create,
-        # A development server unseals its HSMs itself.
-        """until [ "$(cluster "length(Hsms[?State=='ACTIVE'])")" = 2 ]; do sleep 0.2; done""",
-        *(unseal, verify, certify, activate, users.replace("read -rsp", "read < typed -rsp"), sign),
+        "export STRONGROOM_PKCS11=$PWD/etc/strongroom/pkcs11.toml",
+        create.replace("alice", "alice < <(cat typed typed) > cluster.json"),
+        """CLUSTER=$(jq -r '.data."cluster-id"' cluster.json)""",
+        *(users.replace("read -rsp", "read < typed -rsp"), sign),
         "strongroom cloudhsm user create --username user --role crypto-user",
         cipher.replace("--mechanism AES-ECB", "--keygen --key-type AES:32"),
         f"printf 'sixteen bytes...' > plain; {cipher} --encrypt -i plain -o cipher",
         *later,
-        f'OLD=$CLUSTER CLUSTER=$({restored}); sed -i "s/$OLD/$CLUSTER/" machine.toml',
+        f'OLD=$CLUSTER CLUSTER=$({restored}); sed -i "/^ca =/! s/$OLD/$CLUSTER/" machine.toml',
         'aws cloudhsmv2 create-hsm --cluster-id "$CLUSTER" --availability-zone us-east-1a',
-        "while [ \"$(cluster 'Hsms[0].State')\" = CREATE_IN_PROGRESS ]; do :; done",
+        f'while [ "$({state})" = CREATE_IN_PROGRESS ]; do :; done',
         f"{cipher} --decrypt -i cipher -o recovered",
     )
     assert (reader.folder / "recovered").read_text() == "sixteen bytes..."

@@ -71,7 +71,8 @@ impl Server {
         self.config.is_some() || self.data.is_some()
     }
 
-    fn folder(&self) -> &Path {
+    /// Returns the data folder of a server without a configuration file.
+    pub(crate) fn folder(&self) -> &Path {
         self.data.as_deref().unwrap_or(Path::new(DATA))
     }
 

@@ -1,15 +1,20 @@
 //! `backup`, which older tutorials call createBackup.
 
+use std::path::PathBuf;
+
 use serde::Serialize;
 
 use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
 use crate::Failed;
 
-/// The options that locate the local server. Only `backup` needs one; other commands talk to HSMs.
+/// The options that locate the local server. Only `backup` and `setup` use one.
 pub trait BackupServer: clap::Args {
     /// Backs up `cluster`, and returns the ID of the backup.
     fn back_up(&self, cluster: String) -> Result<String, Failed>;
+
+    /// Returns its folder of HSM sockets, unless its configuration is unreadable.
+    fn hsm_sockets(&self) -> Option<PathBuf>;
 }
 
 #[derive(Serialize)]

@@ -42,6 +42,9 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         (api::Activate::NUMBER, ErrorCode::UserAlreadyLoggedIn | ErrorCode::ActionProhibited) => {
             "The cluster is already activated: use user change-password to change a password"
         }
+        (api::Activate::NUMBER, ErrorCode::PinIncorrect) => {
+            "Only the `strongroom cloudhsm setup` that created this cluster can activate it: run that command again"
+        }
         (api::CreateUser::NUMBER, ErrorCode::ActionProhibited) => {
             "A user with this name and role already exists"
         }

@@ -43,7 +43,7 @@ enum Action {
 }
 
 /// The arguments of `add-cluster`.
-#[derive(Clone, clap::Args)]
+#[derive(Clone, Default, clap::Args)]
 struct AddCluster {
     /// The cluster ID (cluster-…), which selects the cluster on a server. Any other text is only a
     /// name
@@ -89,12 +89,7 @@ impl Arguments {
     pub(super) fn run(&self) -> CommandResult {
         let default = Configuration::default_path();
         let path = self.config.as_deref().unwrap_or(&default);
-        let text =
-            match fs::File::open(path).and_then(|file| saved::read_text(file, FILE_BYTES_MAX)) {
-                Ok(text) => text.expose().clone(),
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-                Err(error) => return Err(files::io_error(path, &error)),
-            };
+        let text = read(path)?;
         let existing = entries(path, &text)?;
         match &self.action {
             Action::AddCluster(added) => {
@@ -102,14 +97,7 @@ impl Arguments {
                     replace(path, &added.in_place_of(replaced, path, &text, &existing)?)?;
                     return Response::message("Cluster replaced successfully");
                 }
-                added.check_is_new(&existing, None)?;
-                let slot = added.choose_slot(&existing, &text);
-                // Slot 0 of a first cluster needs no setting, and cannot move.
-                let setting = (slot != 0 || !existing.is_empty()).then_some(slot);
-                let table = added.to_toml(folder_of(path), setting)?;
-                let text = format!("{}{table}", reservations::release(&text, slot));
-                validate(path, &text)?;
-                replace(path, &text)?;
+                replace(path, &added.appended(path, &text, &existing)?)?;
                 Response::message("Cluster added successfully")
             }
             Action::RemoveCluster { cluster_id } => {
@@ -136,6 +124,53 @@ impl Arguments {
                 })
             }
         }
+    }
+}
+
+/// A cluster that `setup` has created.
+pub(super) struct NewCluster<'c> {
+    pub(super) id: &'c str,
+    /// Its name and token label.
+    pub(super) name: &'c str,
+    pub(super) addresses: &'c [String],
+    pub(super) ca: &'c Path,
+}
+
+impl NewCluster<'_> {
+    /// Returns the text of the file at `path` with this cluster, which it may have already.
+    pub(super) fn added_to(&self, path: &Path) -> Result<String, CommandError> {
+        let text = read(path)?;
+        let existing = entries(path, &text)?;
+        if existing.iter().any(|entry| entry.is(self.id)) {
+            return Ok(text);
+        }
+        let added = AddCluster {
+            cluster_id: self.id.to_owned(),
+            name: Some(self.name.to_owned()),
+            label: Some(self.name.to_owned()),
+            address: self.addresses.to_vec(),
+            hsm_ca_cert: Some(self.ca.to_owned()),
+            ..AddCluster::default()
+        };
+        added.appended(path, &text, &existing)
+    }
+}
+
+/// Returns the ID, or else the name, of the cluster that has `name` as its name or label.
+pub(super) fn holder_of(path: &Path, name: &str) -> Result<Option<String>, CommandError> {
+    let text = read(path)?;
+    validate(path, &text)?;
+    let mut entries = entries(path, &text)?.into_iter();
+    let holder = entries.find(|entry| entry.is(name) || entry.label.as_deref() == Some(name));
+    Ok(holder.map(|entry| entry.id.unwrap_or(entry.name)))
+}
+
+/// Reads the file. A missing one has no clusters.
+fn read(path: &Path) -> Result<String, CommandError> {
+    match fs::File::open(path).and_then(|file| saved::read_text(file, FILE_BYTES_MAX)) {
+        Ok(text) => Ok(text.expose().clone()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        Err(error) => Err(files::io_error(path, &error)),
     }
 }
 
@@ -206,7 +241,7 @@ fn validate(path: &Path, text: &str) -> Result<(), CommandError> {
 
 /// Replaces the file and keeps its owner, mode and symbolic links, so that applications can still
 /// read it.
-fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
+pub(super) fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
     let fault = |error: io::Error| files::io_error(path, &error);
     let Ok(previous) = fs::metadata(path) else {
         fs::create_dir_all(folder_of(path)).map_err(fault)?;
@@ -224,6 +259,23 @@ fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
 }
 
 impl AddCluster {
+    /// Returns `text` with this cluster at its end.
+    fn appended(
+        &self,
+        path: &Path,
+        text: &str,
+        existing: &[Entry],
+    ) -> Result<String, CommandError> {
+        self.check_is_new(existing, None)?;
+        let slot = self.choose_slot(existing, text);
+        // Slot 0 of a first cluster needs no setting, and cannot move.
+        let setting = (slot != 0 || !existing.is_empty()).then_some(slot);
+        let table = self.to_toml(folder_of(path), setting)?;
+        let text = format!("{}{table}", reservations::release(text, slot));
+        validate(path, &text)?;
+        Ok(text)
+    }
+
     /// Refuses the ID or name of a cluster other than the one at the position `replaced`.
     fn check_is_new(
         &self,

@@ -26,6 +26,7 @@ mod quorum;
 mod replicate;
 mod response;
 mod session;
+mod setup;
 mod shell;
 mod template;
 mod tokens;
@@ -40,7 +41,7 @@ use clap::Parser;
 use strongroom_cli_common::{Failed, input, output, public_keys, terminal};
 
 pub use self::backup::BackupServer;
-use self::response::{CommandResult, Response};
+use self::response::{CommandError, CommandResult, Response};
 use self::session::Session;
 
 const PROGRAM: &str = "cloudhsm-cli";
@@ -59,6 +60,8 @@ pub struct Arguments<S: BackupServer> {
 
 #[derive(clap::Subcommand)]
 enum TopCommand<S: BackupServer> {
+    /// Create a cluster that is ready for use, with an admin, a crypto user and the client's file
+    Setup(setup::Arguments<S>),
     /// Start an interactive shell, or read commands from a pipe
     Interactive,
     /// Run the commands of AWS's older tool for users
@@ -137,6 +140,10 @@ pub fn run<S: BackupServer>(arguments: &Arguments<S>) -> ExitCode {
     match &arguments.command {
         TopCommand::Management(tool) => tool.run(arguments.cluster_id.clone()),
         TopCommand::KeyManagement(tool) => tool.run(arguments.cluster_id.clone()),
+        TopCommand::Setup(_) if arguments.cluster_id.is_some() => report(Err(CommandError::new(
+            "The server chooses the ID of a new cluster: use --name instead of --cluster-id",
+        ))),
+        TopCommand::Setup(arguments) => report(arguments.run()),
         TopCommand::Configure(arguments) => report(arguments.run()),
         TopCommand::Backup(server) => report(backup::run(server, arguments.cluster_id.clone())),
         TopCommand::Command(command) => {

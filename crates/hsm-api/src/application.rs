@@ -41,6 +41,10 @@ pub const TRUST_ANCHOR_LENGTH_MAX: usize = 6980;
 /// The length of a quorum token: format (u16), service (u16), number (u32), key (u64), nonce (16
 /// bytes), user name (32 bytes, padded with zeros), seconds since the Unix epoch (u64), zero (u64).
 pub const TOKEN_LENGTH: usize = 80;
+/// Text in the subject of a cluster certificate, before a SHA-256 digest in lowercase hexadecimal
+/// digits. [`Activate`] then accepts only the password with that digest. The certificate is public,
+/// so that password must be random.
+pub const ACTIVATION_MARK: &str = "Activation password SHA-256 ";
 /// Commands from this number on store nothing, so a client can resend one whose outcome is unknown.
 const RETRYABLE_FROM: u8 = 64;
 

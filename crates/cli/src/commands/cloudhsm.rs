@@ -1,10 +1,14 @@
-//! `strongroom cloudhsm`: connects the `cloudhsm-cli` crate to the admin socket, for its `backup`.
+//! `strongroom cloudhsm`: connects the `cloudhsm-cli` crate to the local server, for its `backup` and
+//! `setup`.
+
+use std::path::PathBuf;
 
 use strongroom_admin::socket::{Answer, Question};
 use strongroom_cloudhsm_cli::BackupServer;
 
-use crate::Failed;
+use super::serve::HSM_FOLDER;
 use crate::operator::{Server, unexpected};
+use crate::{Failed, config};
 
 #[derive(clap::Args)]
 pub(crate) struct LocalServer {
@@ -18,5 +22,13 @@ impl BackupServer for LocalServer {
             Answer::HsmBackup { id } => Ok(id),
             _ => Err(unexpected()),
         }
+    }
+
+    fn hsm_sockets(&self) -> Option<PathBuf> {
+        let Some(path) = self.server.config() else {
+            return Some(self.server.folder().join(HSM_FOLDER));
+        };
+        let config = config::read(path).ok()?;
+        Some(config.hsm.sockets.unwrap_or(config.data.join(HSM_FOLDER)))
     }
 }

@@ -34,7 +34,7 @@ use strongroom_core::state::hold;
 use strongroom_store::FolderDraft;
 
 /// Where HSMs are reached if no folder is named, in the data folder.
-const HSM_FOLDER: &str = "hsm";
+pub(super) const HSM_FOLDER: &str = "hsm";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {

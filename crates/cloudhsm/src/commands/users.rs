@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use strongroom_base::hex;
+use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::application::{self as api, Role, Service};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
@@ -30,6 +32,9 @@ impl Hsm {
     ) -> Result<(), ErrorCode> {
         if context.state.records().has_admin() {
             return Err(ErrorCode::UserAlreadyLoggedIn);
+        }
+        if !may_activate(&context.state.certificate, command.password) {
+            return Err(ErrorCode::PinIncorrect);
         }
         self.add_user(
             context,
@@ -292,6 +297,17 @@ impl Hsm {
         let (application, issuer) = (context.application, &context.state.label);
         Ok(application.describe(issuer, tickets, &*self.random, now))
     }
+}
+
+/// Returns whether the cluster's owner has left activation open, or reserved it for `password`.
+fn may_activate(certificate: &[u8], password: &[u8]) -> bool {
+    let has = |text: &str| {
+        certificate
+            .windows(text.len())
+            .any(|part| part == text.as_bytes())
+    };
+    let mark = api::ACTIVATION_MARK;
+    !has(mark) || has(&format!("{mark}{}", hex::encode(&sha256(&[password]))))
 }
 
 /// Returns the public information about a user.
