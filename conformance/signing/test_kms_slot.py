@@ -243,6 +243,15 @@ def test_a_handle_keeps_its_key_when_the_alias_moves(account: Account) -> None:
     check(former, sign(program, key))
 
 
+def test_a_listed_label_finds_its_own_key(account: Account) -> None:
+    ids = [account.key("release")]
+    ids += [account.key(alias) for alias in (ids[0], "alias/release", "team/alias/release")]
+    labels = Program(account, account.root).labels()
+    programs = [Program(account, account.root) for _ in labels]
+    found = [one.session.get(one.key(label), Attribute.ID) for one, label in zip(programs, labels, strict=True)]
+    assert sorted(found) == sorted(key_id.encode() for key_id in ids)
+
+
 def test_a_pod_signs_as_its_role(tmp_path: pathlib.Path) -> None:
     (tmp_path / "pod").mkdir()
     pod, account = Pod(tmp_path / "pod"), Account(tmp_path)

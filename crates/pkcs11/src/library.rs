@@ -36,31 +36,30 @@ impl Library {
     pub(crate) fn new() -> Result<Self> {
         let path = Configuration::default_path();
         let is_named = std::env::var_os(PATH_VARIABLE).is_some_and(|path| !path.is_empty());
-        let is_missing = !is_named && path.is_absolute() && matches!(path.try_exists(), Ok(false));
-        let mut library = match is_missing {
-            true => Self::with_clusters(&[])?,
-            false => Self::with_clusters(&Configuration::read(&path).map_err(unusable)?.clusters)?,
+        let is_missing = || path.is_absolute() && matches!(path.try_exists(), Ok(false));
+        let (clusters, missing) = match Configuration::read(&path) {
+            Ok(configuration) => (configuration.clusters, None),
+            Err(error) if !is_named && is_missing() => (Vec::new(), Some(error)),
+            Err(error) => return Err(unusable(error)),
         };
+        let mut library = Self::with_clusters(&clusters)?;
         let is_requested = kms::Token::is_requested();
         if !is_requested && (is_named || !library.slots.is_empty()) {
             return Ok(library);
         }
-        match kms::Token::new() {
-            Ok(token) => {
+        match (kms::Token::new(), missing) {
+            (Ok(token), _) => {
                 let slot = Slot::for_kms(library.slot_count(), token);
                 library.slots.push(Arc::new(slot));
             }
-            Err(cause) if is_requested => {
+            (Err(cause), _) if is_requested => {
                 return Err(unusable(format_args!("no KMS keys: {cause}")));
             }
-            Err(cause) if is_missing => {
-                return Err(unusable(format_args!(
-                    "no HSM: {} does not exist, and {PATH_VARIABLE} is not set; no KMS keys: {cause}",
-                    path.display()
-                )));
+            (Err(cause), Some(error)) => {
+                return Err(unusable(format_args!("no HSM: {error}; no KMS keys: {cause}")));
             }
             // With the package's empty file, p11-kit loads the library into unrelated programs.
-            Err(_) => {}
+            (Err(_), None) => {}
         }
         Ok(library)
     }

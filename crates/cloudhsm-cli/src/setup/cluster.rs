@@ -1,6 +1,8 @@
 //! The steps of `setup` that call the CloudHSM API.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -142,7 +144,7 @@ impl Server {
             let chain = certificates::issue(id, hsm_certificate.as_str(), pending.password());
             let chain = chain.map_err(failed)?;
             // First, because the API does not return it.
-            files::write(ca, chain.ca.as_bytes())?;
+            publish(ca, &chain.ca)?;
             let request = InitializeClusterRequest {
                 cluster_id: id.into(),
                 signed_cert: chain.cluster.into(),
@@ -226,6 +228,16 @@ impl Server {
         let output = self.0.call(&Asked::of(operation), &input).map_err(failed)?;
         shape::decode(output.to_string().as_bytes()).map_err(|_| failed(unexpected()))
     }
+}
+
+/// Writes a file for every user, whatever the umask: a program that cannot read the CA of one
+/// cluster cannot use the others either.
+fn publish(path: &Path, text: &str) -> Result<(), CommandError> {
+    files::write_with(path, |file| {
+        let written = file.set_permissions(Permissions::from_mode(0o644));
+        let written = written.and_then(|()| file.write_all(text.as_bytes()));
+        written.map_err(|error| files::io_error(path, &error))
+    })
 }
 
 fn hsms(cluster: &Cluster) -> impl Iterator<Item = &Hsm> {

@@ -99,12 +99,13 @@ pub(super) fn label_of(api: &Api, id: &KeyId) -> Result<String> {
     Ok(entry.map_or(id, label_in).to_owned())
 }
 
-/// Returns the label for an alias, a key ID or an ARN.
+/// Returns the label for an alias, a key ID or an ARN. An alias keeps its prefix if a search would
+/// otherwise take it for the name of another key.
 fn label(name: &str) -> &str {
-    match name.split_once(":key/") {
-        Some((_, id)) => id,
-        None => name.split_once(ALIAS_PREFIX).map_or(name, |(_, rest)| rest),
-    }
+    let resource = name.splitn(6, ':').nth(5).filter(|_| name.starts_with("arn:"));
+    let name = resource.map_or(name, |it| it.strip_prefix("key/").unwrap_or(it));
+    let short = name.strip_prefix(ALIAS_PREFIX);
+    short.filter(|short| key::reference(short) == name).unwrap_or(name)
 }
 
 fn label_in(entry: &InventoryKey) -> &str {
