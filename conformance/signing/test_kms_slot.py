@@ -201,7 +201,7 @@ def test_a_listing_has_exactly_the_keys_that_the_caller_may_use(account: Account
         assert Program(account, account.ci).labels({Attribute.ID: ids[alias].encode()}) == [alias]
 
 
-@pytest.mark.parametrize("count", [201, pytest.param(10_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [201, pytest.param(10_000, marks=[pytest.mark.long, pytest.mark.timeout(900)])])
 def test_the_calls_to_find_a_key_do_not_grow_with_the_account(account: Account, count: int) -> None:
     for _ in range(count - 1):
         account.kms.create_key(KeySpec="ECC_NIST_P256", KeyUsage="SIGN_VERIFY")

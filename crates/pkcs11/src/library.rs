@@ -56,7 +56,9 @@ impl Library {
                 return Err(unusable(format_args!("no KMS keys: {cause}")));
             }
             (Err(cause), Some(error)) => {
-                return Err(unusable(format_args!("no HSM: {error}; no KMS keys: {cause}")));
+                return Err(unusable(format_args!(
+                    "no HSM: {error}; no KMS keys: {cause}"
+                )));
             }
             // With the package's empty file, p11-kit loads the library into unrelated programs.
             (Err(_), None) => {}

@@ -102,10 +102,15 @@ pub(super) fn label_of(api: &Api, id: &KeyId) -> Result<String> {
 /// Returns the label for an alias, a key ID or an ARN. An alias keeps its prefix if a search would
 /// otherwise take it for the name of another key.
 fn label(name: &str) -> &str {
-    let resource = name.splitn(6, ':').nth(5).filter(|_| name.starts_with("arn:"));
+    let resource = name
+        .splitn(6, ':')
+        .nth(5)
+        .filter(|_| name.starts_with("arn:"));
     let name = resource.map_or(name, |it| it.strip_prefix("key/").unwrap_or(it));
     let short = name.strip_prefix(ALIAS_PREFIX);
-    short.filter(|short| key::reference(short) == name).unwrap_or(name)
+    short
+        .filter(|short| key::reference(short) == name)
+        .unwrap_or(name)
 }
 
 fn label_in(entry: &InventoryKey) -> &str {
