@@ -74,7 +74,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("AssumeRole", "PackedPolicySize counts characters."),
     (
         "AssumeRoleWithWebIdentity",
-        "Keys are fetched only for the identity providers in the configuration. A provider in the configuration is valid in every account that has not created or deleted it with IAM.",
+        "Keys are fetched only for the identity providers that an operator has set up. These are valid in every account that has not created or deleted them with IAM.",
     ),
     (
         "DecodeAuthorizationMessage",

@@ -153,6 +153,10 @@ impl SavedSecret {
         if draft.old.is_none() {
             return Ok(missing);
         }
+        // They may have become current after the backup.
+        for version in &mut missing {
+            version.never_current = None;
+        }
         let mut merged = draft.record.clone();
         merged.versions.extend_from_slice(&missing);
         let reason = if missing.is_empty() {
