@@ -127,7 +127,7 @@ def test_a_profile_is_replaced_only_on_request_and_can_be_removed(me: Workstatio
     before = files(me)
     me.run(ADD)
     assert me.endpoint in me.refused("profile add staging erin.env")
-    assert "--force" in me.refused("profile add work dave.env")
+    assert "not for a server" in me.refused("profile add work dave.env --force")
     assert "other AWS calls" in me.refused("profile add default dave.env --force")
     assert "names no server" in me.refused("profile remove work --yes")
     assert me.endpoint in me.refused("profile remove staging")

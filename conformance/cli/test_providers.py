@@ -64,7 +64,8 @@ def test_keys_change_only_for_the_same_provider_and_removal_ends_the_trust(me: W
     assert accepted() == ["c"]
     assert "sessions stay valid" in me.notes(f"provider delete {issuer.host} -y --data data")
     assert (accepted(), me.json("provider list --data data")) == ([], [])
-    assert "no provider has this issuer" in me.refused(f"provider remove {issuer.host} -y --data data")
+    for option in ["", "-y"]:
+        assert "no provider has this issuer" in me.refused(f"provider remove {issuer.host} {option} --data data")
     eventually(lambda: b"RemoveIdentityProvider" in me.run("audit list --data data"))
     assert me.run("audit list --data data").count(b"AddIdentityProvider") == 4
 

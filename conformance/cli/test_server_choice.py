@@ -78,6 +78,16 @@ def test_variables_that_overrule_a_profile_cause_a_warning(me: Workstation, deve
     assert not me.notes("parameter get /x", AWS_PROFILE="same", AWS_ENDPOINT_URL=f"{me.endpoint}/")
     assert not me.notes("parameter get /x --profile same", AWS_PROFILE="staging")
     assert not me.notes("parameter list", **BARE, AWS_PROFILE="staging")
+    assert "AWS_PROFILE=stagin names no usable profile" in me.notes("parameter get /x", AWS_PROFILE="stagin")
+
+
+def test_run_warns_if_the_program_would_call_another_server(me: Workstation, development: Workstation) -> None:
+    me.write(".aws/config", me.profile("same") + development.profile("staging"))
+    for name in ["same", "staging"]:
+        me.run(f"secret put a --profile {name}", b"value")
+    assert f"inherits AWS_ENDPOINT_URL={me.endpoint}" in me.notes("run --profile staging -s a -- true")
+    for options in ["--profile same", "--profile staging --clean-env"]:
+        assert not me.notes(f"run {options} -s a -- true")
 
 
 def test_questions_and_destructive_results_name_the_server(me: Workstation) -> None:

@@ -81,7 +81,11 @@ def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: p
     stored.check(api)
     if stored.store_version == 1:
         assert ["upgrade finalize" in error for error in put_policies_with_a_repeated_sid(api)] == [True, True]
+    keys = pathlib.Path(__file__).parents[1] / "support/oidc-keys.json"
+    add_provider = "provider", "add", "--issuer", "https://added.example.com", "--keys", str(keys)
+    assert "upgrade finalize" in api.node.command(*add_provider, status=1)
     finalize(api.node)
+    assert "Added the provider" in api.node.command(*add_provider)
     server = Server(api.node)
     server.configure(tpm=stored.equipment.tpm, token=stored.equipment.token)
     assert server.restart() in {"tpm", "token"}

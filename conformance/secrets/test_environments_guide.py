@@ -5,8 +5,10 @@ Compose runs `config` in place of `up`, and GitHub is imitated.
 
 import json
 import os
+import select
 import shlex
 import shutil
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -66,9 +68,26 @@ class Job:
         self.variables["AWS_ENDPOINT_URL"] = server.settings()["AWS_ENDPOINT_URL"]
 
     def run(self, commands: str, **changes: str) -> str:
-        """Returns what the runner reads from its pipe."""
-        exports = [f"export {name}={shlex.quote(value)}" for name, value in (self.variables | changes).items()]
-        return self.shell.run(NO_SETTINGS, *exports, f"{{ {commands}; }} 2>&1 | cat")
+        """Returns what the runner reads from its two pipes, in that order."""
+        environment = {name: value for name, value in self.shell.environment.items() if not name.startswith("AWS_")}
+        printed = b""
+        with subprocess.Popen(
+            ["bash", "-eo", "pipefail", "-c", commands],
+            cwd=self.shell.folder,
+            env=environment | self.variables | changes,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            bufsize=0,
+        ) as step:
+            pipes = [pipe for pipe in (step.stdout, step.stderr) if pipe]
+            while pipes:
+                # Standard output comes first, so a mask must have been read before a value is printed.
+                pipe, *_ = select.select(pipes, [], [])[0]
+                printed += (piece := pipe.read(4096))
+                if not piece:
+                    pipes.remove(pipe)
+        assert step.returncode == 0, printed
+        return printed.decode()
 
 
 @pytest.fixture
@@ -121,8 +140,9 @@ def test_only_the_runner_gets_the_masks(job: Job) -> None:
     job.run("strongroom secret export shop/env --json > out")
     assert json.loads((job.shell.folder / "out").read_text()) == VALUES
     command = "strongroom run --secret shop/env {} -- true"
-    noted = job.run(f"{command.format('')} 2> notes; cat notes")
-    assert "not masked" in noted and "add-mask" not in noted
+    for redirection in ["2> notes; cat notes", "2>&1 | tee notes"]:
+        noted = job.run(f"{command.format('')} {redirection}")
+        assert "not masked" in noted and "add-mask" not in noted
     assert job.run(command.format("--no-mask")) == job.run(command.format(""), GITHUB_ENV="") == ""
 
 

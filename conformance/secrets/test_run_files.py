@@ -14,7 +14,7 @@ from workstation import Workstation
 BINARY = bytes(range(256))
 # Prints its process ID, and then the name of each signal.
 LISTENER = """import os, signal
-numbers = {signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2}
+numbers = {signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2, signal.SIGWINCH}
 signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
 print(os.getpid(), flush=True)
 while True: print(signal.sigwait(numbers).name, flush=True)"""
@@ -58,7 +58,7 @@ def test_the_program_gets_each_signal_and_its_end_is_that_of_the_command(me: Wor
             assert command.stdout and command.stdout.readline()
             me.run("run --file KEY=key -- true")
             assert len(left(me)) == 1
-            for name in ["SIGHUP", "SIGINT", "SIGQUIT", "SIGUSR1", "SIGUSR2"]:
+            for name in ["SIGHUP", "SIGINT", "SIGQUIT", "SIGUSR1", "SIGUSR2", "SIGWINCH"]:
                 command.send_signal(signal.Signals[name])
                 assert command.stdout.readline().decode().strip() == name
             command.terminate()

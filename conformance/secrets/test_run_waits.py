@@ -71,6 +71,15 @@ def test_run_waits_for_a_stopped_and_then_sealed_server(me: Workstation, server:
     assert [output for output, _ in results] == [b"secret\n", b"secret\n", b"parameter\n"], results
 
 
+@pytest.mark.long
+def test_a_server_that_does_not_answer_does_not_prolong_the_wait(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        me, start = Workstation(tmp_path, f"http://127.0.0.1:{silent.getsockname()[1]}"), time.monotonic()
+        assert "timed out" in me.refused("run -s a --wait 1 -- echo started")
+        # Without --wait, one call has a minute.
+        assert time.monotonic() - start < 50
+
+
 def test_run_does_not_wait_after_a_refusal(me: Workstation) -> None:
     pod = create_role(me)
     stranger = me.write("stranger", identity_provider.token("system:serviceaccount:shop:other"))

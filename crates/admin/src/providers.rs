@@ -15,7 +15,7 @@ use strongroom_core::storage::records::{AddedProviderRecord, ProviderKeys};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::oidc_providers::added_provider_name;
 use strongroom_crypto::digest::sha256;
-use strongroom_store::Expect;
+use strongroom_store::{Expect, StoreVersion};
 
 /// The largest JWK set that is stored.
 pub const KEY_SET_BYTES_MAX: usize = 64 << 10;
@@ -84,6 +84,12 @@ struct Turn(tokio::sync::Mutex<()>);
 
 /// Stores the provider, or renews it. Call it on the leader.
 pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchanged> {
+    // An older program would lock the provider's workloads out.
+    if kms.records.version()? < StoreVersion::V4 {
+        return Err(refuse(
+            "adding a provider needs a finalized upgrade; run `strongroom upgrade finalize`",
+        ));
+    }
     kms.check_reserve()?;
     let turn = kms.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;

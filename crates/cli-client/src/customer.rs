@@ -14,7 +14,7 @@ use http::Uri;
 use serde_json::{Value, json};
 use strongroom_base::id::Region;
 use strongroom_base::{Env, Instant, percent};
-use strongroom_client::{Credentials, Endpoint, KmsClient, NotDone, Service};
+use strongroom_client::{Credentials, Endpoint, KmsClient, NotDone, Service, Unreachable};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::{Failed, confirmation, output};
@@ -53,6 +53,8 @@ pub(crate) const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
 const DESTRUCTIVE: [&str; 5] = ["Delete", "Disable", "Remove", "Revoke", "Schedule"];
 /// The pause before a call is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// The time that a call gets even at the end of a wait.
+const ATTEMPT_TIME_MIN: Duration = Duration::from_secs(10);
 /// The member that proves the result of an operation. Without it, a command would print nothing and
 /// succeed against any web server.
 const RESULTS: [(&str, &str); 16] = [
@@ -545,9 +547,21 @@ impl Customer {
         {
             self.client = client;
         }
-        let output = self
-            .runtime
-            .block_on(self.client.call(operation, input.as_bytes()));
+        // A server that accepts connections but does not answer must not prolong the wait.
+        let limit = self.patience.map(|(start, time)| {
+            let remaining = time.saturating_sub(clock.monotonic().since(start));
+            remaining.max(ATTEMPT_TIME_MIN)
+        });
+        let call = self.client.call(operation, input.as_bytes());
+        let output = self.runtime.block_on(async {
+            match limit {
+                None => call.await,
+                Some(limit) => {
+                    let ended = tokio::time::timeout(limit, call).await;
+                    ended.unwrap_or(Err(NotDone::Unreachable(Unreachable::Timeout)))
+                }
+            }
+        });
         self.last_call = clock.monotonic();
         output
     }

@@ -97,17 +97,23 @@ impl Selection {
     fn warn_of_overruled_profile(&self, context: &Context<'_>) -> Option<()> {
         static WARNING: Once = Once::new();
         let (name, chosen) = ((context.variable)(PROFILE)?, self.endpoint.as_deref()?);
-        let named = Profile::load(&name).ok()?.endpoint(context.service_id)?;
-        if named.trim_end_matches('/') != chosen.trim_end_matches('/') {
-            WARNING.call_once(|| {
-                output::note(&printable(&format!(
-                    "strongroom: warning: {PROFILE}={name} names {}, but other variables select {}; \
-                     to use the profile, pass --profile",
-                    without_login(&named),
-                    without_login(chosen)
-                )));
-            });
-        }
+        let conflict = match Profile::load(&name) {
+            Ok(profile) => {
+                let named = profile.endpoint(context.service_id)?;
+                let is_other = named.trim_end_matches('/') != chosen.trim_end_matches('/');
+                is_other.then(|| format!("names {}", without_login(&named)))?
+            }
+            // The command fails, and says why.
+            Err(_) if matches!(self.source, Source::Missing(_)) => return None,
+            Err(_) => "names no usable profile".to_owned(),
+        };
+        WARNING.call_once(|| {
+            output::note(&printable(&format!(
+                "strongroom: warning: {PROFILE}={name} {conflict}, but other settings select {}; \
+                 to use a profile, pass --profile",
+                without_login(chosen)
+            )));
+        });
         Some(())
     }
 

@@ -134,16 +134,19 @@ fn add(name: &str, file: &Path, existing: files::Existing) -> Result<(), Failed>
          services = strongroom-{name}\n\
          [services strongroom-{name}]\nsts =\n  endpoint_url = {endpoint}\n"
     );
-    if existing == files::Existing::Stays
-        && (config.contradicts(&server) || credentials.contradicts(key.expose()))
-    {
+    if config.contradicts(&server) || credentials.contradicts(key.expose()) {
         let known = Profile::load(name).ok().and_then(|it| it.endpoint("kms"));
-        let known = known.map_or("AWS".to_owned(), |url| without_login(&url));
-        return Err(format!(
-            "the profile {name} exists, for {known}; nothing was changed\n  \
-             choose another name, or replace it with --force"
-        )
-        .into());
+        let known = known.ok_or_else(|| {
+            format!("the profile {name} exists, but not for a server; nothing was changed\n  choose another name")
+        })?;
+        if existing == files::Existing::Stays {
+            return Err(format!(
+                "the profile {name} exists, for {}; nothing was changed\n  \
+                 choose another name, or discard its settings and access key with --force",
+                without_login(&known)
+            )
+            .into());
+        }
     }
     ca.as_ref().map(Ca::save).transpose()?;
     let sections = sections_of(name);

@@ -40,7 +40,8 @@ pub struct Arguments {
     overrides: Vec<Reference>,
     /// A secret to pass as a private file, whose path is in VARIABLE; may be repeated
     ///
-    /// The file is removed when the program ends. On Linux, it is in memory.
+    /// This command then stays as the program's parent, passes on signals, and removes the file at
+    /// the end. If it gets SIGKILL, the next such command does. On Linux, the file is in memory.
     #[arg(long, value_name = "VARIABLE=NAME[#FIELD]", value_parser = file_reference)]
     file: Vec<(String, Reference)>,
     /// Pass each secret below this prefix, named by the rest of its name; may be repeated
@@ -155,9 +156,16 @@ fn prepare(arguments: &Arguments) -> Result<(Command, Option<PrivateFolder>), Fa
         add_parameters(arguments, &mut opened, &mut environment)?;
         customer = Some(opened);
     }
-    let is_job = customer.is_some_and(|customer| customer.source() == github::SOURCE);
+    let is_job = customer
+        .as_ref()
+        .is_some_and(|customer| customer.source() == github::SOURCE);
+    // Its runtime ends here, so that no other thread takes the signals of a program.
+    let server = customer.map(|customer| customer.url()).transpose()?;
     let mut variables = environment.finish()?;
     variables.extend(overrides);
+    if let Some(server) = server.filter(|_| arguments.api.is_named() && !arguments.clean_env) {
+        inherited::warn_of_other_server(&server, &variables);
+    }
     let texts = variables.values().map(|value| value.expose().as_str());
     let of_files = files.iter().filter_map(|(_, content)| content.text());
     arguments.masking.hide(texts.chain(of_files))?;

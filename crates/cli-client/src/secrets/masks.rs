@@ -59,8 +59,10 @@ pub(super) fn requests<'v>(values: impl Iterator<Item = &'v str>) -> String {
 /// A program that gets JSON prints its members without the rest, and these may be JSON again.
 fn add_value(value: &str, masks: &mut BTreeSet<String>) {
     add_lines(value, masks);
-    if let Ok(document) = serde_json::from_str(value) {
-        add_strings(&document, masks);
+    if let Ok(document @ (Value::Object(_) | Value::Array(_) | Value::String(_))) =
+        serde_json::from_str(value)
+    {
+        add_members(&document, masks);
     }
 }
 
@@ -72,11 +74,12 @@ fn add_lines(value: &str, masks: &mut BTreeSet<String>) {
 }
 
 /// The parser limits the depth, and each level of quoting doubles the escapes.
-fn add_strings(document: &Value, masks: &mut BTreeSet<String>) {
+fn add_members(document: &Value, masks: &mut BTreeSet<String>) {
     match document {
         Value::String(text) => add_value(text, masks),
-        Value::Array(items) => items.iter().for_each(|item| add_strings(item, masks)),
-        Value::Object(members) => members.values().for_each(|item| add_strings(item, masks)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+        Value::Array(items) => items.iter().for_each(|item| add_members(item, masks)),
+        Value::Object(members) => members.values().for_each(|item| add_members(item, masks)),
+        Value::Number(number) => add_lines(&number.to_string(), masks),
+        Value::Null | Value::Bool(_) => {}
     }
 }

@@ -275,6 +275,7 @@ fn masks_cover_each_line_and_member_but_no_bare_punctuation() {
             "{\n\"k\": [\"x\\ny\"]\n}",
             vec![r#""k": ["x\ny"]"#, "x", "y"],
         ),
+        ("[7391]", vec!["7391", "[7391]"]),
         (" ", vec![]),
     ] {
         let expected = String::from_iter(masks.iter().map(|it| format!("::add-mask::{it}\n")));

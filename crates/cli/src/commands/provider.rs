@@ -137,7 +137,10 @@ fn add(arguments: &Add) -> Result<(), Failed> {
         Effect::Added => format!("Added the provider. {next}"),
         Effect::Renewed => "Renewed the provider's keys and audiences.".to_owned(),
         Effect::Unchanged => {
-            "A provider with this issuer and these keys is already trusted.".to_owned()
+            "A provider with this issuer and these keys is already trusted. If this is another \
+             cluster, such as a clone, each can assume the other's roles: give it an issuer and \
+             signing keys of its own."
+                .to_owned()
         }
     });
     Ok(output::print(&format!("{issuer}\n"))?)
@@ -196,6 +199,10 @@ fn remove(
     // The server refuses a configured provider, and says why.
     let is_only_configured = matches!(entries.as_slice(), [only] if only.is_configured);
     if !yes && !is_only_configured {
+        // With --yes, the server also removes a damaged provider, which it cannot list.
+        if entries.is_empty() {
+            return Err("no provider has this issuer; see `strongroom provider list`".into());
+        }
         REMOVAL.require()?;
     }
     let question = Question::RemoveProvider {

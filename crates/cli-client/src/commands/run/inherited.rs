@@ -3,10 +3,12 @@
 use std::env;
 use std::process::Command;
 
+use crate::customer::{variable, without_login};
 use crate::output;
 use crate::secrets::environment::Variables;
 use crate::secrets::protected::is_listed;
 use crate::settings_file::NODE_CA;
+use crate::table::printable;
 
 const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN \
     AWS_SECURITY_TOKEN AWS_CREDENTIAL_EXPIRATION AWS_WEB_IDENTITY_TOKEN_FILE AWS_ROLE_ARN \
@@ -53,6 +55,19 @@ pub(super) fn warn_of_credentials(variables: &Variables) {
              settings, such as AWS_ENDPOINT_URL\n  \
              its calls to AWS may go to this server, or fail; to prevent that, pass --clean-env"
         ));
+    }
+}
+
+/// Warns if the program would have the secrets of `server`, but call another.
+pub(super) fn warn_of_other_server(server: &str, variables: &Variables) {
+    const ENDPOINT: &str = "AWS_ENDPOINT_URL";
+    let inherited = variable(ENDPOINT).filter(|_| !variables.contains_key(ENDPOINT));
+    let inherited = inherited.map(|url| without_login(url.trim_end_matches('/')));
+    if let Some(other) = inherited.filter(|url| url != server) {
+        output::note(&printable(&format!(
+            "strongroom: warning: the secrets are from {server}, but the program inherits \
+             {ENDPOINT}={other}; to prevent that, pass --clean-env"
+        )));
     }
 }
 

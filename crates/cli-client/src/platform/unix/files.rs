@@ -16,10 +16,17 @@ const LOOK_PAUSE: Timespec = Timespec {
     tv_nsec: 5_000_000,
 };
 
-/// Returns whether another program reads standard error.
+/// Returns whether standard error is a pipe of its own. After `2>&1 |`, another program reads it.
 pub(crate) fn is_error_output_piped() -> bool {
-    let kind = fstat(io::stderr()).map(|found| FileType::from_raw_mode(found.st_mode));
-    matches!(kind, Ok(FileType::Fifo | FileType::Socket))
+    let Ok(errors) = fstat(io::stderr()) else {
+        return false;
+    };
+    let is_merged = fstat(io::stdout())
+        .is_ok_and(|output| (output.st_dev, output.st_ino) == (errors.st_dev, errors.st_ino));
+    matches!(
+        FileType::from_raw_mode(errors.st_mode),
+        FileType::Fifo | FileType::Socket
+    ) && !is_merged
 }
 
 /// Waits briefly until the pipe of standard error is empty.

@@ -11,7 +11,7 @@ use rustix::io::Errno;
 use rustix::process::{WaitOptions, wait};
 
 /// The signals with which people and service managers end or control a program.
-const FORWARDED: [c_int; 7] = [
+const FORWARDED: [c_int; 8] = [
     libc::SIGHUP,
     libc::SIGINT,
     libc::SIGQUIT,
@@ -19,6 +19,7 @@ const FORWARDED: [c_int; 7] = [
     libc::SIGUSR1,
     libc::SIGUSR2,
     libc::SIGALRM,
+    libc::SIGWINCH,
 ];
 
 /// The program's process ID, or 0 while it does not run.
@@ -88,9 +89,10 @@ extern "C" fn forward(signal: c_int, details: &libc::siginfo_t, _context: *mut l
     #[cfg(not(target_os = "linux"))]
     let is_from_kernel = details.si_pid == 0;
     match PROGRAM.load(Ordering::SeqCst) {
+        0 if signal == libc::SIGWINCH => {}
         0 => PENDING.store(signal, Ordering::SeqCst),
-        // A terminal sends its keys to the program too.
-        _ if is_from_kernel && matches!(signal, libc::SIGINT | libc::SIGQUIT) => {}
+        // A terminal sends its keys and its new size to the program too.
+        _ if is_from_kernel && matches!(signal, libc::SIGINT | libc::SIGQUIT | libc::SIGWINCH) => {}
         program => send(program, signal),
     }
 }

@@ -130,7 +130,7 @@ impl Operation for RequirePod {
         let token = request.input().web_identity_token.0.expose();
         let who = request.call().web_identity.get();
         let who = who.ok_or(Cause::Invariant("an authorized token is not verified"))?;
-        let providers = request.kms().settings.identity_providers.load_full();
+        let providers = request.kms().providers_for(Some(&who.issuer))?;
         let review = match providers.discovery(&who.issuer) {
             Some(discovery) => discovery.review(token, &who.audience).await,
             None => Review::Unavailable,
