@@ -73,6 +73,20 @@ def test_a_transit_key_and_a_login_of_one_node_work_on_the_others(nodes: Nodes) 
             engine.decrypt_data("k", old)
 
 
+def test_each_node_rotates_a_signing_key_whose_versions_outlast_the_domain_key(nodes: Nodes) -> None:
+    _, token = add_vault_user(nodes, "signer")
+    engines = [hvac.Client(f"http://{node.settings['vault']['listen']}", token).secrets.transit for node in nodes]
+    engines[0].create_key("s", key_type="ed25519")
+    signatures = []
+    for engine in engines:
+        engine.rotate_key("s")
+        signatures.append(engine.sign_data("s", "AAAA")["data"]["signature"])
+    assert [signature.split(":")[1] for signature in signatures] == ["v2", "v3", "v4"]
+    nodes.all[0].command("domain", "rotate")
+    for engine in engines:
+        assert all(engine.verify_signed_data("s", "AAAA", signature=it)["data"]["valid"] for it in signatures)
+
+
 def test_every_vault_listener_writes_reads_and_honours_a_revocation(nodes: Nodes) -> None:
     iam, (key_id, token) = nodes.all[0].connect("iam"), add_vault_user(nodes, "database")
     for version, writer in enumerate(nodes, 1):

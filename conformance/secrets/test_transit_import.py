@@ -102,6 +102,12 @@ def test_three_versions_of_each_key_work_after_the_source_has_stopped(port: Port
         assert sops(ours, me.folder, "decrypt", file.name) == "password: hunter2\n"
     _, old, _ = requests[0]
     assert send(ours, "POST transit/decrypt/orders", old | {"associated_data": ""})[0] == 400
+    assert post(ours, "keys/rsa/rotate")["latest_version"] == 4
+    for version in [3, 4]:
+        signature = str(post(ours, "sign/rsa", input=TEXT, key_version=version)["signature"])
+        for label in [3, 4]:
+            verified = post(ours, "verify/rsa", input=TEXT, signature=signature.replace(f":v{version}:", f":v{label}:"))
+            assert verified == {"valid": label == version}
     assert "pending" in me.refused("key rotate orders").lower()
     assert post(ours, "keys/orders/rotate")["latest_version"] == 4
     kms = me.client("kms")
@@ -317,7 +323,15 @@ def test_an_imported_key_rotates_and_no_later_import_hides_its_versions(port: Po
         signers = [(bao, 1), (bao, 2), (ours, 1), (ours, 2), (ours, 3)]
         signatures = [post(client, "sign/ec", input=TEXT, key_version=n)["signature"] for client, n in signers]
         assert actions(me) == {"ec": "verified"}
+        kms = me.client("kms")
+        kms.delete_imported_key_material(KeyId=kms.describe_key(KeyId="alias/ec")["KeyMetadata"]["Arn"])
+        assert actions(me) == {"ec": "imported"}
         post(bao, "keys/ec/rotate")
         assert "both sides have rotated" in me.refused("key import-transit transit")
+        assert len(kms.list_keys()["Keys"]) == 2
+        # The server refuses too, for an importer who cannot see the rotations.
+        user = create_user(me.client("iam"), allow("kms:*"), allow("kms:ListKeyRotations", Effect="Deny"))
+        keys = {"AWS_ACCESS_KEY_ID": user["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": user["SecretAccessKey"]}
+        assert "both sides have rotated" in me.refused("key import-transit transit", **keys)
     assert [post(ours, "verify/ec", input=TEXT, signature=it)["valid"] for it in signatures] == [True] * 5
     assert len({key["public_key"] for key in send(ours, "GET transit/keys/ec")[1]["keys"].values()}) == 3

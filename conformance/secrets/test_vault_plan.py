@@ -55,6 +55,10 @@ def add_policy(bao: Client, name: str, rules: dict[str, list[str]]) -> None:
     bao.sys.create_or_update_acl_policy(name, "".join(blocks))
 
 
+def accessor_of(bao: Client, mount: str) -> str:
+    return str(bao.sys.list_auth_methods()["data"][f"{mount}/"]["accessor"])
+
+
 def abilities(client: Client, ciphertext: str, old_path: str) -> set[str]:
     """Returns the probes that succeed. Those that write come last."""
     probes: list[tuple[str, dict[str, object] | None]] = [(f"GET kv/data/{name}", None) for name in SECRETS]
@@ -95,6 +99,16 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
     for name in POLICIES.keys() - SUBJECTS.keys():
         bao.write(f"auth/approle/role/{name}", token_policies=name)
     bao.write("auth/approle/role/office", token_policies="job", token_bound_cidrs="10.0.0.0/8")
+    bao.write("auth/approle/role/left", token_policies="job")
+    role_id, accessor = bao.read("auth/approle/role/left/role-id")["data"]["role_id"], accessor_of(bao, "approle")
+    entity = bao.write_data("identity/entity", data={"disabled": True})["data"]["id"]
+    bao.write("identity/entity-alias", name=role_id, canonical_id=entity, mount_accessor=accessor)
+    bao.sys.enable_auth_method("approle", path="guarded")
+    bao.write("auth/guarded/role/guarded", token_policies="job")
+    totp = bao.write_data("identity/mfa/method/totp", data={"issuer": "a"})["data"]["method_id"]
+    bao.write(
+        "identity/mfa/login-enforcement/a", mfa_method_ids=totp, auth_method_accessors=accessor_of(bao, "guarded")
+    )
     add_policy(bao, "unused", {"kv/*": READ})
     ciphertext = send(bao, "POST transit/encrypt/orders", {"plaintext": TEXT})[1]["ciphertext"]
     add_policy(bao, "inspector", {"*": ["read", "list"]})
@@ -117,6 +131,8 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
             "auth/approle/role/blind: create, update on kv/data/shop/*",
             "auth/approle/role/blind: list on kv/metadata/*",
             "auth/approle/role/job: read on kv/data/team/+/db (policy job), except",
+            "auth/approle/role/left: it may admit a client whose entity is disabled",
+            "auth/guarded/: some of its logins need MFA",
             "policy unused:",
         ]:
             assert words in left, left
@@ -125,6 +141,9 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
             shell.run(block(PAGE, "vault-plan"))
         assert port.server.client("secretsmanager").list_secrets()["SecretList"] == []
         shell.run(block(PAGE, "vault-plan"), ISSUER_1=identity_provider.ISSUER, ISSUER_2=identity_provider.ISSUER)
+        assert {file.stem for file in me.folder.glob("*.token")} == POLICIES.keys() - SUBJECTS.keys()
+        with pytest.raises(AssertionError, match="may exist already"):
+            shell.run(block(PAGE, "vault-plan"), ISSUER_1=identity_provider.ISSUER, ISSUER_2=identity_provider.ISSUER)
         for name in POLICIES:
             ours = port.client("")
             if name in SUBJECTS:

@@ -1,16 +1,18 @@
 //! `strongroom vault-plan`: prints a script that moves an OpenBao or Vault here. It only reads the
 //! source, and calls no Strongroom.
 //!
-//! INVARIANT: the script gives nobody more than the source does. Whatever is in doubt is listed instead.
+//! INVARIANT: the script gives no role a permission that it lacks in the source. Whatever is in doubt is listed instead.
 
 mod acl;
 mod engines;
 mod hcl;
+mod identities;
 mod logins;
 mod permissions;
 mod policies;
 
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::table::printable;
 use crate::vault::Client;
@@ -21,6 +23,8 @@ const HEAD: &str = "\
 #!/bin/sh
 # Read this script, and run it as an administrator of Strongroom, with the variables of the source.
 # Whoever reads a secret here also sees its metadata, and whoever writes one can patch it.
+# Credentials are not limited as in the source: see the audiences and secret IDs at the end.
+# If a line fails, correct the cause, and delete the lines that have run.
 set -e
 ";
 /// What no source can bring along.
@@ -89,6 +93,12 @@ impl Plan {
         lines.extend(remarks.map(|remark| format!("# - {}", printable(remark))));
         format!("{HEAD}{}\n", lines.join("\n"))
     }
+}
+
+/// Returns the strings of an array member.
+fn texts(value: &Value, name: &str) -> Vec<String> {
+    let texts = json::items(value, name).iter().filter_map(Value::as_str);
+    texts.map(str::to_owned).collect()
 }
 
 /// Returns whether `name` has only letters, digits and `others`, and cannot pass for an option.

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use strongroom_aws::error::{KmsException, Refusal};
+use strongroom_aws::json::Json;
 use strongroom_aws::kms::{
     BooleanType, DisableKeyRotationRequest, EnableKeyRotationRequest, ExpirationModelType,
     GetKeyRotationStatusRequest, GetKeyRotationStatusResponse, ImportState, IncludeKeyMaterial,
@@ -18,6 +19,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::keys::multi_region::{change_each, related};
 use strongroom_core::keys::rotation::rotate;
+use strongroom_core::operation::Input;
 use strongroom_core::storage::key::{Key, USABLE, wire_date};
 use strongroom_core::storage::records::{
     KeyOrigin, KeySpec, KeyState, MaterialRecord, MaterialRole, RotationKind, RotationRecord,
@@ -31,6 +33,9 @@ use crate::paging;
 const ROTATIONS_LIST: u8 = 10;
 const ROTATIONS_DEFAULT: usize = 100;
 const ROTATIONS_MAX: usize = 1000;
+/// The input member with which an import asks for the rotations of a key that signs or computes MACs.
+/// AWS has no such member.
+const INCLUDE_TRANSIT_VERSIONS: &str = "IncludeTransitVersions";
 
 /// KMS API, EnableKeyRotation: RotationPeriodInDays.
 const PERIOD_DAYS_DEFAULT: u32 = 365;
@@ -266,7 +271,11 @@ impl Operation for ListKeyRotations {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListKeyRotationsResponse, Failure> {
         let (input, key) = (request.input(), request.key()?);
-        let entries = entries(key, input.include_key_material)?;
+        let is_from_import = matches!(
+            &request.call().input,
+            Input::Json(sent) if sent.get(INCLUDE_TRANSIT_VERSIONS) == Some(&Json::Bool(true))
+        );
+        let entries = entries(key, input.include_key_material, is_from_import)?;
         let limit = paging::limit(input.limit, ROTATIONS_DEFAULT, ROTATIONS_MAX);
         let list = paging::List {
             kind: ROTATIONS_LIST,
@@ -287,8 +296,9 @@ impl Operation for ListKeyRotations {
 fn entries(
     key: &Key,
     include: Option<IncludeKeyMaterial>,
+    with_transit_versions: bool,
 ) -> Result<Vec<(String, RotationsListEntry)>, Failure> {
-    if key.record.spec != KeySpec::SymmetricDefault {
+    if key.record.spec != KeySpec::SymmetricDefault && !with_transit_versions {
         let unfit = || refuse_with(KmsException::Validation, text::INCLUDE_KEY_MATERIAL_UNFIT);
         return include.map_or(Ok(Vec::new()), |_| Err(unfit()));
     }

@@ -108,6 +108,16 @@ fn read_kv(
         let remark = "KV version 1; its secrets move, but its clients must change to version 2";
         plan.leave(&format!("{mount}/"), remark);
     }
+    // The name needs no quotes. The script must stop before it changes anything.
+    let check = Step {
+        about: format!(
+            "Permissions on {mount}/* also cover the secrets that are here already. To accept that, delete this check."
+        ),
+        commands: vec![format!(
+            "[ \"$(strongroom secret list {mount}/ --json)\" = '[]' ] || {{ echo 'Secrets below {mount}/ may exist already; see this script.' >&2; exit 1; }}"
+        )],
+    };
+    plan.steps.insert(0, check);
     if names.iter().any(|name| !name.ends_with('/')) {
         add_import(plan, "secret import --from-vault", mount, &excluded);
     }

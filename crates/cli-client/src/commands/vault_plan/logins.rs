@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::engines::mounts;
-use super::{Plan, Step, is_plain};
+use super::identities::{self, Identities};
+use super::{Plan, Step, is_plain, texts};
 use crate::Failed;
-use crate::json::{items, member, text};
+use crate::json::{member, text};
 use crate::shell::quoted;
 use crate::vault::Client;
 
@@ -36,19 +37,20 @@ const CREDENTIALS: [(&str, &str); 4] = [
 pub(super) struct Role {
     /// Its path in the source.
     pub path: String,
-    /// That of its auth mount.
-    pub accessor: String,
     /// `user` or `role`.
     pub kind: &'static str,
     /// Needs no quotes.
     pub name: String,
     pub policies: BTreeSet<String>,
+    /// The policies that only some of its tokens have.
+    pub possible_policies: BTreeSet<String>,
     /// The lines that create it.
     pub commands: Vec<String>,
 }
 
 pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Failed> {
     let (mut roles, mut unknown_issuers) = (Vec::<Role>::new(), 0);
+    let mut identities = identities::read(client)?;
     for (mount, settings) in mounts(client, "sys/auth")? {
         let (mount, method) = (format!("auth/{mount}"), text(&settings, "type"));
         let issuer = match method {
@@ -60,6 +62,13 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Fa
                 continue;
             }
         };
+        let clients = identities
+            .remove(text(&settings, "accessor"))
+            .unwrap_or_default();
+        if clients.needs_mfa || identities.get(method).is_some_and(|all| all.needs_mfa) {
+            plan.leave(&mount, "some of its logins need MFA, which this port lacks");
+            continue;
+        }
         // The source knows a cluster by its address. Another provider would admit other workloads.
         let variable = format!("ISSUER_{}", unknown_issuers + 1);
         let provider = match issuer.is_empty() {
@@ -74,6 +83,10 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Fa
             let is_taken = |role: &Role| role.kind == kind && role.name.eq_ignore_ascii_case(&name);
             if let Some(obstacle) = obstacle(&name, &source, roles.iter().any(is_taken)) {
                 plan.leave(&path, obstacle);
+                continue;
+            }
+            if is_locked_out(client, &path, method, &clients)? {
+                plan.leave(&path, "it may admit a client whose entity is disabled");
                 continue;
             }
             let trust = match method {
@@ -100,7 +113,7 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Fa
             }
             roles.push(Role {
                 path,
-                accessor: text(&settings, "accessor").to_owned(),
+                possible_policies: clients.policies.clone(),
                 kind,
                 name,
                 policies: policies(&source),
@@ -124,10 +137,18 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Fa
     Ok(roles)
 }
 
-/// Returns the strings of an array member.
-pub(super) fn texts(value: &Value, name: &str) -> Vec<String> {
-    let texts = items(value, name).iter().filter_map(Value::as_str);
-    texts.map(str::to_owned).collect()
+/// Returns whether the role at `path` may admit a client that the source has disabled.
+fn is_locked_out(
+    client: &mut Client,
+    path: &str,
+    method: &str,
+    clients: &Identities,
+) -> Result<bool, Failed> {
+    if clients.disabled.is_empty() || method != "approle" {
+        return Ok(!clients.disabled.is_empty());
+    }
+    let id = client.get_json(&format!("{path}/role-id"), "")?;
+    Ok(clients.disabled.contains(text(&id, "role_id")))
 }
 
 /// Returns the issuer of a JWT mount, or nothing if its settings do not have it.

@@ -2,13 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
 use super::Plan;
 use super::acl::{self, Acl, Rule};
-use super::logins::{Role, texts};
+use super::logins::Role;
 use crate::Failed;
-use crate::json::{items, member, text};
+use crate::json::text;
 use crate::vault::Client;
 
 /// Every installation has these.
@@ -17,8 +15,6 @@ const BUILT_IN: [&str; 3] = ["default", "response-wrapping", "root"];
 pub(super) struct Policies {
     /// `None` for a policy that cannot be read here.
     rules: BTreeMap<String, Option<Vec<Rule>>>,
-    /// By the accessor of an auth mount: the policies that entities and groups add to some tokens.
-    of_identities: BTreeMap<String, BTreeSet<String>>,
     used: BTreeSet<String>,
 }
 
@@ -34,14 +30,13 @@ impl Policies {
         }
         Ok(Self {
             rules,
-            of_identities: read_identities(client)?,
             used: BTreeSet::new(),
         })
     }
 
     /// Returns the rules of `role`. A policy that does not exist has none.
     pub(super) fn of_role(&mut self, role: &Role, plan: &mut Plan) -> Acl {
-        let possible = self.of_identities.get(&role.accessor).into_iter().flatten();
+        let possible = &role.possible_policies;
         let mut all = Vec::new();
         for name in role
             .policies
@@ -85,36 +80,4 @@ impl Policies {
             }
         }
     }
-}
-
-fn read_identities(client: &mut Client) -> Result<BTreeMap<String, BTreeSet<String>>, Failed> {
-    let mut groups = BTreeMap::new();
-    for id in client.list("identity/group/id")? {
-        let group = client.get_json(&format!("identity/group/id/{id}"), "")?;
-        groups.insert(id, group);
-    }
-    let mut found: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    let mut add = |alias: &Value, own: &Value, group_ids: Vec<String>| {
-        let names = found.entry(text(alias, "mount_accessor").to_owned());
-        let names = names.or_default();
-        names.extend(texts(own, "policies"));
-        let (mut waiting, mut seen) = (group_ids, BTreeSet::new());
-        while let Some(id) = waiting.pop() {
-            if let Some(group) = groups.get(&id).filter(|_| seen.insert(id)) {
-                names.extend(texts(group, "policies"));
-                waiting.extend(texts(group, "parent_group_ids"));
-            }
-        }
-    };
-    // Whoever logs in can become a member of an external group.
-    for (id, group) in &groups {
-        add(member(group, "alias"), group, vec![id.clone()]);
-    }
-    for id in client.list("identity/entity/id")? {
-        let entity = client.get_json(&format!("identity/entity/id/{id}"), "")?;
-        for alias in items(&entity, "aliases") {
-            add(alias, &entity, texts(&entity, "group_ids"));
-        }
-    }
-    Ok(found)
 }

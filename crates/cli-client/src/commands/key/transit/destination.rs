@@ -84,6 +84,18 @@ pub(super) fn create(
     Ok(id.to_owned())
 }
 
+/// Returns whether the Vault port has added versions to a key that signs or computes HMACs. If the
+/// caller may not ask, the server still refuses an alias that would hide them.
+pub(super) fn is_rotated(customer: &mut Customer, found: &Value) -> Result<bool, Failed> {
+    let (operation, id) = ("ListKeyRotations", text(found, "KeyId"));
+    let input = json!({ "KeyId": id, "Limit": 1, "IncludeTransitVersions": true });
+    match customer.try_call(operation, &input) {
+        Ok(output) => Ok(!items(&output, "Rotations").is_empty()),
+        Err(NotDone::Refused { code, .. }) if code == "AccessDeniedException" => Ok(false),
+        Err(error) => Err(customer.explained(&error, &Asked::about(operation, id))),
+    }
+}
+
 /// Returns the min_decryption_version of a key.
 pub(super) fn minimum(customer: &mut Customer, id: &str) -> Result<u32, Failed> {
     number_in_tag(customer, id, MIN_DECRYPTION_VERSION_TAG)

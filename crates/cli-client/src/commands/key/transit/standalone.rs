@@ -12,7 +12,8 @@ use strongroom_crypto::pkcs8;
 use strongroom_crypto::signature::Ed25519KeyPair;
 
 use super::destination::{
-    NO_COMMON_VERSION, Wrapping, call, create, find, minimum, number_in_tag, raise_minimum, tag,
+    NO_COMMON_VERSION, Wrapping, call, create, find, is_rotated, minimum, number_in_tag,
+    raise_minimum, tag,
 };
 use super::source::{Exported, Mount, PROBE, SourceKey, unreadable};
 use crate::commands::key::material::Material;
@@ -35,6 +36,11 @@ pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<
     let mut missing = 0;
     for version in key.oldest..=key.latest {
         let found = find(customer, key, &version_alias(&key.alias, version))?;
+        if let Some(found) = found.as_ref().filter(|_| version < key.latest)
+            && is_rotated(customer, found)?
+        {
+            return Err("both sides have rotated it, so their later versions differ".into());
+        }
         missing += u32::from(!found.as_ref().is_some_and(has_material));
     }
     Ok(missing)
@@ -52,6 +58,7 @@ pub(super) fn import(
         "signing-key"
     };
     let exported = mount.export(key, part)?;
+    refill_rotated(customer, key, &exported)?;
     let (mut latest, mut oldest_allowed) = (String::new(), key.oldest);
     for version in key.oldest..=key.latest {
         let material = material(key, &exported, version)?;
@@ -94,6 +101,24 @@ pub(super) fn import(
         latest = id;
     }
     name_latest(customer, key, &latest, oldest_allowed)
+}
+
+/// Gives the latest version its material again, if its key has versions that exist nowhere else. Such a
+/// key has had material, and so refuses any other.
+fn refill_rotated(
+    customer: &mut Customer,
+    key: &SourceKey,
+    exported: &Exported,
+) -> Result<(), Failed> {
+    if let Some(found) = find(customer, key, &version_alias(&key.alias, key.latest))?
+        && !has_material(&found)
+        && is_rotated(customer, &found)?
+    {
+        let material = material(key, exported, key.latest)?;
+        let wrapping = Wrapping::new(customer, text(&found, "KeyId"), &material)?;
+        wrapping.import(customer, &material, &[])?;
+    }
+    Ok(())
 }
 
 fn has_material(found: &Value) -> bool {
