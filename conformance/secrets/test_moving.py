@@ -134,6 +134,8 @@ def test_a_repeated_import_continues_a_history_and_never_renumbers_it(
     ours = hvac.Client(vault_port, me.json("vault-token", **me.user("secretsmanager:*"))["token"])
     assert [ours.read(f"kv/data/a/b?version={n}")["data"]["data"]["data"] for n in [3, 12, 13, 0]] == [3, 12, 13, 13]
     assert ours.read("kv/data/a/b?version=2") is None
+    versions = ours.read("kv/metadata/a/b")["data"]["versions"]
+    assert [number for number, version in versions.items() if version["destroyed"]] == ["1", "2"]
     put(ours, "kv", "a/b", "ours")
     assert actions(me, source)["kv/a/b"] == "skipped"
     put(bao, "kv", "a/b", "theirs")
@@ -185,6 +187,21 @@ def test_an_import_never_reuses_the_number_of_a_destroyed_version(
     put(bao, "gap", "a", "theirs")
     assert "other versions" in me.refused("secret import --from-vault gap")
     assert ours.read("gap/data/a?version=3") is None
+
+
+def test_a_full_path_drops_versions_only_if_its_source_does(bao: Client, me: Workstation) -> None:
+    def retention(name: str) -> str:
+        [tag] = me.client("secretsmanager").describe_secret(SecretId=f"full/{name}")["Tags"]
+        return str(tag["Value"])
+
+    openbao.mount(bao, "full")
+    bao.write("full/metadata/keys", max_versions=2000)
+    for number, of_mount, expected in [(1, 0, "newest"), (2, 0, "newest"), (3, 2000, "true")]:
+        bao.write("full/config", max_versions=of_mount)
+        for name in ["keys", "session"]:
+            put(bao, "full", name, number)
+        me.run("secret import --from-vault full")
+        assert [retention("keys"), retention("session")] == ["true", expected]
 
 
 def test_kv_version_1_and_unusable_sources(bao: Client, me: Workstation) -> None:

@@ -68,6 +68,9 @@ impl Draft {
         let value_bytes = value.size();
         let value = self.add_value(&call.kms.env, &value);
         versions::add(&mut self.record, id, value, call.kms.later_time().into());
+        if let Some(added) = self.record.versions.last_mut() {
+            added.is_placeholder = plaintext.is_placeholder().then_some(true);
+        }
         self.new_version = Some(NewVersion {
             id: id.to_owned(),
             data_key,

@@ -54,6 +54,11 @@ pub(super) struct Plaintext<'v> {
 }
 
 impl<'v> Plaintext<'v> {
+    /// Returns whether it is the import's stand-in for a deleted version.
+    pub(super) fn is_placeholder(self) -> bool {
+        self.bytes == super::vault_settings::PLACEHOLDER.as_bytes()
+    }
+
     /// Returns the value in a request, if it has one.
     pub(super) fn of(
         string: Option<&'v SecretStringType>,

@@ -9,6 +9,9 @@ pub const MAX_VERSIONS_TAG: &str = "strongroom:max-versions";
 /// The tag of a secret that Vault clients write only with check-and-set, if its value is `true`.
 pub const CAS_REQUIRED_TAG: &str = "strongroom:cas-required";
 
+/// The value that `strongroom secret import` gives a version that its source had deleted.
+pub const PLACEHOLDER: &str = "This version was deleted before the import.";
+
 /// The input member with which CreateSecret gives its [`KEEP_VERSIONS_TAG`] the value [`NEWEST`].
 /// The request has the value `true`, because stored policies allow no other.
 pub const DROP_OLDEST: &str = "DropOldestVersions";

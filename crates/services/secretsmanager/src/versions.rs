@@ -57,6 +57,7 @@ pub(super) fn add(record: &mut SecretRecord, id: &str, value: ValueId, created: 
         accessed: None,
         deleted: None,
         never_current: Some(true),
+        is_placeholder: None,
     });
 }
 
@@ -75,6 +76,7 @@ pub(super) fn add_pending(
         accessed: None,
         deleted: None,
         never_current: Some(true),
+        is_placeholder: None,
     });
     set_label(record, PENDING, id);
 }

@@ -90,6 +90,9 @@ pub struct VersionRecord {
     /// True if it is known never to have had AWSCURRENT. An older program drops this field.
     #[n(6)]
     pub never_current: Option<bool>,
+    /// `Some(true)` if its value only holds the place of one that an import's source had deleted.
+    #[n(7)]
+    pub is_placeholder: Option<bool>,
 }
 
 /// A staging label.

@@ -122,5 +122,5 @@ fn write_state(out: &mut Writer, record: &SecretRecord, version: &VersionRecord)
     let deleted = deleted.map(|time| iso8601(time.into()));
     string(out, "created_time", &iso8601(version.created.into()));
     string(out, "deletion_time", &deleted.unwrap_or_default());
-    literal(out, "destroyed", false);
+    literal(out, "destroyed", version.is_placeholder == Some(true));
 }

@@ -7,14 +7,12 @@ use strongroom_core::failure::Failure;
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_service_secretsmanager::deleted_versions::{current_number, is_removed};
+use strongroom_service_secretsmanager::vault_settings::PLACEHOLDER;
 
 use super::metadata::{peek, recent_numbers, version_of, write_destroyed_version, write_version};
 use crate::client::{Client, member, parse, text};
 use crate::error::{Error, is};
 use crate::response::{Response, literal, write_json};
-
-/// The value that `strongroom secret import` gives a version that its source had deleted.
-const PLACEHOLDER: &str = "This version was deleted before the import.";
 
 /// Returns the version with this number, or the current one.
 pub(super) async fn read(

@@ -41,9 +41,7 @@ pub(super) async fn patch(client: &Client<'_>, name: &str, body: &[u8]) -> Resul
     let (changes, expected) = parse(client, name, &body)?;
     for _ in 0..ATTEMPTS_MAX {
         let response = read(client, name, None).await?;
-        if response.status != StatusCode::OK {
-            return Err(Error::NotFound);
-        }
+        let is_deleted = response.status != StatusCode::OK;
         let response = Zeroizing::new(response.body);
         let response = client::parse(&response)?;
         let current = response.get("data").ok_or(UNREADABLE)?;
@@ -57,6 +55,16 @@ pub(super) async fn patch(client: &Client<'_>, name: &str, body: &[u8]) -> Resul
         }
         if expected.is_some() && expected != base {
             return Err(Error::invalid(CHECK_AND_SET));
+        }
+        if let (true, Json::Object(members)) = (is_deleted, metadata) {
+            let response = Response::data(client.request_id, |out| {
+                for (name, value) in members {
+                    out.name(name);
+                    write_json(value, out);
+                }
+            });
+            let status = StatusCode::NOT_FOUND;
+            return Ok(Response { status, ..response });
         }
         match store(client, name, &merge(current.get("data"), changes), base).await {
             // Another write came between the two calls.

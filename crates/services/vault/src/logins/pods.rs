@@ -141,8 +141,7 @@ impl Operation for RequirePod {
             Review::Confirmed => Ok(NoOutput),
             Review::Rejected => Err(refuse_with(
                 QueryException::AccessDenied,
-                "the API server refuses the token: its pod or service account is deleted, or it has \
-                 expired",
+                "the API server refuses the token, as it does once its pod or service account is deleted",
             )),
             Review::Busy => Err(refuse_with(
                 KmsException::Throttling,

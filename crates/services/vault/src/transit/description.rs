@@ -70,6 +70,10 @@ pub(super) async fn read(client: &Client<'_>, name: &str, alias: &str) -> Result
         ] {
             literal(out, name, number);
         }
+        // KMS does not record the length of imported material.
+        if kind.name == "hmac" && record.origin == KeyOrigin::AwsKms {
+            literal(out, "key_size", 32);
+        }
         let days = record
             .reported_rotation()
             .map_or(0, |plan| plan.period_days);

@@ -153,7 +153,7 @@ impl<'a> Plan<'a> {
             return Ok(());
         }
         let (item, placeholder) = (self.item, Content::of_text(PLACEHOLDER));
-        if self.action == Action::Update && needs_retention(item) {
+        if self.action == Action::Update && needs_retention(item) && !drops_oldest(target, item)? {
             target.call(
                 "TagResource",
                 &item.name,
@@ -345,6 +345,16 @@ fn next_label_move(item: &Item, stored: &[Value]) -> Option<Value> {
 
 fn needs_retention(item: &Item) -> bool {
     item.is_numbered || item.versions.len() > VERSIONS_KEPT
+}
+
+/// Returns whether an earlier import has let the secret drop its oldest versions, as its source still does.
+fn drops_oldest(target: &mut Secrets, item: &Item) -> Result<bool, Failed> {
+    if !item.drops_oldest {
+        return Ok(false);
+    }
+    let described = target.call("DescribeSecret", &item.name, json!({}))?;
+    let mut tags = items(&described, "Tags").iter();
+    Ok(tags.any(|tag| text(tag, "Key") == KEEP_VERSIONS_TAG && text(tag, "Value") == "newest"))
 }
 
 fn retention_tag() -> Value {

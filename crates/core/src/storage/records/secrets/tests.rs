@@ -74,6 +74,7 @@ fn a_secret_has_fixed_bytes() {
             accessed: Some(Millis(6)),
             deleted: None,
             never_current: None,
+            is_placeholder: None,
         }],
         labels: vec![LabelRecord {
             label: "l".into(),
@@ -120,6 +121,7 @@ fn a_deleted_version_has_fixed_bytes() {
         accessed: None,
         deleted: Some(Millis(7)),
         never_current: None,
+        is_placeholder: None,
     };
     let bytes = [0x86, 0x61, b'v', 4, 0xf6, 5, 0xf6, 7];
     assert_eq!(minicbor::to_vec(&version).unwrap(), bytes);
