@@ -72,7 +72,9 @@ def compare_with_earlier(folder: Path, earlier: str, rounds: int) -> None:
             (folder / name).mkdir(parents=True)
             (folder / name / "quotas.toml").write_text(f"[quotas]\niam = {{ users = {max(SIZES)} }}\n")
             with mock.patch.dict(os.environ, STRONGROOM=program):
-                endpoint = stack.enter_context(dev_server.running(folder / name, "--faults", folder / name / "quotas.toml"))
+                endpoint = stack.enter_context(
+                    dev_server.running(folder / name, "--faults", folder / name / "quotas.toml")
+                )
                 accounts.append(account_with(folder / name, endpoint, max(SIZES)))
             accounts[-1].run("key create --alias orders")
             accounts[-1].run("allow shop --key orders")
@@ -84,7 +86,9 @@ def compare_with_earlier(folder: Path, earlier: str, rounds: int) -> None:
                     me.json(command)
                     times.append(time.monotonic() - start)
             before, after = map(statistics.median, seconds)
-            report(f"{command}: time among 10,000 principals / before", after / before, 1, f"{after:.2f} of {before:.2f} s")
+            report(
+                f"{command}: time among 10,000 principals / before", after / before, 1, f"{after:.2f} of {before:.2f} s"
+            )
 
 
 def measure_permissions(folder: Path, load: str, rounds: int) -> None:
@@ -100,7 +104,12 @@ def measure_permissions(folder: Path, load: str, rounds: int) -> None:
                 me.run(f"allow holds-{count} --secret shop/db-{number} --write --future --for {number}h")
             me.run(f"allow holds-{count} --secret shop/db --write --for 200h")
             key = me.client("iam").create_access_key(UserName=f"holds-{count}")["AccessKey"]
-            call = ["--service=secretsmanager", "--operation=GetSecretValue", '--body={"SecretId":"shop/db"}', "--expect=value"]
+            call = [
+                "--service=secretsmanager",
+                "--operation=GetSecretValue",
+                '--body={"SecretId":"shop/db"}',
+                "--expect=value",
+            ]
             credentials = [f"--access-key={key['AccessKeyId']}", f"--secret-key={key['SecretAccessKey']}"]
             commands.append([load, f"--endpoint={endpoint}", *call, *credentials])
         runs = [[json.loads(subprocess.check_output(command)) for command in commands] for _ in range(rounds)]
