@@ -148,7 +148,7 @@ async fn nobody_can_use_more_than_an_administrator_gave_to_an_owner() {
         let mut callers =
             Vec::from(["dave", "erin", "lead", "keeper"].map(|name| team.bench.user(name)));
         callers.push(team.role_session().await);
-        let changes = Vec::from_iter((0..40).map(|_| {
+        let changes = Vec::from_iter((0..120).map(|_| {
             let resource = &resources[random(resources.len())];
             let levels: &[_] = match resource.starts_with("key") {
                 true => &[
