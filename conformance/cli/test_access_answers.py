@@ -39,6 +39,15 @@ def client(me: Workstation, service: str, region: str = "us-east-1", user: str =
     return dev_server.client(me.endpoint, service, key, region)
 
 
+def call_as_dave(me: Workstation, operation: str, request: Json, region: str = "us-east-1") -> Json:
+    found = settings(me)
+    credentials = Credentials(found["AWS_ACCESS_KEY_ID"], found["AWS_SECRET_ACCESS_KEY"])
+    headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"Strongroom.{operation}"}
+    signed = AWSRequest("POST", f"{me.endpoint}/", headers, json.dumps(request))
+    SigV4Auth(credentials, "strongroom", region).add_auth(signed)
+    return dict(json.loads(URLLib3Session().send(signed.prepare()).content))
+
+
 def give(me: Workstation, *statements: Json) -> None:
     me.client("iam").put_user_policy(UserName="dave", PolicyName="written", PolicyDocument=policy(*statements))
 
@@ -297,17 +306,22 @@ def test_ones_own_access_does_not_reveal_whether_a_resource_exists(me: Workstati
     for name in ("shop/db", "payroll/there"):
         me.client("secretsmanager").create_secret(Name=name, SecretString="a")
     me.run("allow dave --secret shop/db")
-    found, actions = settings(me), ["secretsmanager:GetRandomPassword", "secretsmanager:GetSecretValue"]
-    signer = SigV4Auth(
-        Credentials(found["AWS_ACCESS_KEY_ID"], found["AWS_SECRET_ACCESS_KEY"]), "strongroom", "us-east-1"
-    )
+    actions = ["secretsmanager:GetRandomPassword", "secretsmanager:GetSecretValue"]
 
     def denied(name: str) -> list[str]:
         arn = f"arn:aws:secretsmanager:us-east-1:{me.account}:secret:{name}"
-        headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": "Strongroom.DescribeOwnAccess"}
-        request = AWSRequest("POST", f"{me.endpoint}/", headers, json.dumps({"Resource": arn, "Actions": actions}))
-        signer.add_auth(request)
-        return list(json.loads(URLLib3Session().send(request.prepare()).content)["DeniedActions"])
+        return list(call_as_dave(me, "DescribeOwnAccess", {"Resource": arn, "Actions": actions})["DeniedActions"])
 
     assert denied("payroll/there") == denied("payroll/absent") == actions
     assert denied("shop/db") == actions[:1]
+
+
+@pytest.mark.parametrize("kind", ["key", "secret"])
+def test_an_owner_s_list_of_uses_names_replicas_or_says_that_it_omits_them(me: Workstation, kind: str) -> None:
+    replica, request = replicated(me, kind), {"Resource": {"Type": kind, "Name": "orders"}}
+    me.run(f"allow dave --{kind} orders --share")
+    page = call_as_dave(me, "ListResourceUses", request)
+    assert ("ReplicaArns" in page, AWAY in str(page["IncompleteReasons"])) == (False, True)
+    me.run(f"allow dave --{kind} {replica if kind == 'key' else 'orders'} --share --region {AWAY}")
+    page = call_as_dave(me, "ListResourceUses", request)
+    assert (page["ReplicaArns"], AWAY in str(page.get("IncompleteReasons"))) == ([replica], False)

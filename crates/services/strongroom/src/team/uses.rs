@@ -8,10 +8,10 @@ use strongroom_core::failure::Failure;
 use strongroom_policy::matches_pattern;
 use strongroom_service_cloudtrail::search;
 
-use super::assets::Scope;
 use super::iam::Iam;
 use super::invalid;
-use super::owner::Owner;
+use super::owner::{self, Owner};
+use crate::question::text_list;
 
 pub(crate) struct ListResourceUses;
 
@@ -27,13 +27,12 @@ impl Operation for ListResourceUses {
     async fn run(request: Authorized<'_, Self>) -> Result<SearchEventsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let (mut iam, reference) = (Iam::new(call)?, &input.resource);
-        let scope = match Owner::or_require(&iam)? {
-            Some(owner) if !iam.may_call()? => {
-                iam.owned = Some(owner.patterns());
-                owner.find(&iam, reference).await?
-            }
-            _ => Scope::named(call, reference.kind, reference.name.as_str())?,
+        let owner = match Owner::or_require(&iam)? {
+            Some(owner) if !iam.may_call()? => Some(owner),
+            _ => None,
         };
+        iam.owned = owner.as_ref().map(Owner::patterns);
+        let mut scope = owner::find(&iam, owner.as_ref(), reference).await?;
         if reference.level.is_some() {
             return Err(invalid("Specify a Resource without a Level."));
         }
@@ -55,6 +54,18 @@ impl Operation for ListResourceUses {
             }
         }
         page.record_count = None;
+        if input.marker.is_none() {
+            // The log of each Region has the uses of its own replica.
+            let originals = scope.assets.len();
+            let omissions = scope.add_replicas(&iam).await?;
+            let replicas = scope.assets[originals..].iter();
+            let arns = Vec::from_iter(replicas.map(|replica| replica.resource.arn().to_owned()));
+            page.replica_arns = (!arns.is_empty()).then(|| text_list(arns));
+            if !omissions.is_empty() {
+                let reasons = page.incomplete_reasons.get_or_insert_with(|| text_list(Vec::new()));
+                reasons.0.extend(text_list(Vec::from_iter(omissions)).0);
+            }
+        }
         Ok(page)
     }
 }
