@@ -325,3 +325,38 @@ def test_an_owner_s_list_of_uses_names_replicas_or_says_that_it_omits_them(me: W
     me.run(f"allow dave --{kind} {replica if kind == 'key' else 'orders'} --share --region {AWAY}")
     page = call_as_dave(me, "ListResourceUses", request)
     assert (page["ReplicaArns"], AWAY in str(page.get("IncompleteReasons"))) == ([replica], False)
+
+
+@pytest.mark.parametrize("session", ["assumed-role/job/nightly", "federated-user/nightly"])
+def test_a_grant_for_a_session_on_a_secret_s_key_is_access_of_whoever_starts_it(me: Workstation, session: str) -> None:
+    key = me.client("kms").create_key()["KeyMetadata"]["Arn"]
+    me.client("secretsmanager").create_secret(Name="db", SecretString="a", KmsKeyId=key)
+    trust = policy({"Effect": "Allow", "Principal": {"AWS": me.account}, "Action": "sts:AssumeRole"})
+    role = me.client("iam").create_role(RoleName="job", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    reads = policy(allow("secretsmanager:GetSecretValue"))
+    me.client("iam").put_role_policy(RoleName="job", PolicyName="read", PolicyDocument=reads)
+    give(me, allow("sts:*"))
+    grantee = f"arn:aws:sts::{me.account}:{session}"
+    me.client("kms").create_grant(KeyId=key, GranteePrincipal=grantee, Operations=["Decrypt"])
+    if session.startswith("assumed"):
+        started = client(me, "sts").assume_role(RoleArn=role, RoleSessionName="nightly")
+        assert dev_server.client(me.endpoint, "secretsmanager", started["Credentials"]).get_secret_value(SecretId="db")
+        option = "--secret db"
+    else:
+        started = client(me, "sts").get_federation_token(Name="nightly")
+        blob = me.client("kms").encrypt(KeyId=key, Plaintext=b"a")["CiphertextBlob"]
+        assert dev_server.client(me.endpoint, "kms", started["Credentials"]).decrypt(CiphertextBlob=blob)
+        option = f"--key {key}"
+    assert rows(me, option)
+    status, output, notes = me.attempt(f"revoke dave {option}")
+    assert (status, grantee in output.decode() + notes) == (1, True), notes
+
+
+def test_unused_spares_the_levels_that_an_owner_gives(me: Workstation) -> None:
+    me.run("secret put shop/db", b"a")
+    me.run("secret put other", b"a")
+    for command in ("group add leads", "group join leads dave", "allow leads --secret shop/* --share"):
+        me.run(command)
+    me.run("allow dave --secret shop/* --secret other --write")
+    printed = me.run("access dave --unused").decode()
+    assert ("--secret other" in printed, "shop/" in printed) == (True, False), printed

@@ -6,7 +6,7 @@ pub(crate) mod evaluator;
 mod grants;
 pub(crate) mod key_policy;
 pub(crate) mod level;
-mod routes;
+pub(crate) mod routes;
 pub(crate) mod rules;
 pub(crate) mod subject;
 pub(crate) mod subjects;

@@ -235,7 +235,7 @@ impl Routes {
 }
 
 /// Returns a condition key of the calls through `service`, or of direct calls.
-pub(super) fn route_values<'v>(
+pub(crate) fn route_values<'v>(
     catalog: &Catalog,
     service: Option<&str>,
     region: &Region,

@@ -601,6 +601,20 @@ pub(crate) fn caller_with_id(
     Caller::of_session(&kms.records, Arc::new(session), region)
 }
 
+/// Returns the federated user `name` of the user with this unique ID, if that user exists.
+pub(crate) fn federated_user(
+    kms: &Kms,
+    user_id: &str,
+    name: &str,
+    region: &Region,
+) -> Result<Option<Caller>, Failure> {
+    let session = Session::new(SessionRecord {
+        of: SessionOf::FederatedByUser(user_id.to_owned()),
+        ..session(kms, "", name)
+    })?;
+    Caller::of_session(&kms.records, Arc::new(session), region)
+}
+
 fn session(kms: &Kms, role: &str, name: &str) -> SessionRecord {
     let now = kms.env.clock.now();
     let lifetime = std::time::Duration::from_secs(SESSION_SECONDS);

@@ -266,10 +266,10 @@ impl<'c> Change<'c> {
         Ok(owner.entity().id.clone())
     }
 
-    /// Returns whether the caller may learn that the holder has `permission`.
-    fn may_show(&self, permission: &Permission) -> bool {
+    /// Returns whether the caller may learn that the holder has a permission on `pattern`.
+    fn may_show(&self, pattern: &str) -> bool {
         let owned = self.iam.owned.as_ref();
-        owned.is_none_or(|owned| owned.iter().any(|own| covers(own, &permission.pattern)))
+        owned.is_none_or(|owned| owned.iter().any(|own| covers(own, pattern)))
     }
 
     /// Names the earlier permissions that stay in force on the same resources, or on their
@@ -284,7 +284,7 @@ impl<'c> Change<'c> {
             };
             if self.old.0.get(permission) == Some(end)
                 && selections.iter().any(overlaps)
-                && self.may_show(permission)
+                && self.may_show(&permission.pattern)
             {
                 notes.push(format!(
                     "{} keeps '{}' on {} in {region}.",
@@ -329,8 +329,11 @@ impl<'c> Change<'c> {
         if !self.is_dry_run {
             let members = self.holder.members(call).await?;
             problems = self.problems(&members, &mut selections).await?;
-            if self.goal == Goal::NoAccess && self.owner.is_none() {
-                orphaned = orphans::of(call, &members).await?;
+            if self.goal == Goal::NoAccess {
+                orphaned = orphans::of(call, &members).await?.and_then(|mut list| {
+                    list.0.retain(|held| self.may_show(held.pattern.as_str()));
+                    (!list.0.is_empty()).then_some(list)
+                });
             }
         }
         Ok(ChangeAccessResponse {
@@ -388,13 +391,16 @@ impl<'c> Change<'c> {
 
     async fn save(&self, document: Option<&str>) -> Result<(), Failure> {
         let (call, holder) = (self.iam.call, &self.holder);
-        let (name, limit) = (
-            ("PolicyName", ACCESS_POLICY),
-            access_policy_limit(&call.kms.records)?,
-        );
+        let name = ("PolicyName", ACCESS_POLICY);
+        let full_limit = access_policy_limit(&call.kms.records)?;
+        // Owners leave room for the permissions of administrators.
+        let limit = match self.owner.is_some() && self.goal == Goal::Access {
+            true => full_limit - full_limit / 8,
+            false => full_limit,
+        };
         let step = match document {
             Some(document) if counted_characters(document) > limit => {
-                let remedy = match limit < ACCESS_POLICY_CHARACTERS_MAX {
+                let remedy = match full_limit < ACCESS_POLICY_CHARACTERS_MAX {
                     true => {
                         "Ask the operator to run `strongroom upgrade finalize`, which raises this limit."
                     }
@@ -439,7 +445,7 @@ impl<'c> Change<'c> {
         other: &AccessPolicy,
     ) -> Result<HeldPermissionList, Failure> {
         let only = policy.0.iter().filter(|(permission, end)| {
-            other.0.get(*permission) != Some(*end) && self.may_show(permission)
+            other.0.get(*permission) != Some(*end) && self.may_show(&permission.pattern)
         });
         let described = only.map(|(permission, end)| describe(self.iam.call, permission, *end));
         Ok(HeldPermissionList(described.collect::<Result<_, _>>()?))

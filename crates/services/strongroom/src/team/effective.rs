@@ -1,6 +1,6 @@
 //! ListEffectiveAccess: what a principal can use, or who can use a resource, by any policy or grant.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_aws::strongroom::{
     AssetReference, AssetType, EffectiveAccess, EffectiveAccessList, HeldPermission,
@@ -18,7 +18,7 @@ use super::given::Given;
 use super::holder::{self, Holder, SIMULATE};
 use super::iam::Iam;
 use super::owner::{self, Owner};
-use super::probe::{Actor, Certainty};
+use super::probe::{Actor, Certainty, session_names};
 use super::rights::{RIGHTS, Right, list_action};
 use super::{invalid, is_on, outsiders, trust};
 use crate::access::directory::Directory;
@@ -45,6 +45,8 @@ struct Page<'p> {
     notes: BTreeSet<String>,
     /// Read when the first role has access.
     directory: Option<Directory>,
+    /// The sessions that the rules of each resource name, by its ARN.
+    session_names: BTreeMap<String, Vec<String>>,
 }
 
 impl Operation for ListEffectiveAccess {
@@ -80,6 +82,7 @@ impl Operation for ListEffectiveAccess {
             rows: Vec::new(),
             notes: BTreeSet::new(),
             directory: None,
+            session_names: BTreeMap::new(),
         };
         let mut arns = Vec::new();
         let next_marker = match (&input.principal, &input.resource) {
@@ -130,6 +133,10 @@ impl Page<'_> {
         };
         if self.marker.is_none() {
             self.notes.extend(actor.unknown_actions()?);
+            self.notes.insert(format!(
+                "The list covers only this account's resources in {}. Pass --region for another Region.",
+                call.region
+            ));
             for (role, _) in actor
                 .assumable(&Holder::all(call, HolderType::Role).await?)
                 .await?
@@ -275,8 +282,28 @@ impl Page<'_> {
         let mut rows = Vec::new();
         for asset in assets {
             aside().await;
+            let arn = asset.resource.arn();
+            if !self.session_names.contains_key(arn) {
+                let names = session_names(&mut self.evaluator, asset).await?;
+                self.session_names.insert(arn.to_owned(), names);
+            }
+            let names = self.session_names.get(arn).map_or(&[][..], Vec::as_slice);
+            let sessions = actor.sessions_among(names)?;
             for right in Right::broadest(asset.kind) {
-                rows.extend(row(&mut self.evaluator, actor, asset, right).await?);
+                let own = row(&mut self.evaluator, actor, asset, right).await?;
+                for session in &sessions {
+                    let more = row(&mut self.evaluator, session, asset, right).await?;
+                    let is_more = |more: &EffectiveAccess| {
+                        own.as_ref().is_none_or(|own| own.actions != more.actions)
+                    };
+                    rows.extend(more.filter(is_more).map(|more| EffectiveAccess {
+                        principal: actor.label.as_str().into(),
+                        principal_id: actor.id.as_str().into(),
+                        reason: format!("as {}: {}", session.label, more.reason.as_str()).into(),
+                        ..more
+                    }));
+                }
+                rows.extend(own);
             }
         }
         if rows.is_empty() {

@@ -1,6 +1,6 @@
 //! A user, group or role of the caller's account.
 
-use strongroom_aws::strongroom::HolderType;
+use strongroom_aws::strongroom::{HolderType, PermissionLevel};
 use strongroom_core::access::authorize::Thing;
 use strongroom_core::access::spelling::nearest;
 use strongroom_core::call::Call;
@@ -16,6 +16,7 @@ use strongroom_store::Cursor;
 
 use super::iam::{Iam, PARTITION, Step};
 use super::policy::AccessPolicy;
+use super::rights::SHARE;
 use super::{invalid, not_found};
 
 pub(super) const SIMULATE: &str = "iam:SimulatePrincipalPolicy";
@@ -172,6 +173,14 @@ impl Holder {
     pub(super) fn access_policy(&self) -> Option<AccessPolicy> {
         self.access_document()
             .map_or(Some(AccessPolicy::default()), AccessPolicy::parse)
+    }
+
+    /// Returns the patterns on which it has the level `share`.
+    pub(super) fn shared_patterns(&self) -> Vec<String> {
+        let document = self.access_document().filter(|text| text.contains(SHARE));
+        let held = document.and_then(AccessPolicy::parse).unwrap_or_default();
+        let shares = held.0.into_keys().filter(|held| held.right.level == PermissionLevel::Share);
+        shares.map(|held| held.pattern).collect()
     }
 
     pub(super) fn attached_arns(&self, iam: &Iam<'_>) -> Result<Vec<String>, Failure> {

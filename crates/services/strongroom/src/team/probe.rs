@@ -11,22 +11,22 @@ use strongroom_core::access::grants;
 use strongroom_core::access::spelling::unknown_actions_in;
 use strongroom_core::call::{Call, Source};
 use strongroom_core::failure::Failure;
-use strongroom_core::identity::{Bound, Caller, bound, policies_of};
+use strongroom_core::identity::{Bound, Caller, bound, federated_user_arn, policies_of};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{At, Decision, Denial, Listed, Outcome, PolicyType, matches_pattern};
 use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_service_ssm::hiding::{BY_PATH, paths_above};
 
+use super::assets::Asset;
 use super::given::Given;
 use super::holder::Holder;
 use super::policy::end_in_sid;
-use super::rights::SHARE;
+use super::rights::{Right, SHARE};
 use crate::access::directory::{can_assume, subject_with_id};
-use crate::access::evaluator::Evaluator;
+use crate::access::evaluator::{Evaluator, NeededKey};
 use crate::access::level::Level;
-use crate::access::rules::Rules;
 use crate::access::subject::{Kind, Subject};
-use crate::explain::{KeyUse, Resource, caller_with_id};
+use crate::explain::{KeyUse, Resource, caller_with_id, federated_user};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Certainty {
@@ -123,22 +123,25 @@ impl<'a> Actor<'a> {
         Ok(warnings)
     }
 
-    /// Returns those of its sessions that the policy or a grant of `resource` names. Whoever assumes
-    /// a role chooses that name.
-    pub(super) fn named_sessions(&self, rules: &Rules) -> Result<Vec<Self>, Failure> {
+    /// Returns the sessions among `names` that it can start. Whoever starts one chooses its name.
+    pub(super) fn sessions_among(&self, names: &[String]) -> Result<Vec<Self>, Failure> {
         let (call, mut sessions) = (self.call, Vec::new());
-        let names = rules
-            .classes
-            .names
-            .iter()
-            .filter(|_| self.subject.kind == Kind::Role);
-        for name in names.filter(|name| name.contains(":assumed-role/")) {
-            if let Bound::ById(_, id) = bound(call.kms, "AWS", name, call.region.partition())?
-                && id.split_once(':').is_some_and(|(role, _)| role == self.id)
-                && let Some(caller) = caller_with_id(call.kms, &id, &call.region)?
-            {
-                sessions.push(Self::new(call, caller)?);
-            }
+        let (partition, region) = (call.region.partition(), &call.region);
+        for name in names {
+            let federated = federated_user_arn(partition, &self.caller.account, "");
+            let caller = match (self.subject.kind, name.strip_prefix(&federated)) {
+                (Kind::User, Some(name)) if self.subject.could_have("sts:GetFederationToken") => {
+                    federated_user(call.kms, &self.id, name, region)?
+                }
+                (Kind::Role, None) => match bound(call.kms, "AWS", name, partition)? {
+                    Bound::ById(_, id) if id.split(':').next() == Some(&self.id) => {
+                        caller_with_id(call.kms, &id, region)?
+                    }
+                    _ => None,
+                },
+                _ => None,
+            };
+            sessions.extend(caller.map(|caller| Self::new(call, caller)).transpose()?);
         }
         Ok(sessions)
     }
@@ -293,6 +296,25 @@ impl<'a> Actor<'a> {
             },
         })
     }
+}
+
+/// Returns the role sessions and federated users that a policy or grant of `asset` or its keys names.
+pub(super) async fn session_names(
+    evaluator: &mut Evaluator<'_>,
+    asset: &Asset,
+) -> Result<Vec<String>, Failure> {
+    let mut all = vec![evaluator.rules(&asset.resource).await?];
+    for action in Right::broadest(asset.kind).flat_map(Right::evidence) {
+        let need = evaluator.need(&asset.resource, action)?;
+        for arn in need.iter().flat_map(|need| need.versions.iter().flatten()) {
+            if let NeededKey::Known(rules) = evaluator.needed_key(arn).await? {
+                all.push(rules);
+            }
+        }
+    }
+    let names = all.iter().flat_map(|rules| &rules.classes.names);
+    let sessions = names.filter(|name| name.split(':').nth(2) == Some("sts"));
+    Ok(Vec::from_iter(BTreeSet::from_iter(sessions.cloned())))
 }
 
 fn reason(

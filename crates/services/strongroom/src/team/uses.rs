@@ -62,7 +62,9 @@ impl Operation for ListResourceUses {
             let arns = Vec::from_iter(replicas.map(|replica| replica.resource.arn().to_owned()));
             page.replica_arns = (!arns.is_empty()).then(|| text_list(arns));
             if !omissions.is_empty() {
-                let reasons = page.incomplete_reasons.get_or_insert_with(|| text_list(Vec::new()));
+                let reasons = page
+                    .incomplete_reasons
+                    .get_or_insert_with(|| text_list(Vec::new()));
                 reasons.0.extend(text_list(Vec::from_iter(omissions)).0);
             }
         }

@@ -12,7 +12,7 @@ use strongroom_service_ssm::hiding::BY_PATH;
 use super::assets::{Asset, Scope};
 use super::holder::{Holder, SIMULATE};
 use super::iam::Iam;
-use super::probe::{Actor, Certainty};
+use super::probe::{Actor, Certainty, session_names};
 use super::rights::{Right, list_action};
 use crate::access::evaluator::{Evaluator, Sight};
 use crate::explain::Resource;
@@ -178,8 +178,8 @@ impl Check<'_> {
                         break;
                     }
                 } else if self.goal == Goal::NoAccess {
-                    let rules = self.evaluator.rules(&asset.resource).await?;
-                    for session in actor.named_sessions(&rules)? {
+                    let names = session_names(&mut self.evaluator, asset).await?;
+                    for session in actor.sessions_among(&names)? {
                         let problem = self.asset(&session, asset, &actions).await?;
                         self.problems.extend(
                             problem

@@ -389,6 +389,9 @@ async fn an_owner_cannot_share_around_a_restriction_of_its_own() {
         ),
         (deny("strongroom:AllowAccess", "*", always()), [false; 3]),
         (deny("kms:Decrypt", &team.key, always()), [false; 3]),
+        // A secret can move to this key.
+        (deny("kms:*", "arn:aws:kms:*:*:key/another", always()), [false; 3]),
+        (deny("kms:*", "*", json!({"Null": {"kms:ViaService": "true"}})), [true; 3]),
         (
             deny(
                 read,
@@ -449,15 +452,27 @@ async fn an_owner_cannot_share_around_a_restriction_of_its_own() {
             );
         }
     }
+    let by_tag = json!({"StringEquals": {"aws:ResourceTag/class": "top"}});
+    team.bench.user_with("lead", deny(read, "*", by_tag)).await;
+    let mut future = request("dave", "secret shop/later", "read", None);
+    future["Future"] = true.into();
+    check(&team.as_lead("AllowAccess", future.clone()).await.unwrap_err(), "AccessDenied");
     team.iam(
         "DeleteUserPolicy",
         &[("UserName", "lead"), ("PolicyName", "p")],
     )
     .await;
-    // A resource's policy binds the recipient too, unless it singles out the owner.
-    let stage = json!({"StringEquals": {"secretsmanager:VersionStage": "AWSPREVIOUS"}});
-    for (principal, expected) in [(team.bench.user("lead").arn, false), ("*".to_owned(), true)] {
-        let statement = json!({"Effect": "Deny", "Principal": {"AWS": principal}, "Action": read, "Resource": "*", "Condition": stage});
+    team.as_lead("AllowAccess", future).await.unwrap();
+    team.give("lead", "secret shop/*", "delete", None).await;
+    for name in ["secret shop/*", "secret shop/db"] {
+        team.share(name, "delete", None).await.unwrap();
+    }
+    for (condition, expected) in [
+        (json!({"StringEquals": {"secretsmanager:VersionStage": "AWSPREVIOUS"}}), false),
+        (json!({"ArnNotLike": {"aws:PrincipalArn": "arn:aws:iam::*:user/dave"}}), false),
+        (json!({"ArnLike": {"aws:PrincipalArn": "arn:aws:iam::*:user/erin"}}), true),
+    ] {
+        let statement = json!({"Effect": "Deny", "Principal": {"AWS": "*"}, "Action": read, "Resource": "*", "Condition": condition});
         let policy = json!({"Version": "2012-10-17", "Statement": statement}).to_string();
         team.root(
             "secretsmanager:PutResourcePolicy",

@@ -19,7 +19,7 @@ use crate::team::holder::Holder;
 use crate::team::iam::Iam;
 use crate::team::listing::written_policies;
 use crate::team::orphans;
-use crate::team::policy::{AccessPolicy, Giver, Permission, SECRET_TOOLS};
+use crate::team::policy::{AccessPolicy, Giver, Permission, SECRET_TOOLS, covers};
 use crate::team::rights::{RIGHTS, Right};
 
 /// A prefix under which more resources were used is not replaced with their names.
@@ -45,6 +45,8 @@ pub(super) struct Entry {
     needed_by: Option<String>,
     /// Whether it was used by the user that the review is about.
     pub is_used_by_member: bool,
+    /// Whether an owner can give it to others, and loses that ability without it.
+    backs_share: bool,
 }
 
 enum Source {
@@ -65,7 +67,7 @@ impl Entry {
         for (permission, end) in &generated.0 {
             match permission.right.level {
                 PermissionLevel::Share => {
-                    _ = warnings.insert("The use of 'share' was not reviewed.".to_owned())
+                    _ = warnings.insert("The use of 'share', and of the levels that it lets an owner give, was not reviewed.".to_owned())
                 }
                 _ => sources.push(Source::Generated(
                     permission.right,
@@ -110,6 +112,7 @@ impl Entry {
             used: BTreeMap::new(),
             needed_by: None,
             is_used_by_member: false,
+            backs_share: false,
         });
         Ok(entries.collect())
     }
@@ -177,12 +180,23 @@ impl Entry {
         }
     }
 
+    /// Keeps the advice from narrowing it if an owner of the `shared` pattern can give a part of it.
+    pub(super) fn spare_for_owner(&mut self, shared: &str) {
+        if let Source::Generated(_, held) = &self.source {
+            let own = held.pattern.as_str();
+            self.backs_share |= covers(own, shared) || covers(shared, own);
+        }
+    }
+
     /// Returns what is unused of it. `member` is the user that the review is about.
     pub(super) fn finding(
         &self,
         call: &Call<'_>,
         member: Option<&str>,
     ) -> Result<Option<UnusedPermission>, Failure> {
+        if self.backs_share {
+            return Ok(None);
+        }
         let narrower = match self.used.is_empty() {
             true => Some(Vec::new()),
             false => self.replacement(call)?,

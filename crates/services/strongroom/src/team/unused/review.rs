@@ -68,6 +68,7 @@ impl Review {
                 matches!(only, Holder::User(_)).then(|| (only.entity().id.clone(), only.label()));
             wanted = Some(only.source_ids());
         }
+        let mut shares = BTreeMap::<String, Vec<String>>::new();
         // Groups come first, because their members refer to their entries.
         for kind in [HolderType::Group, HolderType::User, HolderType::Role] {
             for holder in Holder::all(call, kind).await? {
@@ -82,6 +83,14 @@ impl Review {
                 let groups = sources.iter().filter_map(|id| review.by_caller.get(id));
                 let own =
                     Vec::from_iter(groups.flatten().copied().chain(first..review.entries.len()));
+                shares.insert(id.clone(), holder.shared_patterns());
+                for pattern in sources.iter().filter_map(|id| shares.get(id)).flatten() {
+                    for index in &own {
+                        if let Some(entry) = review.entries.get_mut(*index) {
+                            entry.spare_for_owner(pattern);
+                        }
+                    }
+                }
                 review
                     .by_caller
                     .extend((!own.is_empty()).then(|| (id.clone(), own)));
