@@ -176,7 +176,9 @@ impl Event<'_> {
         };
         // A sign-in has no session context that could name the person.
         let is_sign_in = self.record.identity.kind == IdentityKind::WebIdentityUser;
-        told.retain(|(name, _)| name != super::DECISION && (is_sign_in || name != super::STARTED_BY));
+        told.retain(|(name, _)| {
+            name != super::DECISION && (is_sign_in || name != super::STARTED_BY)
+        });
         told.extend(self.materials());
         if self.record.service == "sts" {
             told.push(("RequestDetails".to_owned(), self.request_details()));

@@ -23,7 +23,9 @@ use asked::Posed;
 use dependence::{Dependence, SessionGrants};
 use weighed::Weighed;
 
-pub(super) use asked::{Finding, PAIR_PREFIXES, Resource, bucket_of, caller_with_id, federated_user};
+pub(super) use asked::{
+    Finding, PAIR_PREFIXES, Resource, bucket_of, caller_with_id, federated_user,
+};
 pub(super) use key_use::KeyUse;
 pub(super) use repeated::{Repeated, current_resource, repeat};
 pub use strongroom_aws::strongroom::explanation::{

@@ -179,7 +179,10 @@ impl Holder {
     pub(super) fn shared_patterns(&self) -> Vec<String> {
         let document = self.access_document().filter(|text| text.contains(SHARE));
         let held = document.and_then(AccessPolicy::parse).unwrap_or_default();
-        let shares = held.0.into_keys().filter(|held| held.right.level == PermissionLevel::Share);
+        let shares = held
+            .0
+            .into_keys()
+            .filter(|held| held.right.level == PermissionLevel::Share);
         shares.map(|held| held.pattern).collect()
     }
 

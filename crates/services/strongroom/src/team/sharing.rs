@@ -95,7 +95,12 @@ pub(super) async fn restriction(
             .filter(|_| !key.starts_with("kms:encryptioncontext"))
             .or_else(|| stated(key))
     };
-    let keys = format!("arn:{}:kms:{}:{}:key/", call.region.partition(), call.region, call.caller.account);
+    let keys = format!(
+        "arn:{}:kms:{}:{}:key/",
+        call.region.partition(),
+        call.region,
+        call.caller.account
+    );
     if let Some(action) = restricted(&keys, right.on_key, &through_service)? {
         return Ok(Some((action, "some keys".to_owned())));
     }

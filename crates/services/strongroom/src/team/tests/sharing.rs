@@ -390,8 +390,14 @@ async fn an_owner_cannot_share_around_a_restriction_of_its_own() {
         (deny("strongroom:AllowAccess", "*", always()), [false; 3]),
         (deny("kms:Decrypt", &team.key, always()), [false; 3]),
         // A secret can move to this key.
-        (deny("kms:*", "arn:aws:kms:*:*:key/another", always()), [false; 3]),
-        (deny("kms:*", "*", json!({"Null": {"kms:ViaService": "true"}})), [true; 3]),
+        (
+            deny("kms:*", "arn:aws:kms:*:*:key/another", always()),
+            [false; 3],
+        ),
+        (
+            deny("kms:*", "*", json!({"Null": {"kms:ViaService": "true"}})),
+            [true; 3],
+        ),
         (
             deny(
                 read,
@@ -456,7 +462,13 @@ async fn an_owner_cannot_share_around_a_restriction_of_its_own() {
     team.bench.user_with("lead", deny(read, "*", by_tag)).await;
     let mut future = request("dave", "secret shop/later", "read", None);
     future["Future"] = true.into();
-    check(&team.as_lead("AllowAccess", future.clone()).await.unwrap_err(), "AccessDenied");
+    check(
+        &team
+            .as_lead("AllowAccess", future.clone())
+            .await
+            .unwrap_err(),
+        "AccessDenied",
+    );
     team.iam(
         "DeleteUserPolicy",
         &[("UserName", "lead"), ("PolicyName", "p")],
@@ -468,9 +480,18 @@ async fn an_owner_cannot_share_around_a_restriction_of_its_own() {
         team.share(name, "delete", None).await.unwrap();
     }
     for (condition, expected) in [
-        (json!({"StringEquals": {"secretsmanager:VersionStage": "AWSPREVIOUS"}}), false),
-        (json!({"ArnNotLike": {"aws:PrincipalArn": "arn:aws:iam::*:user/dave"}}), false),
-        (json!({"ArnLike": {"aws:PrincipalArn": "arn:aws:iam::*:user/erin"}}), true),
+        (
+            json!({"StringEquals": {"secretsmanager:VersionStage": "AWSPREVIOUS"}}),
+            false,
+        ),
+        (
+            json!({"ArnNotLike": {"aws:PrincipalArn": "arn:aws:iam::*:user/dave"}}),
+            false,
+        ),
+        (
+            json!({"ArnLike": {"aws:PrincipalArn": "arn:aws:iam::*:user/erin"}}),
+            true,
+        ),
     ] {
         let statement = json!({"Effect": "Deny", "Principal": {"AWS": "*"}, "Action": read, "Resource": "*", "Condition": condition});
         let policy = json!({"Version": "2012-10-17", "Statement": statement}).to_string();
