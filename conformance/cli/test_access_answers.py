@@ -358,5 +358,5 @@ def test_unused_spares_the_levels_that_an_owner_gives(me: Workstation) -> None:
     for command in ("group add leads", "group join leads dave", "allow leads --secret shop/* --share"):
         me.run(command)
     me.run("allow dave --secret shop/* --secret other --write")
-    printed = me.run("access dave --unused").decode()
+    printed = me.run("access dave --unused 90d").decode()
     assert ("--secret other" in printed, "shop/" in printed) == (True, False), printed
