@@ -25,6 +25,8 @@ use crate::question::text_list;
 
 /// A longer policy is stored without indentation, which would double its size.
 const INDENTED_CHARACTERS_MAX: usize = 10_240;
+/// Owners cannot fill this much of a policy, so that an administrator can still add to it.
+const RESERVED_CHARACTERS: usize = 4096;
 
 pub(crate) struct AllowAccess;
 pub(crate) struct RevokeAccess;
@@ -393,9 +395,8 @@ impl<'c> Change<'c> {
         let (call, holder) = (self.iam.call, &self.holder);
         let name = ("PolicyName", ACCESS_POLICY);
         let full_limit = access_policy_limit(&call.kms.records)?;
-        // Owners leave room for the permissions of administrators.
         let limit = match self.owner.is_some() && self.goal == Goal::Access {
-            true => full_limit - full_limit / 8,
+            true => full_limit - RESERVED_CHARACTERS,
             false => full_limit,
         };
         let step = match document {
