@@ -39,9 +39,9 @@ def test_sign_in_create_a_key_and_schedule_its_deletion(console: Console, accoun
     expect(console.button("Key actions")).to_be_focused()
 
     tab_to(console, console.page.get_by_role("tab", name="Key policy"), "ArrowRight")
-    tab_to(console, console.button("kms:GenerateMac by bob: Allowed"), "Enter")
-    expect(console.dialog).to_contain_text("Allow use of the key")
-    keyboard.press("Escape")
+    tab_to(console, console.field("Search principals"))
+    keyboard.type("bob")
+    expect(console.rows("Who has access").locator("td:first-child")).to_have_text(["user/bob"])
 
     tab_to(console, console.button("Key actions"), "Enter")
     tab_to(console, console.link("Schedule key deletion"), "Enter")

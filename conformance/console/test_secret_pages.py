@@ -163,16 +163,14 @@ def test_with_too_few_permissions_the_missing_one_is_named(console: Console, acc
     expect(console.field("Field value")).to_have_value("typed")
     console.link("Cancel").click()
     console.click("Leave")
-    for buttons, label, permission in [
-        ([f"Make current {first}", "Make current"], "", "UpdateSecretVersionStage"),
-        (["Turn on rotation", "Save"], "Rotation function", "RotateSecret"),
-    ]:
-        console.open("secrets/database" + ("?tab=rotation" if permission == "RotateSecret" else ""))
-        console.click(*buttons[:-1])
-        if label:
-            console.field(label).fill("database")
-        console.click(buttons[-1])
-        expect(console.alert).to_contain_text(f"secretsmanager:{permission}")
+    console.open("secrets/database")
+    expect(console.button(f"View version {first}")).to_be_visible()
+    expect(console.button(f"Make current {first}")).to_have_count(0)
+    console.open("secrets/database?tab=rotation")
+    console.click("Turn on rotation")
+    console.field("Rotation function").fill("database")
+    console.click("Save")
+    expect(console.alert).to_contain_text("secretsmanager:RotateSecret")
 
     load(console)
     expect(console.alert).to_contain_text("secretsmanager:GetSecretValue")

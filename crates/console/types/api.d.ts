@@ -82,6 +82,10 @@ interface HeldPermission {
   Expires?: number;
   /** Such as `group/shop`. ListPrincipals omits it. */
   Holder?: string;
+  /** Such as `user/lead` or `root`, or the ID of a deleted principal. */
+  GivenBy?: string;
+  /** The ID of the giver, if that was an owner and no administrator. */
+  SharedBy?: string;
   /** Whether the caller may revoke it. Only ListEffectiveAccess has it. */
   Removable?: boolean;
 }
@@ -112,6 +116,8 @@ interface AccessChange {
   Policy?: string;
   Added: HeldPermission[];
   Removed: HeldPermission[];
+  /** What the principal shared as an owner, and no longer holds. */
+  Orphaned?: HeldPermission[];
   Problems: string[];
   Notes: string[];
 }
@@ -119,10 +125,10 @@ interface AccessChange {
 interface PrincipalSummary {
   Type: "user" | "group" | "role";
   Name: string;
-  Id: string;
+  Arn: string;
   Groups: string[];
   Permissions: HeldPermission[];
-  Statements: { Name: string; Actions: string[]; Patterns: string[] }[];
+  Statements: { Name: string; Patterns: string[] }[];
 }
 
 interface ResourceUse {
@@ -693,17 +699,24 @@ interface Responses {
   "strongroom:ListEffectiveAccess": {
     Access: EffectiveAccess[];
     ResourceArns: string[];
+    /** Whether the caller was answered as an owner. */
+    Owner?: boolean;
     Notes: string[];
     NextMarker?: string;
   };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
   "strongroom:ListKeyDependents": { Dependents: DependentGroup[]; IncompleteReasons: string[]; NotChecked: string };
   "strongroom:ListOwnNames": { Names: string[] };
-  "strongroom:ListPrincipals": {
-    Principals: PrincipalSummary[];
-    Levels: { Type: AssetType; Level: string; Actions: string[] }[];
+  "strongroom:ListPrincipals": { Principals: PrincipalSummary[]; NamesOnly?: boolean };
+  "strongroom:ListResourceUses": Responses["strongroom:SearchEvents"];
+  "strongroom:ListUnusedAccess": {
+    RecordCount: number;
+    Warnings: string[];
+    NotReviewed: string[];
+    Findings: { Principal: string; Permission: string; Finding: string; Commands: string[] }[];
+    NextMarker?: string;
   };
-  "strongroom:RemovePrincipal": { Holdings: string[]; Notes: string[] };
+  "strongroom:RemovePrincipal": { Holdings: string[]; Orphaned?: HeldPermission[]; Notes: string[] };
   "strongroom:RevokeAccess": AccessChange;
   "strongroom:SearchEvents": {
     Uses?: ResourceUse[];

@@ -173,6 +173,8 @@ export const OPERATIONS = {
   "strongroom:ListKeyDependents": "read",
   "strongroom:ListOwnNames": "read",
   "strongroom:ListPrincipals": "read",
+  "strongroom:ListResourceUses": "read",
+  "strongroom:ListUnusedAccess": "read",
   "strongroom:RemovePrincipal": "change",
   "strongroom:RevokeAccess": "change",
   "strongroom:SearchEvents": "read",

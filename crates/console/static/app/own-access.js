@@ -45,14 +45,20 @@ export const ownAccess = () => own;
 export const may = (...actions) => actions.some((action) => !own.DeniedActions.includes(action));
 
 /**
- * Returns whether `allow` gave the person this resource, while they may not list its kind.
+ * Returns the permissions that `allow` gave the person on all of a resource or folder.
  * @param {AssetType} type
- * @param {string} name The ARN of a key, or the name of a secret or parameter.
+ * @param {string} name The ARN or alias of a key, or the name or prefix of secrets or parameters.
  */
-export function isOnlyShared(type, name) {
+export function permissionsOn(type, name) {
   const path = type === "parameter" ? name.replace(/^\/?/, "/") : name;
   /** @param {HeldPermission} permission */
   const covers = ({ Type, Name, Pattern }) =>
     Type === type && (Name.endsWith("/*") ? path.startsWith(Name.slice(0, -1)) : [Name, Pattern].includes(path));
-  return !may(LIST_ACTIONS[type]) && own.Permissions.some(covers);
+  return own.Permissions.filter(covers);
 }
+
+/**
+ * Returns whether `allow` gave the person this resource, while they may not list its kind.
+ * @type {(type: AssetType, name: string) => boolean}
+ */
+export const isOnlyShared = (type, name) => !may(LIST_ACTIONS[type]) && permissionsOn(type, name).length > 0;

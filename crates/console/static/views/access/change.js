@@ -1,10 +1,11 @@
 // Gives and removes access with the operations of `strongroom allow` and `strongroom revoke`. The server writes the
-// policy, shows it in a dry run, and asks the authorizer after it has saved it.
+// policy, shows the change in a dry run, and asks the authorizer after it has saved it.
 
 import { call } from "../../api/client.js";
 import { ApiError, isOutcomeUnknown } from "../../api/error.js";
-import { collect } from "../../api/pages.js";
-import { may } from "../../app/own-access.js";
+import { collect, pages } from "../../api/pages.js";
+import { session } from "../../api/worker.js";
+import { may, ownAccess } from "../../app/own-access.js";
 import { href, navigate, reload, route } from "../../app/router.js";
 import { button, rowButton, submitButton } from "../../ui/buttons.js";
 import { codeBlock, lines, note, notice, withCode } from "../../ui/content.js";
@@ -16,13 +17,15 @@ import { form } from "../../ui/form.js";
 import { DAY_SECONDS, duration } from "../../ui/format.js";
 import { picker } from "../../ui/picker.js";
 import { groupPages, rolePages, suggestions, userPages } from "../iam/directory.js";
-import { LEVELS, isPrefix, permissionText, regionOf, untilText } from "./permission.js";
+import { secondsMax } from "./owner.js";
+import { LEVELS, givenText, giverName, isPrefix, permissionText, regionOf, untilText } from "./permission.js";
 
 /** @typedef {"strongroom:AllowAccess" | "strongroom:RevokeAccess"} Changing */
 /**
  * @typedef {object} Asset
  * @property {AssetType} Type
  * @property {string} Name The ARN of a key, or a name or prefix.
+ * @property {string} [secretName] If `Name` is the ARN of a secret.
  * @property {string} label
  * @property {string[]} [levels] The levels that apply, if not all of its type do.
  */
@@ -44,7 +47,7 @@ const TEXTS = {
 
 /** The button on the page of a resource. @param {Asset} asset */
 export function shareButton(asset) {
-  return may("strongroom:AllowAccess") && button("Give access", () => share(asset), "primary");
+  return offeredLevels(asset).length > 0 && button("Give access", () => share(asset), "primary");
 }
 
 /** The button on the page of a user or role. @param {string} principal Such as `user/dave`. */
@@ -52,22 +55,62 @@ export function giveButton(principal) {
   return may("strongroom:AllowAccess") && button("Give access", () => give(principal));
 }
 
-/** @param {HeldPermission} permission It has a `Holder`. */
-export function removeButton(permission) {
-  const subject = `${permissionText(permission)} from ${permission.Holder}${elsewhere(permission)}`;
+/**
+ * @param {HeldPermission} permission It has a `Holder`.
+ * @param {HeldPermission[]} [orphans] Those to offer again afterwards.
+ */
+export function removeButton(permission, orphans = []) {
+  const owner = permission.SharedBy ? `, shared by ${giverName(permission)}` : "";
+  const subject = `${permissionText(permission)} from ${permission.Holder}${elsewhere(permission)}${owner}`;
   const isOffered = permission.Removable ?? may("strongroom:RevokeAccess");
-  return isOffered && rowButton("Remove", subject, () => remove(permission));
+  return isOffered && rowButton("Remove", subject, () => remove(permission, orphans));
+}
+
+/**
+ * Returns lines that offer to remove what a former owner shared.
+ * @param {HeldPermission[]} orphans
+ * @returns {Child[]}
+ */
+export function orphanLines(orphans) {
+  const rows = orphans.map((orphan) => {
+    const others = orphans.filter((other) => other !== orphan);
+    const text = permissionText(orphan) + elsewhere(orphan) + givenText(orphan);
+    return [text, untilText(orphan), ". ", removeButton(orphan, others)];
+  });
+  const heading = "These permissions stay in force, although the owner who shared them no longer holds them:";
+  return rows.length > 0 ? [heading, ...rows] : [];
 }
 
 /** Names the Region of a permission, unless it is that of the page. @param {HeldPermission} permission */
 const elsewhere = (permission) => (regionOf(permission) === route().region ? "" : ` in ${regionOf(permission)}`);
 
+/** @type {(asset: Asset, level: string) => number} */
+const offeredSeconds = (asset, level) => (may("strongroom:AllowAccess") ? Infinity : secondsMax(asset, level));
+
 /** @param {Asset} asset */
-function share({ Type, Name, label, levels }) {
-  const level = select(Object.entries(LEVELS[Type]).filter(([name]) => levels?.includes(name) ?? true));
-  const end = endSelect();
+function offeredLevels(asset) {
+  const applicable = Object.entries(LEVELS[asset.Type]).filter(([name]) => asset.levels?.includes(name) ?? true);
+  return applicable.filter(([name]) => offeredSeconds(asset, name) > 0);
+}
+
+/** @param {Asset} asset */
+function share(asset) {
+  const { Type, Name, label } = asset;
+  const levels = offeredLevels(asset);
+  // The person's own access may have ended since the page was opened.
+  if (levels.length === 0) return reload();
+  const ends = new Map(levels.map(([name]) => [name, endOptions(offeredSeconds(asset, name))]));
+  const level = select(levels);
+  const end = select(ends.get(level.value) ?? []);
+  level.addEventListener("input", () => {
+    const [chosen, options] = [end.value, ends.get(level.value) ?? []];
+    setOptions(end, options);
+    // A choice that is too long for this level becomes its longest, and never "Never".
+    end.value = options.some(([value]) => value === chosen) ? chosen : options[options.length - 1][0];
+  });
   const hint = "Select one, or enter its name.";
-  const who = picker("User, group or role", hint, principalSuggestions(), { autofocus: true }, () => review());
+  const suggest = may("strongroom:AllowAccess") ? principalSuggestions() : recipientSuggestions();
+  const who = picker("User, group or role", hint, suggest, { autofocus: true }, () => review());
   const review = changeDialog({
     operation: "strongroom:AllowAccess",
     title: `Give access to ${label}`,
@@ -93,7 +136,11 @@ function give(Principal) {
     ["parameter", "Parameter"],
     ["key", "Key"],
   ]);
-  const [name, level, end] = [input({ required: true }), select(Object.entries(LEVELS.secret)), endSelect()];
+  const [name, level, end] = [
+    input({ required: true }),
+    select(Object.entries(LEVELS.secret)),
+    select(endOptions(Infinity)),
+  ];
   type.addEventListener("input", () =>
     setOptions(level, Object.entries(LEVELS[/** @type {AssetType} */ (type.value)])),
   );
@@ -113,9 +160,12 @@ function give(Principal) {
   });
 }
 
-/** @param {HeldPermission} permission */
-function remove(permission) {
-  const { Type, Name, Pattern, Level, Holder = "" } = permission;
+/**
+ * @param {HeldPermission} permission
+ * @param {HeldPermission[]} orphans
+ */
+function remove(permission, orphans) {
+  const { Type, Name, Pattern, Level, SharedBy, Holder = "" } = permission;
   const review = changeDialog({
     operation: "strongroom:RevokeAccess",
     title: `Remove access of ${Holder}${elsewhere(permission)}`,
@@ -124,14 +174,19 @@ function remove(permission) {
       isPrefix(permission) && notice("warning", undefined, `This permission covers every ${Type} in ${Name}.`),
     ],
     // An alias can move to another key.
-    request: () => ({ Principal: Holder, Resources: [{ Type, Name: Type === "key" ? Pattern : Name, Level }] }),
+    request: () => ({
+      Principal: Holder,
+      Resources: [{ Type, Name: Type === "key" ? Pattern : Name, Level }],
+      SharedBy,
+    }),
     region: regionOf(permission),
+    orphans,
   });
   review();
 }
 
 /**
- * Opens a dialog that saves a change only after it has shown the policy for exactly that input.
+ * Opens a dialog that saves a change only after it has shown the dry run for exactly that input.
  * @param {object} options
  * @param {Changing} options.operation
  * @param {string} options.title
@@ -139,9 +194,10 @@ function remove(permission) {
  * @param {() => object} options.request
  * @param {string} [options.region]
  * @param {() => void} [options.then]
- * @returns {() => void} Shows the policy.
+ * @param {HeldPermission[]} [options.orphans] Those that an earlier change left.
+ * @returns {() => void} Shows the dry run.
  */
-function changeDialog({ operation, title, content, request, region = route().region, then = reload }) {
+function changeDialog({ operation, title, content, request, region = route().region, then = reload, orphans = [] }) {
   const [preview, submit] = [h("div", { class: "stack", role: "status", hidden: true }), submitButton("Review")];
   const current = () => JSON.stringify(request());
   let reviewed = "";
@@ -165,7 +221,7 @@ function changeDialog({ operation, title, content, request, region = route().reg
     const change = await call(operation, request(), region);
     dialog.close();
     then();
-    showOutcome(operation, change);
+    showOutcome(operation, { ...change, Orphaned: [...orphans, ...(change.Orphaned ?? [])] });
   }
 
   /** @type {HTMLFormElement} */
@@ -187,9 +243,13 @@ export function asFailedRead(error) {
 /** @param {AccessChange} draft */
 function describeDraft({ Principal, PolicyName, Policy, Added, Removed, Notes }) {
   const changes = differences({ Added, Removed }, "Adds", "Removes");
+  // An owner is not shown the policy, which names other resources too.
+  const isPolicyKnown = Policy || ownAccess().Permissions.every(({ Level }) => Level !== "share");
   return [
     notice("info", `Not saved yet: ${Principal}`, ...changes, ...Notes.map(withCode)),
-    note(`Its inline policy ${PolicyName} ${Policy ? "will be:" : "will not exist."}`),
+    Added.some(({ Level }) => Level === "share") &&
+      note("Share makes an owner, who can give others the levels that an administrator gave them, and remove access."),
+    isPolicyKnown && note(`Its inline policy ${PolicyName} ${Policy ? "will be:" : "will not exist."}`),
     Policy && h("div", { class: "short" }, codeBlock("policy", Policy)),
   ];
 }
@@ -198,11 +258,16 @@ function describeDraft({ Principal, PolicyName, Policy, Added, Removed, Notes })
  * @param {Changing} operation
  * @param {AccessChange} change
  */
-function showOutcome(operation, { Principal, Added, Removed, Problems, Notes }) {
+function showOutcome(operation, { Principal, Added, Removed, Orphaned = [], Problems, Notes }) {
   const { confirmed, doubted } = TEXTS[operation];
   const changes = differences({ Added, Removed }, `${Principal} now has`, `${Principal} no longer has`);
   const verdict = Problems.length > 0 ? [doubted, ...Problems] : [confirmed];
-  flash(lines([...changes, ...[...verdict, ...Notes].map(withCode)]), Problems.length > 0 ? "warning" : "success");
+  // Removing one orphan can report its holder's own orphans, which may be listed already.
+  const orphans = new Map(Orphaned.map((orphan) => [JSON.stringify(orphan), orphan]));
+  flash(
+    lines([...changes, ...[...verdict, ...Notes].map(withCode), ...orphanLines([...orphans.values()])]),
+    Problems.length + orphans.size > 0 ? "warning" : "success",
+  );
 }
 
 /**
@@ -213,15 +278,37 @@ function showOutcome(operation, { Principal, Added, Removed, Problems, Notes }) 
  */
 function differences({ Added, Removed }, adding, removing) {
   /** @type {(verb: string) => (permission: HeldPermission) => Child} */
-  const sentence = (verb) => (permission) => [`${verb}: ${permissionText(permission)}`, untilText(permission), "."];
+  const sentence = (verb) => (permission) => [
+    `${verb}: ${permissionText(permission)}`,
+    permission.SharedBy && `, shared by ${giverName(permission)}`,
+    untilText(permission),
+    ".",
+  ];
   const all = [...Removed.map(sentence(removing)), ...Added.map(sentence(adding))];
   return all.length > 0 ? all : ["The permissions are unchanged."];
 }
 
-function endSelect() {
-  /** @type {[string, string][]} */
-  const ends = DURATIONS.map((seconds) => [String(seconds), `After ${duration(seconds)}`]);
-  return select([["", "Never"], ...ends]);
+/**
+ * @param {number} longest In seconds, or Infinity.
+ * @returns {[string, string][]}
+ */
+function endOptions(longest) {
+  /** @type {(seconds: number) => [string, string]} */
+  const option = (seconds) => [String(seconds), `After ${duration(seconds)}`];
+  const shorter = DURATIONS.filter((seconds) => seconds < longest).map(option);
+  return longest === Infinity ? [["", "Never"], ...shorter] : [...shorter, option(longest)];
+}
+
+/** The principals with whom an owner can share: all but itself. */
+function recipientSuggestions() {
+  const [, role] = /:assumed-role\/([^/]+)/.exec(session().arn) ?? [];
+  const labels = () =>
+    pages("strongroom:ListPrincipals", {}, ({ Principals }) =>
+      Principals.filter(({ Type, Name, Arn }) => Arn !== session().arn && !(Type === "role" && Name === role))
+        .map(({ Type, Name }) => `${Type}/${Name}`)
+        .sort((a, b) => a.localeCompare(b)),
+    );
+  return suggestions(labels, (label) => ({ name: label, value: label }));
 }
 
 function principalSuggestions() {

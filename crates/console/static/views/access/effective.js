@@ -14,7 +14,7 @@ import { problem } from "../../ui/problem.js";
 import { pagedTable } from "../../ui/table.js";
 import { removeButton } from "./change.js";
 import { outsiderLabel, readOutsiders, separateOutsiders } from "./outsiders.js";
-import { assetLink, holderLink, levelLabel, permissionText, untilText } from "./permission.js";
+import { assetLink, givenText, holderLink, levelLabel, permissionText, untilText } from "./permission.js";
 
 /** @typedef {{ Principal: string } | { Resource: { Type: AssetType, Name: string }, PrefixOnly: boolean }} Question */
 /** @typedef {{ rows: EffectiveAccess[], notes: string[] }} Findings */
@@ -119,7 +119,8 @@ async function* findings(question, region) {
     const page = await call("strongroom:ListEffectiveAccess", { ...question, ...position }, region);
     rows = rows.concat(page.Access);
     page.Notes.forEach((note) => notes.add(note));
-    if (!outsiders && "Resource" in question && question.Resource.Type === "key") {
+    // An owner may not ask for them, and keeps the notes.
+    if (!outsiders && !page.Owner && "Resource" in question && question.Resource.Type === "key") {
       yield known();
       outsiders = await readOutsiders(page.ResourceArns);
     }
@@ -151,7 +152,9 @@ function entriesOf(all, isOfResource, region) {
 /** Use includes the narrower levels that another route gives. @param {EffectiveAccess[]} rows */
 function accessChips(rows) {
   const hasUse = rows.some(({ Level }) => Level === "use");
-  const shown = rows.filter(({ Level }) => !(hasUse && ["encrypt-only", "sign", "verify"].includes(Level)));
+  const shown = rows.filter(
+    ({ Level }) => !(hasUse && ["encrypt-only", "decrypt-only", "sign", "verify"].includes(Level)),
+  );
   return chips([...new Set(shown.flatMap(accessLabels))]);
 }
 
@@ -180,8 +183,7 @@ function reasons(rows) {
   return lines([
     ...sources.map((source) => [
       permissionText(source),
-      ", given to ",
-      source.Holder,
+      givenText(source),
       untilText(source),
       ". ",
       removeButton(source),

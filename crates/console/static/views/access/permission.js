@@ -1,5 +1,6 @@
 // Presents the permissions that `strongroom allow` gives, and their resources and holders.
 
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
 import { dateTime } from "../../ui/format.js";
@@ -9,13 +10,23 @@ export const LEVELS = {
   key: {
     use: "Use",
     "encrypt-only": "Encrypt only",
+    "decrypt-only": "Decrypt only",
     sign: "Sign",
     verify: "Verify",
     administer: "Administer",
+    share: "Share",
   },
-  secret: { read: "Read", write: "Read and write", list: "Read, and list all names" },
-  parameter: { read: "Read", write: "Read and write", list: "Read, and list all names" },
+  secret: {
+    read: "Read",
+    write: "Read and write",
+    delete: "Delete and restore",
+    list: "Read, and list all names",
+    share: "Share",
+  },
+  parameter: { read: "Read", write: "Read and write", list: "Read, and list all names", share: "Share" },
 };
+/** @type {Record<string, string>} */
+const LIST_ACTIONS = { user: "iam:ListUsers", group: "iam:ListGroups", role: "iam:ListRoles" };
 
 /** @param {{ Type: AssetType, Level: string }} permission */
 export const levelLabel = ({ Type, Level }) => LEVELS[Type][Level] ?? Level;
@@ -35,6 +46,21 @@ export function permissionText(permission) {
 /** @param {HeldPermission} permission */
 export const untilText = ({ Expires }) => Expires !== undefined && [", until ", dateTime(Expires)];
 
+/** A giver that was deleted has only its ID. Earlier versions recorded none. @param {HeldPermission} permission */
+export function giverName({ GivenBy }) {
+  if (GivenBy === "root") return "the root user";
+  return GivenBy && (GivenBy.includes("/") ? GivenBy : `the deleted principal ${GivenBy}`);
+}
+
+/** Returns a phrase such as ", given to user/dave by user/lead". @param {HeldPermission} permission */
+export function givenText(permission) {
+  const giver = giverName(permission);
+  return `, given to ${permission.Holder}${giver ? ` by ${giver}` : ""}`;
+}
+
+/** An owner learns the names of principals, but cannot open their pages. @param {string} type Such as `user`. */
+export const mayBrowse = (type) => may(LIST_ACTIONS[type]);
+
 /**
  * Links to a key, secret, parameter or folder.
  * @param {{ Type: AssetType, Name: string }} resource
@@ -48,5 +74,7 @@ export function assetLink({ Type, Name }, region) {
 /** @param {string} label Such as `user/dave`, or `root`. */
 export function holderLink(label) {
   const [, type, name] = /^(user|group|role)\/([^/]+)$/.exec(label) ?? [];
-  return type ? link(label, href([`${type}s`, name], { tab: type === "group" ? undefined : "access" })) : label;
+  return type && mayBrowse(type)
+    ? link(label, href([`${type}s`, name], { tab: type === "group" ? undefined : "access" }))
+    : label;
 }

@@ -9,7 +9,11 @@ import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
 import { dateTime, humanize } from "../../ui/format.js";
 import { pagedTable } from "../../ui/table.js";
-import { isPrefix, levelLabel } from "./permission.js";
+import { tabs } from "../../ui/tabs.js";
+import { shareButton } from "./change.js";
+import { isOwner } from "./owner.js";
+import { giverName, isPrefix, levelLabel } from "./permission.js";
+import { accessTab, folderAsset } from "./resource.js";
 
 const REQUESTS_MAX = 10;
 
@@ -34,6 +38,7 @@ export function sharedPanel() {
       ["Name", (row) => [link(row.Name, sharedHref(row)), h("small", {}, typeLabel(row))]],
       ["Access", levelLabel],
       ["Given to", (row) => row.Holder],
+      ["Given by", giverName],
       ["Ends", (row) => dateTime(row.Expires)],
     ],
     source: () => onePage(rows),
@@ -46,6 +51,21 @@ export function sharedPanel() {
 /** @param {string} Prefix Such as `shop/*`. */
 export function sharedFolderPage(Prefix) {
   const Type = parameter("type") === "parameter" ? "parameter" : "secret";
+  const description = `The ${Type}s in this folder that you may use.`;
+  const heading = { title: Prefix, parents: homeCrumbs(), description };
+  const [asset, arn] = folderAsset(Type, Prefix);
+  if (!isOwner(asset)) return page(heading, names(Type, Prefix));
+  return page(
+    { ...heading, actions: shareButton(asset) },
+    tabs(["contents", "Contents", () => names(Type, Prefix)], accessTab(asset, arn)),
+  );
+}
+
+/**
+ * @param {AssetType} Type
+ * @param {string} Prefix
+ */
+function names(Type, Prefix) {
   const list = searchableTable({
     label: "Names",
     searchLabel: "Search names",
@@ -55,8 +75,7 @@ export function sharedFolderPage(Prefix) {
     empty: () => emptyState(`No ${Type}s`),
     requestsMax: REQUESTS_MAX,
   });
-  const description = `The ${Type}s in this folder that you may use.`;
-  return page({ title: Prefix, parents: homeCrumbs(), description }, card(list.element));
+  return card(list.element);
 }
 
 /** @param {HeldPermission} permission */

@@ -1,29 +1,47 @@
 // The uses of keys, secrets and parameters in the audit log. A use that could not be read is unknown, never absent.
 
 import { call } from "../../api/client.js";
+import { may } from "../../app/own-access.js";
 import { route } from "../../app/router.js";
 import { DAY_SECONDS, nowSeconds } from "../../ui/format.js";
+import { isPrefix } from "./permission.js";
 
 export const HISTORY_DAYS = 90;
 const PAGES_MAX = 4;
 
+export const historyStart = () => Math.floor(nowSeconds()) - HISTORY_DAYS * DAY_SECONDS;
+
 /**
  * Returns the last time of each use, possibly several times, with the start of the search, the reasons why uses may
  * be missing, and the replicas whose uses are in other Regions.
- * @param {{ Principal?: string, Resource?: string, Outcome?: string }} filter
+ * @param {import("./change.js").Asset} asset
+ * @param {string} [arn] Of a prefix, the beginning that all its ARNs share.
  */
-export async function readUses(filter) {
-  const { region } = route();
-  const input = { ...filter, Summarize: true, StartTime: Math.floor(nowSeconds()) - HISTORY_DAYS * DAY_SECONDS };
+export async function readUses({ Type, Name }, arn) {
+  const [{ region }, StartTime] = [route(), historyStart()];
+  const isStart = isPrefix({ Name });
+  /** @param {string} [Marker] */
+  async function read(Marker) {
+    // An owner may read only the part of the log about its own resources.
+    if (!arn || !may("cloudtrail:LookupEvents")) {
+      return call("strongroom:ListResourceUses", { Resource: { Type, Name }, StartTime, Marker }, region);
+    }
+    const input = { Resource: isStart ? undefined : arn, Outcome: "success", Summarize: true, StartTime, Marker };
+    const page = await call("strongroom:SearchEvents", input, region);
+    return {
+      ...page,
+      Uses: page.Uses?.filter(({ Resource }) => (isStart ? Resource.startsWith(arn) : Resource === arn)),
+    };
+  }
   /** @type {ResourceUse[]} */
   const uses = [];
   /** @type {Set<string>} */
   const gaps = new Set();
   /** @type {string[]} */
   const replicas = [];
-  let [start, Marker] = [input.StartTime, /** @type {string | undefined} */ (undefined)];
+  let [start, Marker] = [StartTime, /** @type {string | undefined} */ (undefined)];
   for (let count = 0; count === 0 || (Marker && count < PAGES_MAX); count++) {
-    const page = await call("strongroom:SearchEvents", { ...input, Marker }, region);
+    const page = await read(Marker);
     if (!page.Uses) gaps.add("A node runs an earlier version, which reports no uses.");
     uses.push(...(page.Uses ?? []));
     replicas.push(...(page.ReplicaArns ?? []));
@@ -34,21 +52,4 @@ export async function readUses(filter) {
   }
   if (Marker) gaps.add("Only the newest events were read. `strongroom access` reads all of them.");
   return { uses, start, gaps: [...gaps], replicas };
-}
-
-/**
- * Compares text with a pattern of a policy, in which `*` and `?` are wildcards.
- * @param {string} pattern
- * @param {string} text
- */
-export function matchesPattern(pattern, text) {
-  // A regular expression could take exponential time for a pattern with many stars.
-  let [at, next, star, resumed] = [0, 0, -1, 0];
-  while (at < text.length) {
-    if (pattern[next] === "*") [star, resumed] = [next++, at];
-    else if (pattern[next] === "?" || pattern[next] === text[at]) [at, next] = [at + 1, next + 1];
-    else if (star >= 0) [at, next] = [++resumed, star + 1];
-    else return false;
-  }
-  return /^\**$/.test(pattern.slice(next));
 }

@@ -12,7 +12,7 @@ import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { loaded } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
-import { asFailedRead } from "../access/change.js";
+import { asFailedRead, orphanLines } from "../access/change.js";
 import { mfaDevices } from "./credentials.js";
 import { deleteIamUser } from "./deletion.js";
 import { clientWarning } from "./kmip.js";
@@ -30,7 +30,7 @@ export function deleteUser(user) {
   /** @param {string[]} devices */
   async function submit(devices) {
     // The message of a refusal says what was done. Other failures cannot.
-    const { Notes } = await call("strongroom:RemovePrincipal", input).catch((error) => {
+    const { Notes, Orphaned = [] } = await call("strongroom:RemovePrincipal", input).catch((error) => {
       dialog.addEventListener("close", reload);
       const remedy = `${name} may have lost its own access, but not its role sessions. Delete it again to finish.`;
       fill(doubt, notice("warning", "The deletion may be incomplete", remedy));
@@ -42,7 +42,8 @@ export function deleteUser(user) {
     dialog.close();
     navigate(href(["users"]));
     // A note can say that some sessions stay valid.
-    if (Notes.length > 0) flash(lines([`Deleted ${name}.`, ...Notes.map(withCode)]), "warning");
+    const warnings = [...Notes.map(withCode), ...orphanLines(Orphaned)];
+    if (warnings.length > 0) flash(lines([`Deleted ${name}.`, ...warnings]), "warning");
     else flash(`Deleted ${name}, and ended its sessions.`);
   }
 

@@ -4,7 +4,7 @@ import { parseArn } from "../../api/arn.js";
 import { isDenied } from "../../api/error.js";
 import { session } from "../../api/worker.js";
 import { KEY_ID, resourceHref } from "../../app/links.js";
-import { isOnlyShared, may, ownAccess, readAccessTo } from "../../app/own-access.js";
+import { isOnlyShared, may, mayOn, permissionsOn, readAccessTo } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link, linkButton } from "../../ui/buttons.js";
 import { chips, copyable, lines, mono, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
@@ -13,7 +13,7 @@ import { lazy } from "../../ui/loading.js";
 import { problem } from "../../ui/problem.js";
 import { tabs } from "../../ui/tabs.js";
 import { shareButton } from "../access/change.js";
-import { accessPanels, mayReviewAccess } from "../access/resource.js";
+import { accessTab } from "../access/resource.js";
 import { homeCrumbs } from "../access/shared.js";
 import { keyActions } from "./actions.js";
 import { activityTab } from "./activity.js";
@@ -29,23 +29,26 @@ import { useTab } from "./use.js";
 
 /** The levels of access that mean something for each key usage. @type {Record<string, string[]>} */
 const USAGE_LEVELS = {
-  ENCRYPT_DECRYPT: ["encrypt-only"],
+  ENCRYPT_DECRYPT: ["encrypt-only", "decrypt-only"],
   SIGN_VERIFY: ["sign", "verify"],
   GENERATE_VERIFY_MAC: ["sign", "verify"],
-  ENCAPSULATE_DECAPSULATE: ["encrypt-only"],
+  ENCAPSULATE_DECAPSULATE: ["encrypt-only", "decrypt-only"],
 };
 
-/** The actions of the buttons in the header, and on the tabs of the policy and the grants. */
+/** The actions of the buttons in the header, and of the tabs and their buttons. */
 const OFFERED_ACTIONS = [
   "CancelKeyDeletion",
   "CreateGrant",
   "DisableKey",
   "EnableKey",
+  "Encrypt",
+  "GetKeyPolicy",
   "ImportKeyMaterial",
   "PutKeyPolicy",
   "ReplicateKey",
   "RevokeGrant",
   "ScheduleKeyDeletion",
+  "Sign",
   "UpdateKeyDescription",
 ].map((name) => `kms:${name}`);
 
@@ -53,14 +56,25 @@ const OFFERED_ACTIONS = [
 export async function keyPage(reference) {
   try {
     const named = await loadKey(reference);
-    const shared = ownAccess().Permissions.filter(({ Pattern }) => Pattern === named.key.Arn);
+    const shared = permissionsOn("key", named.key.Arn);
     const isUser = isOnlyShared("key", named.key.Arn) && shared.every(({ Level }) => Level !== "administer");
     await readAccessTo(named.key.Arn, OFFERED_ACTIONS);
     return isUser ? sharedKeyPage(named.key, shared[0].Name) : describedKeyPage(named);
   } catch (error) {
+    const owned = permissionsOn("key", reference).find(({ Level }) => Level === "share");
+    if (isDenied(error) && owned) return ownedKeyPage(owned);
     if (!isDenied(error) || !KEY_ID.test(reference)) throw error;
     return undescribedKeyPage(reference, error);
   }
+}
+
+/**
+ * @param {Key} key
+ * @param {string} label
+ * @returns {import("../access/change.js").Asset}
+ */
+function assetOf({ Arn, KeyUsage }, label) {
+  return { Type: "key", Name: Arn, label, levels: ["use", ...(USAGE_LEVELS[KeyUsage] ?? []), "administer", "share"] };
 }
 
 /** @param {import("./key.js").NamedKey} named */
@@ -68,9 +82,7 @@ function describedKeyPage(named) {
   const { key, name } = named;
   const isManaged = key.KeyManager === "AWS";
   const isOwn = parseArn(key.Arn)?.account === session().account;
-  const levels = ["use", ...(USAGE_LEVELS[key.KeyUsage] ?? []), "administer"];
-  /** @type {import("../access/change.js").Asset} */
-  const asset = { Type: "key", Name: key.Arn, label: name, levels };
+  const asset = assetOf(key, name);
   const reference = name === key.KeyId ? name : `alias/${name}`;
   const explain = () =>
     may("strongroom:ExplainAccess") && linkButton("Explain a call", href(["explain"], { resource: key.Arn }));
@@ -87,7 +99,7 @@ function describedKeyPage(named) {
     generalConfiguration(key, lazy(lastUsed(key.Arn))),
     tabs(
       ["policy", "Key policy", () => policyTab(key.Arn, key)],
-      isOwn && mayReviewAccess() && ["access", "Access", () => accessPanels(asset, key.Arn, explain())],
+      isOwn && accessTab(asset, key.Arn, explain),
       ["grants", "Grants", () => grantsTab(key.Arn, key)],
       ["activity", "Activity", () => activityTab(key)],
       ["rotation", "Key material and rotations", () => rotationTab(key)],
@@ -105,21 +117,30 @@ function describedKeyPage(named) {
  * @param {string} reference An alias or the ID.
  */
 function sharedKeyPage(key, reference) {
+  const asset = assetOf(key, shortAlias(reference));
   return page(
     {
       title: shortAlias(reference),
       parents: homeCrumbs(),
       badge: stateBadge(key.KeyState),
       description: key.Description,
+      actions: shareButton(asset),
     },
     stateNotice(key),
     generalConfiguration(key),
     tabs(
       ["use", "How to use", () => useTab(key, reference)],
+      accessTab(asset, key.Arn),
       isAsymmetric(key) && ["public-key", "Public key", () => publicKeyTab(key)],
-      ["policy", "Key policy", () => policyTab(key.Arn, key)],
+      mayOn(key.Arn, "kms:GetKeyPolicy") && ["policy", "Key policy", () => policyTab(key.Arn, key)],
     ),
   );
+}
+
+/** An owner who cannot use the key still reviews and removes the access to it. @param {HeldPermission} permission */
+function ownedKeyPage({ Name, Pattern }) {
+  const label = shortAlias(Name);
+  return page({ title: label, parents: homeCrumbs() }, tabs(accessTab({ Type: "key", Name: Pattern, label }, Pattern)));
 }
 
 /**

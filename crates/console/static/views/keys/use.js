@@ -2,6 +2,7 @@
 
 import { FileArgument } from "../../api/cli.js";
 import { call } from "../../api/client.js";
+import { mayOn } from "../../app/own-access.js";
 import { submitButton } from "../../ui/buttons.js";
 import { codeBlock, panel } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
@@ -63,6 +64,7 @@ function algorithms(key) {
 function trial(key) {
   const isSigning = key.KeyUsage === "SIGN_VERIFY";
   if (!isSigning && key.KeyUsage !== "ENCRYPT_DECRYPT") return undefined;
+  if (!mayOn(key.Arn, isSigning ? "kms:Sign" : "kms:Encrypt")) return undefined;
   // An algorithm for digests cannot sign a text.
   const algorithm = select(plainOptions(algorithms(key).filter((name) => !name.includes("_PH_"))));
   const [text, result] = [input({ required: true }), h("div", { role: "status" })];

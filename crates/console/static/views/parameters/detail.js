@@ -1,5 +1,6 @@
 // The page of one parameter.
 
+import { localArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { isDenied, isNotFound } from "../../api/error.js";
 import { pathHref, resourceLink } from "../../app/links.js";
@@ -10,7 +11,8 @@ import { dateTime } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
 import { tabs } from "../../ui/tabs.js";
 import { shareButton } from "../access/change.js";
-import { accessPanels, mayReviewAccess } from "../access/resource.js";
+import { isOwner } from "../access/owner.js";
+import { accessTab } from "../access/resource.js";
 import { homeCrumbs } from "../access/shared.js";
 import { parameterUsage } from "../how-to-use.js";
 import { folderCrumbs, pathOf } from "../secrets/folders.js";
@@ -25,7 +27,7 @@ export async function parameterPage(name) {
   const parents = folderCrumbs(pathOf(name));
   const value = valuePanel("Parameter", () => readParameter(name));
   // Describing one parameter needs the permission to list all of them.
-  if (isOnlyShared("parameter", name)) return page({ title: name, parents: homeCrumbs() }, value, parameterUsage(name));
+  if (isOnlyShared("parameter", name)) return sharedParameterPage(name, value);
   try {
     const parameter = await describeParameter(name);
     await readAccessTo(parameter.ARN, PARAMETER_ACTIONS);
@@ -40,7 +42,7 @@ export async function parameterPage(name) {
       tabs(
         ["tags", "Tags", () => tagsTab(parameter)],
         ["versions", "Versions", () => versionsTab(parameter)],
-        mayReviewAccess() && ["access", "Access", () => accessPanels(asset, parameter.ARN)],
+        accessTab(asset, parameter.ARN),
         ["use", "How to use", () => parameterUsage(parameter.Name)],
       ),
     );
@@ -54,6 +56,25 @@ export async function parameterPage(name) {
     if (!isDenied(error)) throw error;
     return page({ title: name, parents }, problem(error), value, parameterUsage(name));
   }
+}
+
+/**
+ * @param {string} name
+ * @param {Child} value
+ */
+function sharedParameterPage(name, value) {
+  const heading = { title: name, parents: homeCrumbs() };
+  /** @type {import("../access/change.js").Asset} */
+  const asset = { Type: "parameter", Name: name, label: name };
+  if (!isOwner(asset)) return page(heading, value, parameterUsage(name));
+  return page(
+    { ...heading, actions: shareButton(asset) },
+    value,
+    tabs(
+      ["use", "How to use", () => parameterUsage(name)],
+      accessTab(asset, localArn("ssm", `parameter/${pathOf(name)}`)),
+    ),
+  );
 }
 
 /** @param {Parameter} parameter */

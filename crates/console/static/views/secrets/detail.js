@@ -4,29 +4,34 @@ import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { isDenied } from "../../api/error.js";
 import { session } from "../../api/worker.js";
-import { isOnlyShared, readAccessTo } from "../../app/own-access.js";
+import { isOnlyShared, mayOn, permissionsOn, readAccessTo } from "../../app/own-access.js";
 import { codeBlock, copyable, emptyState, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
 import { dateTime, indentJson, utcDate } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
 import { tabs } from "../../ui/tabs.js";
 import { shareButton } from "../access/change.js";
-import { accessPanels, mayReviewAccess } from "../access/resource.js";
+import { isOwner } from "../access/owner.js";
+import { accessTab } from "../access/resource.js";
 import { homeCrumbs } from "../access/shared.js";
 import { secretUsage } from "../how-to-use.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
 import { SECRET_ACTIONS, secretActions } from "./actions.js";
 import { folderCrumbs, pathOf } from "./folders.js";
-import { secretKey } from "./list.js";
 import { rotationTab } from "./rotation.js";
-import { describeSecret, readSecret } from "./secret.js";
+import { DEFAULT_KEY, describeSecret, readSecret, secretKeyLink } from "./secret.js";
 import { valuePanel } from "./value.js";
 import { versionsTab } from "./versions.js";
+
+/** The actions of the tabs, and of the buttons on them. */
+const TAB_ACTIONS = ["GetResourcePolicy", "RotateSecret", "UntagResource", "UpdateSecretVersionStage"].map(
+  (name) => `secretsmanager:${name}`,
+);
 
 /** @param {string} SecretId A name or an ARN. */
 export async function secretPage(SecretId) {
   try {
     const secret = await describeSecret(SecretId);
-    await readAccessTo(secret.ARN, SECRET_ACTIONS);
+    await readAccessTo(secret.ARN, [...SECRET_ACTIONS, ...TAB_ACTIONS]);
     const asset = assetOf(secret);
     return page(
       {
@@ -41,6 +46,12 @@ export async function secretPage(SecretId) {
   } catch (error) {
     // Permission to read a value does not imply permission to describe the secret.
     if (!isDenied(error)) throw error;
+    /** @type {import("../access/change.js").Asset} */
+    const asset = { Type: "secret", Name: SecretId, label: SecretId };
+    // An owner who cannot read the secret still reviews and removes the access to it.
+    if (isOwner(asset) && permissionsOn("secret", SecretId).every(({ Level }) => Level === "share")) {
+      return page({ title: SecretId, parents: homeCrumbs() }, tabs(accessTab(asset)));
+    }
     return page(
       { title: SecretId, parents: folderCrumbs("") },
       problem(error),
@@ -56,7 +67,9 @@ export async function secretPage(SecretId) {
  * @returns {import("../access/change.js").Asset | undefined}
  */
 function assetOf({ ARN, Name }) {
-  return parseArn(ARN)?.account === session().account ? { Type: "secret", Name: ARN, label: Name } : undefined;
+  return parseArn(ARN)?.account === session().account
+    ? { Type: "secret", Name: ARN, secretName: Name, label: Name }
+    : undefined;
 }
 
 /**
@@ -65,6 +78,8 @@ function assetOf({ ARN, Name }) {
  */
 function details(secret, asset) {
   const isShared = isOnlyShared("secret", secret.Name);
+  /** A shared secret has only the tabs that its user can use. @param {string} operation */
+  const offers = (operation) => !isShared || mayOn(secret.ARN, `secretsmanager:${operation}`);
   /** @type {import("../../ui/tabs.js").Tab} */
   const usage = ["use", "How to use", () => secretUsage(asset ? secret.Name : secret.ARN)];
   return [
@@ -78,7 +93,7 @@ function details(secret, asset) {
       { title: "Secret details" },
       properties(
         ["Secret ARN", copyable("ARN", secret.ARN)],
-        ["Encryption key", secretKey(secret)],
+        ["Encryption key", secretKeyLink(secret, secret.KmsKeyId || DEFAULT_KEY)],
         ["Last retrieved (UTC)", utcDate(secret.LastAccessedDate)],
         ["Created", dateTime(secret.CreatedDate)],
         ["Last changed", dateTime(secret.LastChangedDate)],
@@ -88,10 +103,11 @@ function details(secret, asset) {
     tabs(
       isShared && usage,
       ["versions", "Versions", () => versionsTab(secret)],
-      asset && mayReviewAccess() && ["access", "Access", () => accessPanels(asset, secret.ARN)],
-      ["rotation", "Rotation", () => rotationTab(secret)],
-      ["policy", "Resource permissions", () => resourcePolicy(secret.ARN)],
-      ["tags", "Tags", () => tagsTab(secret)],
+      asset && accessTab(asset, secret.ARN),
+      offers("RotateSecret") && ["rotation", "Rotation", () => rotationTab(secret)],
+      offers("GetResourcePolicy") && ["policy", "Resource permissions", () => resourcePolicy(secret.ARN)],
+      // The level Write can add one particular tag, which is too little for the editor.
+      ["tags", "Tags", () => tagsTab(secret, offers("UntagResource"))],
       !isShared && usage,
     ),
   ];
@@ -108,11 +124,14 @@ async function resourcePolicy(SecretId) {
   );
 }
 
-/** @param {Secret} secret */
-function tagsTab({ ARN: SecretId, Tags: tags = [], DeletedDate }) {
+/**
+ * @param {Secret} secret
+ * @param {boolean} isEditable
+ */
+function tagsTab({ ARN: SecretId, Tags: tags = [], DeletedDate }, isEditable) {
   const edit = editTagsButton("secret", tags, {
     add: (Tags) => ({ operation: "secretsmanager:TagResource", input: { SecretId, Tags } }),
     remove: (TagKeys) => ({ operation: "secretsmanager:UntagResource", input: { SecretId, TagKeys } }),
   });
-  return tagsPanel(tags, !DeletedDate && edit);
+  return tagsPanel(tags, !DeletedDate && isEditable && edit);
 }

@@ -12,7 +12,7 @@ import { icon } from "../../ui/icons.js";
 import { problem } from "../../ui/problem.js";
 import { pagedTable } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
-import { folderAccess, mayReviewAccess } from "../access/resource.js";
+import { folderAccess, reviewablePrefixes } from "../access/resource.js";
 import { parameterHref, parameterKey } from "../parameters/parameter.js";
 import { childrenOf, folderCrumbs, merge, parametersIn, secretsIn, TITLE } from "./folders.js";
 import { DEFAULT_KEY, secretHref } from "./secret.js";
@@ -39,10 +39,11 @@ export function rotationBadge({ RotationEnabled, NextRotationDate = Infinity }) 
 
 export function secretList() {
   const folder = query("folder").replace(/[^/]$/, "$&/");
+  const prefixes = folder ? reviewablePrefixes(folder) : [];
   /** @type {import("../../ui/tabs.js").Tab[]} */
   const views = [
     ["contents", "Contents", () => contents(folder)],
-    ["access", "Access", () => folderAccess(folder)],
+    ["access", "Access", () => folderAccess(prefixes)],
   ];
   return page(
     {
@@ -54,7 +55,7 @@ export function secretList() {
         linkButton("Create secret", href(["secrets"], { create: "1", folder }), "primary"),
       ],
     },
-    folder && mayReviewAccess() ? tabs(...views) : contents(folder),
+    prefixes.length > 0 ? tabs(...views) : contents(folder),
   );
 }
 

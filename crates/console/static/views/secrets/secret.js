@@ -3,6 +3,8 @@
 import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { session } from "../../api/worker.js";
+import { keyLink } from "../../app/links.js";
+import { isOnlyShared, may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { InputError } from "../../ui/problem.js";
 
@@ -28,6 +30,15 @@ export async function readSecret(SecretId, VersionId) {
  */
 export function secretHref({ ARN, Name }, ...more) {
   return href(["secrets", parseArn(ARN)?.account === session().account ? Name : ARN, ...more]);
+}
+
+/**
+ * Sharing a secret does not let its user open its key.
+ * @param {Secret} secret
+ * @param {string} key An ID, ARN or alias.
+ */
+export function secretKeyLink({ Name }, key) {
+  return isOnlyShared("secret", Name) && !may("kms:ListKeys") && !isOnlyShared("key", key) ? key : keyLink(key);
 }
 
 /** Returns the ID of the version that has AWSCURRENT, if the secret has a value. @param {Secret} secret */

@@ -1,13 +1,13 @@
 // The versions of a secret, and the return to an earlier one.
 
 import { pages } from "../../api/pages.js";
-import { keyLink } from "../../app/links.js";
+import { mayOn } from "../../app/own-access.js";
 import { rowButton } from "../../ui/buttons.js";
 import { chips, emptyState, lines, mono, note, notice, panel, properties } from "../../ui/content.js";
 import { confirmChange, openDialog } from "../../ui/dialog.js";
 import { dateTime, utcDate } from "../../ui/format.js";
 import { pagedTable, rowActions } from "../../ui/table.js";
-import { checkUnchanged, currentVersion, DEFAULT_KEY, readSecret } from "./secret.js";
+import { checkUnchanged, currentVersion, DEFAULT_KEY, readSecret, secretKeyLink } from "./secret.js";
 import { valuePanel } from "./value.js";
 
 /** @typedef {Responses["secretsmanager:ListSecretVersionIds"]["Versions"][number]} Version */
@@ -33,7 +33,9 @@ export function versionsTab(secret) {
     const value = () => valuePanel("Secret", () => readSecret(secret.ARN, id));
     return rowActions(
       rowButton("View", `version ${id}`, () => openDialog(`Version ${id}`, value)),
-      !VersionStages.includes("AWSCURRENT") && rowButton("Make current", id, () => makeCurrent(secret, version)),
+      !VersionStages.includes("AWSCURRENT") &&
+        mayOn(secret.ARN, "secretsmanager:UpdateSecretVersionStage") &&
+        rowButton("Make current", id, () => makeCurrent(secret, version)),
     );
   }
   const list = pagedTable({
@@ -41,7 +43,7 @@ export function versionsTab(secret) {
     columns: [
       ["Version ID", (version) => mono(version.VersionId)],
       ["Staging labels", (version) => chips(version.VersionStages ?? [])],
-      ["Encryption keys", (version) => lines(keysOf(version).map((key) => keyLink(key)))],
+      ["Encryption keys", (version) => lines(keysOf(version).map((key) => secretKeyLink(secret, key)))],
       ["Created", (version) => dateTime(version.CreatedDate)],
       ["Last retrieved (UTC)", (version) => utcDate(version.LastAccessedDate)],
       ["Actions", (version) => !secret.DeletedDate && actions(version), "shrink"],
