@@ -141,5 +141,5 @@ fn encapsulation_creates_no_key_whose_handle_it_cannot_return() {
     let rv =
         unsafe { C_EncapsulateKey(session, kem, public, start, 2, out, &mut length, null_mut()) };
     assert_eq!(rv, CKR_ARGUMENTS_BAD);
-    assert_eq!(find(session, &template), []);
+    assert!(find(session, &template).is_empty());
 }

@@ -238,7 +238,7 @@ fn session_objects_are_destroyed_on_close_even_after_logout() {
     assert_eq!(unsafe { C_Logout(first) }, CKR_OK);
     assert_eq!(find(second, &template), [object]);
     assert_eq!(unsafe { C_CloseSession(first) }, CKR_OK);
-    assert_eq!(find(second, &template), []);
+    assert!(find(second, &template).is_empty());
 }
 
 #[test]
