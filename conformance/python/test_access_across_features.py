@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from access_world import AWAY, GUEST, HOME, MEMBERS, ROLES, Resource, Use, World
+from access_world import AWAY, BY_PATH, GUEST, HOME, MEMBERS, ROLES, WRITE, Resource, Use, World
 from console_server import Json, running
 from pages import free_ports
 from vault_port import PROVIDERS
@@ -96,13 +96,15 @@ def check_report(findings: Findings, real: dict[tuple[str, str], list[Use]], rol
     reports = [world.me.json(f"report --region {region}") for region in (HOME, AWAY)]
     sections = (report[section] for report in reports for section in ("keys", "secrets", "parameters"))
     entries = {entry["arn"]: entry["access"] for section in sections for entry in section}
-    for resource in world.resources:
+    # The report covers only encrypted parameters.
+    for resource in (resource for resource in world.resources if BY_PATH not in resource.actions):
         rows, service = {row["principal"]: row for row in entries[resource.arn]}, resource.arn.split(":")[2]
         for name in (*MEMBERS, GUEST):
             subject, uses = f"report on {resource.option}, for {name}", real[name, resource.arn]
             row = rows.get(world.arn(name), {"use": [], "conditional": [], "assumable_by": []})
             listed = {f"{service}:{operation}" for operation in row["use"] + row.get("administer", [])}
-            allowed = {use.action for use in uses}
+            # It lists who can read a secret.
+            allowed = {use.action for use in uses} - {WRITE}
             if name == GUEST:
                 # The other account's policies are unknown, so the report may list more.
                 findings.compare(f"{subject} omits", allowed - listed, set())
@@ -127,9 +129,10 @@ def check_revoke(findings: Findings, real: dict[tuple[str, str], list[Use]], rol
         command = f"revoke {name} {resource.option} {'' if resource.kind == 'key' else '--read'}"
         status, _, notes = world.me.attempt(command)
         remains = any(
-            world.succeeding(caller, copy)
+            use.action != WRITE
             for caller in [name, *sorted(roles[name])]
             for copy in [resource, *resource.replicas, *resource.relatives]
+            for use in world.succeeding(caller, copy)
         )
         findings.compare(f"{command} printed {notes!r}, and its status", status, int(remains))
         statuses.add(status)
@@ -157,7 +160,7 @@ def shell(world: World, script: str) -> str:
 def test_the_advice_of_unused_breaks_no_call_of_the_period(new_world: NewWorld, seed: int) -> None:
     world = new_world(seed)
     calls = [(name, resource, use) for name in MEMBERS for resource in world.resources for use in resource.uses]
-    attempted = world.rng.sample(calls, len(calls) // 2)
+    attempted = [*world.rng.sample(calls, len(calls) // 2), world.replicated_write]
     workload = [(name, resource, use) for name, resource, use in attempted if use.call(world.callers[name])]
     findings, scripts = Findings(world), ""
     for region in world.rng.sample([HOME, AWAY], 2):

@@ -6,7 +6,9 @@ import dataclasses
 import functools
 import json
 import random
+import re
 from collections.abc import Callable
+from pathlib import PurePosixPath
 from typing import Any
 
 import hvac
@@ -24,6 +26,7 @@ USERS, ROLES, GROUP = ("user/ann", "user/bob", "user/cat"), ("role/near", "role/
 MEMBERS = USERS + ROLES
 # A user of another account, whose own policy allows everything.
 GUEST = "guest"
+BY_PATH, WRITE = "ssm:GetParametersByPath", "secretsmanager:PutSecretValue"
 CONTEXT = {"app": "shop"}
 TEXT = b"a"
 INPUT = base64.b64encode(TEXT).decode()
@@ -87,7 +90,7 @@ def aws(service: str, action: str, region: str, method: str, **request: object) 
         try:
             response = getattr(caller.client(service, region), method)(**request)
         except ClientError as error:
-            assert "AccessDenied" in error.response["Error"]["Code"], (caller.arn, error)
+            assert re.search("AccessDenied|Replication failed: Access", str(error)), (caller.arn, error)
             return False
         if "Body" in response:
             response["Body"].read()
@@ -103,6 +106,21 @@ def vault(action: str, line: str, body: Json | None = None) -> Use:
         return bool(status == 200)
 
     return Use("vault", action, call)
+
+
+def by_path(name: str) -> Use:
+    """Reads a parameter through any path above it."""
+
+    def is_below(caller: Caller, path: str) -> bool:
+        try:
+            found = caller.client("ssm", HOME).get_parameters_by_path(Path=path, Recursive=True)["Parameters"]
+        except ClientError as error:
+            assert "AccessDenied" in error.response["Error"]["Code"], (caller.arn, error)
+            return False
+        return any(parameter["Name"] == name for parameter in found)
+
+    paths = [str(path) for path in PurePosixPath(name).parents]
+    return Use("ssm", BY_PATH, lambda caller: any(is_below(caller, path) for path in paths))
 
 
 class World:
@@ -263,15 +281,27 @@ class World:
             arn = secrets.create_secret(Name=name, SecretString=value, **settings)["ARN"]
             secret = self._add_secret(name, arn)
             secret.uses.append(vault("secretsmanager:GetSecretValue", f"GET {name.replace('/', '/data/')}"))
+            write = aws("secretsmanager", WRITE, HOME, "put_secret_value", SecretId=arn, SecretString=value)
+            secret.uses += [] if settings else [write]
         far_key = self._add_aes_key("values", self.client("kms", AWAY).create_key()["KeyMetadata"]["Arn"]).arn
         secrets.replicate_secret_to_regions(SecretId=arn, AddReplicaRegions=[{"Region": AWAY, "KmsKeyId": far_key}])
         secret.replicas.append(self._add_secret(name, arn.replace(HOME, AWAY)))
         secret.replicas[0].replicas.append(secret)
+        # It also needs permissions in the replica's Region, so it is no use of one resource.
+        self.replicated_write = (self.rng.choice(MEMBERS), secret, write)
+        for region in (HOME, AWAY):
+            self.me.run(f"allow {self.replicated_write[0]} --secret {name} --write --region {region}")
         for name, settings in [("/shop/managed", {}), ("/shop/token", {"KeyId": key})]:
             self.client("ssm", HOME).put_parameter(Name=name, Value="a", Type="SecureString", **settings)
             read = aws("ssm", "ssm:GetParameter", HOME, "get_parameter", Name=name, WithDecryption=True)
             arn = f"arn:aws:ssm:{HOME}:{self.account.id}:parameter{name}"
             self.resources.append(Resource("parameter", name, arn, [read], ("read", "write")))
+        name, arn = "/site/db/host", f"arn:aws:ssm:{HOME}:{self.account.id}:parameter/site/db/host"
+        self.client("ssm", HOME).put_parameter(Name=name, Value="a", Type="String")
+        read = aws("ssm", "ssm:GetParameter", HOME, "get_parameter", Name=name)
+        self.resources.append(Resource("parameter", name, arn, [read, by_path(name)], ("read", "write")))
+        above = arn.removesuffix(self.rng.choice(["/host", "/db/host"]))
+        self.statements[self.rng.choice(MEMBERS)].append(allow(BY_PATH, Resource=above))
 
     def _add_secret(self, name: str, arn: str) -> Resource:
         action, region = "secretsmanager:GetSecretValue", arn.split(":")[3]
