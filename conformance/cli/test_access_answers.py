@@ -276,7 +276,8 @@ def test_removing_a_user_lists_the_permissions_that_it_gave(me: Workstation) -> 
     me.run("user add erin")
     me.run("key create --alias orders")
     me.run("allow erin --key orders", **settings(me))
-    assert re.search("^inline policy .* erin", me.run("user remove dave --yes").decode(), re.MULTILINE)
+    printed = me.run("user remove dave --yes").decode()
+    assert re.search("^inline policy .* erin", printed, re.MULTILINE) and "`strongroom access NAME`" in printed
 
 
 def test_access_says_that_another_account_has_a_copy(me: Workstation) -> None:

@@ -181,7 +181,12 @@ impl<'o> Owner<'o> {
     ) -> Result<(), Failure> {
         match sharing::restriction(self.call, scope, right, end).await? {
             None => Ok(()),
-            Some((action, name)) => Err(refusal(&format!(
+            Some((action, None)) => Err(refusal(&format!(
+                "One of your own policies restricts {action} on some keys, and {} could move to one of them. \
+                 Ask an administrator to give this permission, or to move that restriction into the key policies.",
+                scope.name
+            ))),
+            Some((action, Some(name))) => Err(refusal(&format!(
                 "A policy restricts your own {action} on {name}, so '{}' on {} lies outside what you may share. \
                  Name single resources that it does not restrict, or ask an administrator.",
                 right.level.as_str(),

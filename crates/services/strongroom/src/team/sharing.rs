@@ -2,8 +2,8 @@
 //! so giving it would weaken a Deny, a boundary or a session policy.
 //!
 //! Conditions on the caller and its connection are judged by the present request, because whoever
-//! receives the permission has rules of their own. Any other restriction counts, also one that would
-//! bind the recipient too.
+//! receives the permission has rules of their own. Any other restriction on the shared resources and
+//! their present keys counts, also one that would bind the recipient too.
 
 use strongroom_aws::strongroom::AssetType;
 use strongroom_base::UnixMillis;
@@ -45,14 +45,14 @@ struct AnyCall<'c> {
     period: [i64; 2],
 }
 
-/// Returns an action of `right` and a name in `scope` for which the caller's access is restricted
-/// at some time before `end`.
+/// Returns an action of `right` for which the caller's access is restricted at some time before `end`,
+/// and the name in `scope` that this affects. A restriction on keys affects all of them.
 pub(super) async fn restriction(
     call: &Call<'_>,
     scope: &Scope,
     right: &Right,
     end: Option<UnixMillis>,
-) -> Result<Option<(&'static str, String)>, Failure> {
+) -> Result<Option<(&'static str, Option<String>)>, Failure> {
     let [now, never] = from_now(call);
     let period = [now, end.map_or(never, |end| now.max(end.seconds() - 1))];
     let requester = Requester::of_call(call)?;
@@ -62,7 +62,7 @@ pub(super) async fn restriction(
         "secretsmanager:forcedeletewithoutrecovery" => Some(one("false")),
         _ => of_request(&requester, key),
     };
-    let restricted = |prefix: &str, actions: &[&'static str], stated: Stated<'_>| {
+    let restricted = |prefix: &str, actions: &[&'static str], stated: Stated<'_>, is_guarded| {
         let context = AnyCall { stated, period };
         let resource = Resource {
             arn: Some(prefix),
@@ -73,6 +73,7 @@ pub(super) async fn restriction(
                 is_restricted(&Case {
                     action,
                     context: &context,
+                    guardrails: if is_guarded { case.guardrails } else { &[] },
                     ..case
                 })
             })
@@ -84,11 +85,12 @@ pub(super) async fn restriction(
         let by_path = right.kind == AssetType::Parameter && !right.on_key.is_empty();
         let actions = Vec::from_iter(right.actions().chain(by_path.then_some(BY_PATH)));
         let prefix = scope.pattern.trim_end_matches(['*', '?']);
-        if let Some(action) = restricted(prefix, &actions, &stated)? {
-            return Ok(Some((action, format!("a part of {}", scope.name))));
+        if let Some(action) = restricted(prefix, &actions, &stated, true)? {
+            return Ok(Some((action, Some(format!("a part of {}", scope.name)))));
         }
     }
-    // The permission names no key, so it follows a secret or parameter to any key.
+    // The permission names no key, so it follows a secret or parameter to any key. That key's policy
+    // and the guardrail then judge the recipient, but the owner's own policies do not.
     let service = scope.pattern.split(':').nth(2).unwrap_or_default();
     let through_service = |key: &str| {
         route_values(call.kms.catalog, Some(service), &call.region, key)
@@ -101,8 +103,8 @@ pub(super) async fn restriction(
         call.region,
         call.caller.account
     );
-    if let Some(action) = restricted(&keys, right.on_key, &through_service)? {
-        return Ok(Some((action, "some keys".to_owned())));
+    if let Some(action) = restricted(&keys, right.on_key, &through_service, false)? {
+        return Ok(Some((action, None)));
     }
     let mut evaluator = Evaluator::new(call, Sight::All)?.during(period);
     // The first resource is then a stand-in.
@@ -113,7 +115,7 @@ pub(super) async fn restriction(
                 .level(&owner, &asset.resource, action, &stated)
                 .await?;
             if level != Level::Always {
-                return Ok(Some((action, asset.name.clone())));
+                return Ok(Some((action, Some(asset.name.clone()))));
             }
         }
     }

@@ -17,6 +17,7 @@ use crate::{Failed, output};
 pub(super) const IAM_REGION: &str = "us-east-1";
 const PAGE_SIZE: u32 = 500;
 
+const GIVEN_WITH_ALLOW: &str = "inline policy strongroom-access";
 const KEY_POLICY: &str = "key policy";
 const USER: &[&str] = &["/requestParameters/userName"];
 const GROUP: &[&str] = &["/requestParameters/groupName"];
@@ -103,13 +104,18 @@ pub(super) fn list(customer: &mut Customer, user: &RemovePrincipalResponse) -> R
         );
     }
     say("Review these, which the user made, and which work until somebody removes them:")?;
+    let has_allowed = found.keys().any(|(what, _)| what == GIVEN_WITH_ALLOW);
     let rows = found
         .into_iter()
         .map(|((what, owner), time)| [what, owner, time]);
-    Ok(output::print(&table(
-        ["WHAT", "OF", "TIME"],
-        &Vec::from_iter(rows),
-    ))?)
+    output::print(&table(["WHAT", "OF", "TIME"], &Vec::from_iter(rows)))?;
+    if has_allowed {
+        say(&format!(
+            "The {GIVEN_WITH_ALLOW} holds everything that `allow` gave its holder. \
+             List that with `strongroom access NAME`, and remove parts with `strongroom revoke`."
+        ))?;
+    }
+    Ok(())
 }
 
 /// Returns what `event` has left, and its owner, unless that was the user called `name`.
