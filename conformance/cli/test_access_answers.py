@@ -361,3 +361,11 @@ def test_unused_spares_the_levels_that_an_owner_gives(me: Workstation) -> None:
     me.run("allow dave --secret shop/* --secret other --write")
     printed = me.run("access dave --unused 90d").decode()
     assert ("--secret other" in printed, "shop/" in printed) == (True, False), printed
+
+
+def test_removing_a_user_names_the_regions_that_it_searched_and_a_command_for_others(me: Workstation) -> None:
+    me.client("ssm", AWAY).put_parameter(Name="host", Value="a", Type="String")
+    give(me, allow("ssm:*"))
+    client(me, "ssm", AWAY).get_parameter(Name="host")
+    [command] = re.findall("cover us-east-1, and .* `strongroom (.*)`", me.run("user remove dave --yes").decode())
+    assert b"GetParameter" in me.run(command.replace("REGION", AWAY))

@@ -41,7 +41,7 @@ VIEWS = {
     "managed-keys": View("managed-keys", "aws/secretsmanager", "kms:ListKeys", "kms:ListAliases"),
     "create-key": View("keys?create", "CloudHSM key store", None, None),
     "key-policy": of_key("keys/{orders}", f"Customer orders and invoices{MARKUP}", "kms:GetKeyPolicy"),
-    "key-access": of_key("keys/{orders}?tab=access", "210987654321", "strongroom:ListAccess"),
+    "key-access": of_key("keys/{orders}?tab=access", "210987654321", "kms:GetKeyPolicy"),
     "key-grants": of_key("keys/{orders}?tab=grants", f"app = orders{MARKUP}", "kms:ListGrants"),
     "key-activity": of_key("keys/{orders}?tab=activity", "user/dave", "cloudtrail:LookupEvents"),
     "key-rotation": of_key("keys/{orders}?tab=rotation", "24 of 25", "kms:GetKeyRotationStatus"),

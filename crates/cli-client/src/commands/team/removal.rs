@@ -19,7 +19,7 @@ use crate::commands::audit::source;
 use crate::confirmation::Confirmation;
 use crate::customer::{Api, Customer};
 use crate::input::identifier;
-use crate::table::table;
+use crate::table::{printable, table};
 use crate::{Failed, output};
 
 /// The beginnings of the actions after which a caller knows a value.
@@ -161,6 +161,12 @@ pub(super) fn person(arguments: &Remove) -> Result<(), Failed> {
 
 /// Lists the values that a person knows, and the access that they gave.
 fn list_legacy(customer: &mut Customer, removed: &RemovePrincipalResponse) -> Result<(), Failed> {
+    let (regions, id) = (Vec::from_iter(texts(&removed.regions)).join(", "), removed.id.as_str());
+    say(&format!(
+        "The following lists cover {regions}, and omit the keys that the user got over KMIP. \
+         For those, or for another Region, run `strongroom audit list --principal {} --region REGION`.",
+        printable(id)
+    ))?;
     let values = list_known_values(customer, removed).map_err(|error| {
         format!("the user is removed, but the secrets to rotate are unknown: {error}")
     });
