@@ -161,7 +161,10 @@ pub(super) fn person(arguments: &Remove) -> Result<(), Failed> {
 
 /// Lists the values that a person knows, and the access that they gave.
 fn list_legacy(customer: &mut Customer, removed: &RemovePrincipalResponse) -> Result<(), Failed> {
-    let (regions, id) = (Vec::from_iter(texts(&removed.regions)).join(", "), removed.id.as_str());
+    let (regions, id) = (
+        Vec::from_iter(texts(&removed.regions)).join(", "),
+        removed.id.as_str(),
+    );
     say(&format!(
         "The following lists cover {regions}, and omit the keys that the user got over KMIP. \
          For those, or for another Region, run `strongroom audit list --principal {} --region REGION`.",
