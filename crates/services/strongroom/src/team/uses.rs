@@ -58,7 +58,7 @@ impl Operation for ListResourceUses {
             // The log of each Region has the uses of its own replica.
             let originals = scope.assets.len();
             let omissions = scope.add_replicas(&iam).await?;
-            let replicas = scope.assets[originals..].iter();
+            let replicas = scope.assets.iter().skip(originals);
             let arns = Vec::from_iter(replicas.map(|replica| replica.resource.arn().to_owned()));
             page.replica_arns = (!arns.is_empty()).then(|| text_list(arns));
             if !omissions.is_empty() {
