@@ -194,6 +194,12 @@ def test_a_listing_has_exactly_the_keys_that_the_caller_may_use(account: Account
     assert named.labels() == ["by-policy"]
     assert named.labels({Attribute.LABEL: b"given"}) == []
 
+    account.kms.create_alias(AliasName="alias/also", TargetKeyId=ids["given"])
+    twice = Program(account, account.ci | {"STRONGROOM_KMS_KEYS": "also,given,given"})
+    assert twice.labels() == ["also", "given"]
+    assert len(twice.labels({Attribute.ID: ids["given"].encode()})) == 1
+    account.kms.delete_alias(AliasName="alias/also")
+
     read = {"Action": ["kms:List*", "kms:DescribeKey", "kms:GetPublicKey"], "Resource": "*"}
     account.iam.put_user_policy(UserName="ci", PolicyName="read", PolicyDocument=policy(read))
     assert Program(account, account.ci).labels() == ["by-policy", "given"]
@@ -335,6 +341,16 @@ def test_a_silent_server_does_not_hang_the_program(account: Account) -> None:
         with fails(Rv.DEVICE_ERROR):
             program.labels()
     assert "timed out" in account.log.read_text()
+
+
+@pytest.mark.long
+def test_a_stuck_credential_process_does_not_hang_the_program(account: Account) -> None:
+    config = account.folder / "config"
+    config.write_text("[profile stuck]\ncredential_process = /bin/sleep 600\n")
+    server = {name: account.ci[name] for name in ("AWS_ENDPOINT_URL", "AWS_REGION")}
+    with fails(Rv.DEVICE_ERROR):
+        Program(account, server | {"AWS_CONFIG_FILE": str(config), "AWS_PROFILE": "stuck"}).labels()
+    assert "did not end within 15 seconds" in account.log.read_text()
 
 
 @pytest.mark.filterwarnings("ignore:.*fork")

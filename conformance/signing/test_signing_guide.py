@@ -23,7 +23,9 @@ new root -x509 -out root.pem
 new issuer -x509 -CA root.pem -CAkey root.key -out issuer.pem
 openssl x509 -req -in release.csr -CA issuer.pem -CAkey issuer.key -out release.crt \
   -extfile <(printf '%s\n' keyUsage=digitalSignature extendedKeyUsage=codeSigning,emailProtection)
+mkdir former; (cd former; new issuer -x509 -out issuer.pem)
 cat release.crt issuer.pem root.pem > chain.pem
+cat release.crt former/issuer.pem issuer.pem root.pem > unsorted.pem
 """
 VERIFIERS = {
     "jarsigner": "keytool -importcert -noprompt -file root.pem -keystore trusted -storepass trusted\n"
@@ -61,21 +63,19 @@ def test_each_program_signs_and_the_audit_log_names_its_user(account: Account, s
     create, ssh, openssl, others, audit = blocks(PAGE)
     write_release(account.folder)
     account.shell.run(create.replace("ECC_NIST_P256", spec), "ssh-keygen -q -t ed25519 -N '' -f id")
-    # Another key of the same user must not be chosen instead.
+    # Neither another key nor another alias of the same user may get in the way.
     account.key("other", spec)
-    account.command("allow ci --key other --sign")
+    account.command("alias create earlier release")
     account.command("key public release --output release.pem")
-    module, key, *ssh_steps = ssh.splitlines()
+    select, module, key, *ssh_steps = ssh.splitlines()
     export, configure_java, *signers = others.splitlines()
-    start = [f"MODULE={hsm.module()}", key]
+    start = [select, f"MODULE={hsm.module()}", key]
     assert module.startswith("MODULE=")
-    # An HSM in the machine's own file would take the slot's place.
-    slot = ONLY_KMS if pathlib.Path("/etc/strongroom/pkcs11.toml").exists() else {}
 
     def signs(name: str, *commands: str) -> None:
         user = account.add_user(name)
         account.command(f"allow {name} --key release --key other --sign")
-        account.shell.run(*start, *commands, **user, **slot)
+        account.shell.run(*start, *commands, **user)
         assert f"user/{name}" in account.signers("release")
 
     signs("ssh", *ssh_steps)
@@ -86,11 +86,28 @@ def test_each_program_signs_and_the_audit_log_names_its_user(account: Account, s
     account.shell.run("openssl dgst -sha256 -verify release.pem -signature SHA256SUMS.sig SHA256SUMS", ISSUE)
     assert [line.split()[0] for line in signers] == list(VERIFIERS)
     for line, (name, verify) in zip(signers, VERIFIERS.items(), strict=True):
-        signs(name, export, configure_java, line)
+        # The slot finds the issuer among namesakes, and the other programs read the file themselves.
+        signs(name, export.replace("chain.pem", "unsorted.pem"), configure_java, line)
         account.shell.run(verify)
     printed = account.shell.run(audit)
     assert all(name in printed for name in ["ssh", "openssl", *VERIFIERS])
     assert not account.signers("other")
+
+
+def test_three_commands_sign_without_any_setting_but_credentials(account: Account) -> None:
+    own = pathlib.Path("/etc/strongroom/pkcs11.toml")
+    if own.exists() and "[[cluster]]" in own.read_text():
+        pytest.skip("this machine has an HSM")
+    account.shell.run(blocks(PAGE)[0], "ssh-keygen -q -t ed25519 -N '' -f id")
+    account.key("another")
+    account.command("allow ci --key another --sign")
+    account.shell.run(
+        "unset STRONGROOM_PKCS11; strongroom key public release | ssh-keygen -i -m PKCS8 -f /dev/stdin > release.pub",
+        f"ssh-keygen -s release.pub -D {hsm.module()} -I dave id.pub",
+        "ssh-keygen -L -f id-cert.pub",
+        **account.ci,
+    )
+    assert account.signers("release") == ["user/ci"]
 
 
 @pytest.mark.parametrize("spec", ["ECC_NIST_P256", "RSA_2048"])

@@ -7,7 +7,9 @@ mod tests;
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Child, Stdio};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::{Env, FileFault, Secret, input, saved};
@@ -24,6 +26,7 @@ pub const CONFIG_FILE: [&str; 2] = ["AWS_CONFIG_FILE", "~/.aws/config"];
 pub const CREDENTIALS_FILE: [&str; 2] = ["AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"];
 const FILE_BYTES_MAX: u64 = 4 << 20;
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
+const PROCESS_POLL_PAUSE: Duration = Duration::from_millis(5);
 const CHAIN_LENGTH_MAX: usize = 32;
 const TOKEN_FILE: &str = "web_identity_token_file";
 /// Ignoring one of these would make the calls as another principal than the AWS CLI does.
@@ -130,7 +133,7 @@ impl Profile {
         let Some(arn) = self.get("role_arn").filter(|_| !ends_chain) else {
             let own = self.endpoint(context.service_id);
             return self
-                .credentials(endpoint.filter(|url| own.as_deref() != Some(url)))
+                .credentials(endpoint.filter(|url| own.as_deref() != Some(url)), context)
                 .map(Identity::Key);
         };
         self.refuse(&["mfa_serial"])?;
@@ -194,7 +197,11 @@ impl Profile {
     }
 
     /// Returns the credentials, for the profile's own endpoint or for `other_endpoint`.
-    fn credentials(&self, other_endpoint: Option<&str>) -> Result<Credentials, Failed> {
+    fn credentials(
+        &self,
+        other_endpoint: Option<&str>,
+        context: &Context<'_>,
+    ) -> Result<Credentials, Failed> {
         let name = &self.name;
         if let Some((access_key_id, secret)) = self
             .get("aws_access_key_id")
@@ -212,13 +219,17 @@ impl Profile {
              aws_secret_access_key, credential_process or role_arn"
             )
         })?;
-        run_process(&line, other_endpoint).map_err(|reason| {
+        run_process(&line, other_endpoint, context.process_time_max).map_err(|reason| {
             format!("the credential_process of the profile {name}: {reason}").into()
         })
     }
 }
 
-fn run_process(line: &str, other_endpoint: Option<&str>) -> Result<Credentials, Failed> {
+fn run_process(
+    line: &str,
+    other_endpoint: Option<&str>,
+    time_max: Option<Duration>,
+) -> Result<Credentials, Failed> {
     let words = platform::split_command_line(line).unwrap_or_default();
     let (program, arguments) = words.split_first().ok_or("a quote is not closed")?;
     let mut command = platform::command(program);
@@ -239,17 +250,18 @@ fn run_process(line: &str, other_endpoint: Option<&str>) -> Result<Credentials, 
     let mut child = command
         .spawn()
         .map_err(|error| format!("cannot run {program}: {error}"))?;
-    let printed = child
-        .stdout
-        .take()
-        .map(|output| saved::read(output, OUTPUT_BYTES_MAX));
+    let output = child.stdout.take().ok_or("it has no output")?;
+    let reader = thread::Builder::new().spawn(|| saved::read(output, OUTPUT_BYTES_MAX))?;
+    if let Some(time_max) = time_max {
+        end_within(&mut child, &reader, time_max)?;
+    }
+    let printed = reader.join().map_err(|_| "its output cannot be read")?;
     let status = child.wait()?;
     if !status.success() {
         return Err(format!("it ended with {status}").into());
     }
-    let output = printed
-        .transpose()?
-        .and_then(|printed| serde_json::from_slice::<ProcessOutput>(printed.expose()).ok())
+    let output = serde_json::from_slice::<ProcessOutput>(printed?.expose())
+        .ok()
         .filter(|output| output.version == 1)
         .ok_or("expected JSON with \"Version\": 1, AccessKeyId and SecretAccessKey")?;
     if let Some(time) = output
@@ -267,6 +279,29 @@ fn run_process(line: &str, other_endpoint: Option<&str>) -> Result<Credentials, 
             .filter(|token| !token.is_empty())
             .map(Secret::new),
     })
+}
+
+/// Waits for `child` and the end of its output, and kills it when the time is up.
+fn end_within<T>(
+    child: &mut Child,
+    reader: &JoinHandle<T>,
+    time_max: Duration,
+) -> Result<(), Failed> {
+    let clock = Env::system().clock;
+    let start = clock.monotonic();
+    while !reader.is_finished() || child.try_wait()?.is_none() {
+        if clock.monotonic().since(start) >= time_max {
+            child.kill()?;
+            child.wait()?;
+            return Err(format!("it did not end within {} seconds", time_max.as_secs()).into());
+        }
+        #[allow(
+            clippy::disallowed_methods,
+            reason = "std cannot wait for a child with a timeout"
+        )]
+        thread::sleep(PROCESS_POLL_PAUSE);
+    }
+    Ok(())
 }
 
 /// Returns the path of [`CONFIG_FILE`] or [`CREDENTIALS_FILE`], unless there is no home folder.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Once;
+use std::time::Duration;
 
 use super::Options;
 use super::github::Job;
@@ -46,6 +47,8 @@ pub struct Context<'a> {
     pub variable: &'a dyn Fn(&str) -> Option<String>,
     /// Returns the login to an endpoint, or else the latest one.
     pub load_login: fn(Option<&str>) -> Result<Option<Login>, Failed>,
+    /// How long a `credential_process` may take. A command waits, because it may ask the user.
+    pub process_time_max: Option<Duration>,
 }
 
 impl Selection {

@@ -26,6 +26,7 @@ pub const PROCESS: Context<'static> = Context {
     service_id: "kms",
     variable: &variable,
     load_login: Login::load,
+    process_time_max: None,
 };
 
 /// Kubernetes sets the last in every container.

@@ -22,6 +22,7 @@ fn find(api: &Options, variable: &dyn Fn(&str) -> Option<String>) -> Result<Sett
         service_id: "kms",
         variable,
         load_login: |_| Ok(None),
+        process_time_max: None,
     };
     Settings::find(api, &context, None)
 }

@@ -16,7 +16,7 @@ use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Instant};
 use strongroom_client::{Endpoint, KmsClient, NotDone, Service, TlsFault, Unreachable};
 use strongroom_credentials::remedies::{CHECK_CLOCKS, explain_request, is_about_time};
-use strongroom_credentials::selection::{Selection, Source};
+use strongroom_credentials::selection::{Context, Selection, Source};
 use strongroom_credentials::settings::{PROCESS, Settings};
 use strongroom_credentials::variables::without_login;
 use strongroom_credentials::{Options, apply_proxy_variables, endpoint_at};
@@ -27,7 +27,8 @@ use crate::error::Rv;
 use crate::sync::lock;
 use crate::{host, log};
 
-/// The time for one call, with its retries and the renewal of a session.
+/// The time for one call, with its retries and the renewal of a session, and for a
+/// `credential_process`.
 const CALL_TIME_MAX: Duration = Duration::from_secs(15);
 const IDLE_CONNECTIONS_MAX: usize = 16;
 /// The server closes a connection that has been idle for five seconds.
@@ -132,14 +133,15 @@ impl Api {
 
     /// Returns the credentials. Runs the chain at the first call, and to replace those `refused`.
     fn caller(&self, refused: Option<&Arc<Caller>>) -> Result<Arc<Caller>, Failure> {
-        let mut current = lock(&self.caller);
-        if let Some(caller) = &*current
-            && !refused.is_some_and(|refused| Arc::ptr_eq(refused, caller))
-        {
-            return Ok(Arc::clone(caller));
+        let is_usable = |caller: &Arc<Caller>| !refused.is_some_and(|it| Arc::ptr_eq(it, caller));
+        if let Some(caller) = lock(&self.caller).clone().filter(is_usable) {
+            return Ok(caller);
         }
-        let caller = Caller::find(&self.url).map_err(Failure::new)?;
-        Ok(Arc::clone(current.insert(Arc::new(caller))))
+        // Without the lock, or each waiting thread would add its time to that of the others.
+        let found = Arc::new(Caller::find(&self.url).map_err(Failure::new)?);
+        let mut current = lock(&self.caller);
+        let caller = current.take().filter(is_usable).unwrap_or(found);
+        Ok(Arc::clone(current.insert(caller)))
     }
 
     fn send(
@@ -233,7 +235,11 @@ impl Api {
 impl Caller {
     fn find(url: &str) -> Result<Self, Cause> {
         apply_proxy_variables();
-        let settings = Settings::find(&Options::default(), &PROCESS, None)?;
+        let context = Context {
+            process_time_max: Some(CALL_TIME_MAX),
+            ..PROCESS
+        };
+        let settings = Settings::find(&Options::default(), &context, None)?;
         if settings.endpoint.as_deref() != Some(url) {
             let url = without_login(url);
             return Err(

@@ -1,11 +1,12 @@
 //! The certificates that stand beside the keys. They come from a file, and belong to a key by its
-//! public key. Nothing here verifies them: that is the task of whoever verifies a signature.
+//! public key. Whether to trust them is for the verifier of a signature to decide.
 
 use std::fmt::Display;
 use std::path::Path;
 
 use cryptoki_sys::CKR_DEVICE_ERROR;
 use strongroom_base::hex;
+use strongroom_crypto::certificate::Certificate as Signed;
 use strongroom_crypto::der::{self, NotDer, Reader};
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
@@ -71,10 +72,13 @@ impl Certificates {
         std::iter::once(own).chain(issuers).collect()
     }
 
+    /// A CA keeps its name when it gets a new key, so the signature decides between namesakes. With
+    /// an algorithm that is not verified here, the order of the file does.
     fn issuer_of(&self, certificate: &Certificate) -> Option<&Certificate> {
-        let mut issuers = self.0.iter();
-        let issuer = issuers.find(|issuer| issuer.subject == certificate.issuer);
-        issuer.filter(|_| certificate.subject != certificate.issuer)
+        let named = || self.0.iter().filter(|it| it.subject == certificate.issuer);
+        let issuer = named().find(|issuer| certificate.is_signed_by(issuer));
+        let issuer = issuer.or_else(|| named().next());
+        issuer.filter(|issuer| issuer.spki != certificate.spki)
     }
 }
 
@@ -104,6 +108,13 @@ impl Certificate {
             subject: next(der::SEQUENCE)?,
             spki: next(der::SEQUENCE)?,
         })
+    }
+
+    fn is_signed_by(&self, issuer: &Self) -> bool {
+        match (Signed::read(&self.value), Signed::read(&issuer.value)) {
+            (Ok(own), Ok(issuer)) => own.is_signed_by(&issuer),
+            _ => false,
+        }
     }
 
     fn attributes(&self, id: &[u8], label: &str, category: u64) -> AttributeSet {

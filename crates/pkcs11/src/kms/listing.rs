@@ -34,13 +34,11 @@ const SPECS: [&str; 8] = [
     "ECC_NIST_EDWARDS25519",
 ];
 
-/// Returns the keys with these names, each once.
+/// Returns the keys with these names. A key appears under each of its aliases that is named.
 pub(super) fn named(api: &Api, names: &[String]) -> Result<Vec<Arc<Key>>> {
-    let mut keys: Vec<Arc<Key>> = Vec::new();
+    let mut keys = Vec::new();
     for name in names {
-        let key = Key::fetch(api, &key::reference(name), label(name))?;
-        let key = key.filter(|key| keys.iter().all(|other| other.id() != key.id()));
-        keys.extend(key);
+        keys.extend(Key::fetch(api, &key::reference(name), label(name))?);
     }
     Ok(keys)
 }
