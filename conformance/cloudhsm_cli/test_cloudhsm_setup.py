@@ -63,13 +63,14 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
 def test_one_command_makes_a_ready_cluster(site: Site) -> None:
     assert "8 to 32" in site.setup(typed="short\n", status=1)
     assert "do not match" in site.setup(typed="one password\nanother password\n", status=1)
+    site.setup("--name", "kms", status=2)
     assert site.clusters() == []
     umask = os.umask(0o077)
     try:
         ready = json.loads(site.setup())["data"]
     finally:
         os.umask(umask)
-    assert pathlib.Path(ready["ca-certificate"]).stat().st_mode & 0o777 == 0o644
+    assert {path.stat().st_mode & 0o777 for path in site.file.parent.iterdir()} == {0o644}
     assert sorted(path.name for path in site.file.parent.iterdir()) == [f"{ready['cluster-id']}.crt", "pkcs11.toml"]
     assert "choose another --name" in site.setup(status=1)
     assert site.clusters() == [("ACTIVE", 2)]

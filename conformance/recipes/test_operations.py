@@ -113,7 +113,7 @@ def test_a_cluster_signs_a_file_and_is_restored(reader: Reader) -> None:
     page = "docs/operations/cloudhsm.md"
     create, users, sign, *later = (reader.step("cloudhsm", text) for text in blocks(page))
     sockets = "$PWD/strongroom-data/hsm"
-    later = [re.sub(r"CLUSTER=cluster-….*", "", step).replace("/run/strongroom/hsm", sockets) for step in later]
+    later = [step.replace("/run/strongroom/hsm", sockets) for step in later]
     sign = re.sub(r"^MODULE=\S+", f"MODULE='{hsm.module()}'", sign).replace("--login", f"-l --pin 'alice:{SECRET}'")
     cipher = f"pkcs11-tool --module '{hsm.module()}' --login --pin '{SECRET}' --id 01 --mechanism AES-ECB"
     restored = "aws cloudhsmv2 describe-clusters --query 'Clusters[?SourceBackupId].ClusterId' --output text"

@@ -1,7 +1,8 @@
 //! Reads input files, and replaces output files atomically.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{Read, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use strongroom_base::durable::Draft;
@@ -13,6 +14,7 @@ const BYTES_MAX: u64 = 256 << 20;
 /// The mode of new files, before the umask applies.
 const DEFAULT_MODE: u32 = 0o666;
 const PRIVATE_MODE: u32 = 0o600;
+const PUBLIC_MODE: u32 = 0o644;
 
 /// Decodes the base64 `text`, or else reads the file at `path`.
 pub(super) fn read_argument(
@@ -58,6 +60,15 @@ pub(super) fn write_private(path: &Path, content: &[u8]) -> Result<(), CommandEr
     write_with_mode(path, PRIVATE_MODE, |file| {
         file.write_all(content)
             .map_err(|error| io_error(path, &error))
+    })
+}
+
+/// Like [`write`], for a file that the programs of other users must read, whatever the umask.
+pub(super) fn write_public(path: &Path, content: &[u8]) -> Result<(), CommandError> {
+    write_with(path, |file| {
+        let written = file.set_permissions(Permissions::from_mode(PUBLIC_MODE));
+        let written = written.and_then(|()| file.write_all(content));
+        written.map_err(|error| io_error(path, &error))
     })
 }
 

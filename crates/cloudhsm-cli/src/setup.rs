@@ -25,17 +25,16 @@ use super::backup::BackupServer;
 use super::configure::{self, NewCluster};
 use super::connection::Connection;
 use super::response::{CommandError, CommandResult, Response};
-use crate::{input, terminal};
+use crate::{files, input, terminal};
 
 const ADMIN: &str = "admin";
 
 #[derive(clap::Args)]
 pub(super) struct Arguments<S: BackupServer> {
     /// The cluster's name in the client's file, and its PKCS#11 token label
-    #[arg(long, default_value = "hsm", value_parser = name)]
+    #[arg(long, default_value = "hsm", value_parser = label)]
     name: String,
-    /// The name of the crypto user. The PIN of `user` is its password; that of another is
-    /// NAME:PASSWORD
+    /// The name of the crypto user, whose PIN is NAME:PASSWORD
     #[arg(long, default_value = "user", value_name = "NAME", value_parser = name)]
     username: String,
     /// The cluster's permanent mode. Ed25519, systemd-cryptenroll and GnuPG need NON_FIPS
@@ -144,7 +143,11 @@ impl<S: BackupServer> Arguments<S> {
         })?;
         let current = log_in(&connection, pending, &passwords.admin)?;
         set_user(&connection, &self.username, &passwords.user)?;
-        configure::replace(path, &new.added_to(path)?)?;
+        let text = new.added_to(path)?;
+        match path.exists() {
+            true => configure::replace(path, &text)?,
+            false => files::write_public(path, text.as_bytes())?,
+        }
         // Last, because a repetition tries the random password first, and a wrong one counts
         // toward the lockout.
         connection.call(&api::ChangePassword {
@@ -210,7 +213,8 @@ fn log_in<'p>(
         }
     }
     Err(CommandError::new(
-        "The admin has another password: give the one of the earlier attempt",
+        "The admin has another password: give the one of the earlier attempt. If that set none, somebody else has activated \
+         the cluster on a server older than this command: delete its HSMs and the cluster, and upgrade the server",
     ))
 }
 
@@ -269,6 +273,13 @@ fn name(text: &str) -> Result<String, String> {
         false => Err(format!(
             "expected 1 to {USER_NAME_LENGTH_MAX} letters, digits, underscores or hyphens"
         )),
+    }
+}
+
+fn label(text: &str) -> Result<String, String> {
+    match name(text)? {
+        name if name == "kms" => Err("that is the label of the KMS slot".to_owned()),
+        name => Ok(name),
     }
 }
 

@@ -1,8 +1,6 @@
 //! The steps of `setup` that call the CloudHSM API.
 
-use std::fs::{self, Permissions};
-use std::io::Write;
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -144,7 +142,7 @@ impl Server {
             let chain = certificates::issue(id, hsm_certificate.as_str(), pending.password());
             let chain = chain.map_err(failed)?;
             // First, because the API does not return it.
-            publish(ca, &chain.ca)?;
+            files::write_public(ca, chain.ca.as_bytes())?;
             let request = InitializeClusterRequest {
                 cluster_id: id.into(),
                 signed_cert: chain.cluster.into(),
@@ -189,6 +187,7 @@ impl Server {
                 output::note(&format!("Waiting for the server's operator: {text}"));
                 shown = message;
             }
+            #[allow(clippy::disallowed_methods, reason = "the API can only be polled")]
             std::thread::sleep(POLL_PAUSE);
         }
         Err(CommandError::new(
@@ -228,16 +227,6 @@ impl Server {
         let output = self.0.call(&Asked::of(operation), &input).map_err(failed)?;
         shape::decode(output.to_string().as_bytes()).map_err(|_| failed(unexpected()))
     }
-}
-
-/// Writes a file for every user, whatever the umask: a program that cannot read the CA of one
-/// cluster cannot use the others either.
-fn publish(path: &Path, text: &str) -> Result<(), CommandError> {
-    files::write_with(path, |file| {
-        let written = file.set_permissions(Permissions::from_mode(0o644));
-        let written = written.and_then(|()| file.write_all(text.as_bytes()));
-        written.map_err(|error| files::io_error(path, &error))
-    })
 }
 
 fn hsms(cluster: &Cluster) -> impl Iterator<Item = &Hsm> {
