@@ -15,7 +15,7 @@ from authorities import policy
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding, utils
 from cryptoki import OFFICER, USER, Application, Buffer, CryptokiError, Rv, Session, fails, mechanism, structure
-from kms_slot import Account, Program
+from kms_slot import ONLY_KMS, Account, Program
 from moved_clock import MovedClock
 from pages import free_ports
 from pkcs11 import MGF, Attribute, Mechanism, ObjectClass
@@ -410,3 +410,15 @@ def test_a_missing_server_or_certificate_file_is_explained(account: Account) -> 
     with fails(Rv.DEVICE_ERROR):
         program.find({Attribute.CLASS: ObjectClass.CERTIFICATE})
     assert "STRONGROOM_KMS_CERTIFICATES: /nonexistent/chain.pem" in account.log.read_text()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can change its group")
+def test_a_privileged_program_takes_no_credentials_from_its_environment(account: Account) -> None:
+    def slots(*prefix: str) -> str:
+        command = [*prefix, "pkcs11-tool", "--module", MODULE, "--list-slots"]
+        environment = os.environ | ONLY_KMS | account.ci
+        return subprocess.run(command, env=environment, capture_output=True, text=True, check=False).stdout
+
+    assert "KMS keys" in slots()
+    # The kernel treats an effective group other than the real one like a set-group-ID start.
+    assert slots("setpriv", "--egid", "65534", "--keep-groups").strip() == "Available slots:"
