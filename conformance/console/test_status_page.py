@@ -17,6 +17,7 @@ from journal_site import Site, journal, wait
 from nodes import ACCOUNT, Node, credentials_in
 from pages import ROOT, free_ports
 from playwright.sync_api import Browser, expect
+from second_site import serving
 from standbys import create_standby
 
 # The parts that change from one second to the next.
@@ -88,6 +89,24 @@ def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
         eventually(lambda: status_text(one) == status_text(two))
         expect(one.rows("Nodes").filter(has_text="Unreachable").locator("strong")).to_have_text([broken.name])
         expect(one.rows("Conditions").filter(has_text="node_unreachable")).to_contain_text("node remove")
+
+
+@pytest.mark.long
+def test_a_serving_standby_shows_whether_it_answers(browser: Browser, site: Site) -> None:
+    main = site.begin(site.single("a"))
+    standby = serving(site)
+    address = f"127.0.0.1:{standby.metrics_port}"
+    main.stop()
+    add_console(main, standby_metrics=[f"http://{address}/metrics"]).start()
+    with console_of(browser, main) as console:
+        console.sign_in(site.root)
+        console.open("status")
+        expect(console.rows("Nodes").filter(has_text=address)).to_contain_text("Serving reads")
+        (site.files()[-1].with_stem(f"{999:012}")).write_text("not a journal file")
+        standby.reports("standby_stale")
+        console.open("status")
+        expect(console.rows("Nodes").filter(has_text=address)).to_contain_text("Stale")
+        expect(console.rows("Conditions").filter(has_text="standby_stale")).to_contain_text(address)
 
 
 @pytest.mark.long

@@ -10,7 +10,7 @@ pub(crate) mod file;
 pub(crate) mod follower;
 pub(crate) mod live;
 pub(crate) mod numbering;
-mod pulse;
+pub(crate) mod pulse;
 pub(crate) mod relocation;
 pub(crate) mod replayed;
 pub(crate) mod restoring;

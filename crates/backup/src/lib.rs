@@ -17,6 +17,7 @@ mod origin;
 mod reading;
 pub mod schedule;
 mod service;
+pub mod serving;
 pub mod takeover;
 mod writer;
 

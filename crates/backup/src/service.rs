@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 
 use strongroom_audit::Record;
-use strongroom_base::Env;
+use strongroom_base::{Env, Secret};
 use strongroom_core::audit::log::AuditLog;
 use strongroom_core::catalog::Catalog;
 use strongroom_core::catalog::Task;
@@ -12,6 +12,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::key_process::KeyProcess;
 use strongroom_core::kms::{Kms, Machine};
 use strongroom_core::restriction::Restriction;
+use strongroom_core::storage::following::{Following, ServingOptions};
 use strongroom_core::storage::journal::Journal;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::{domain, runner};
@@ -26,6 +27,7 @@ use crate::journal::status::Report;
 use crate::link::SnapshotRequest;
 use crate::schedule::status::Rounds;
 use crate::schedule::{Schedule, Target};
+use crate::serving::Serving;
 
 /// The server, as this crate sees it. Errors are texts for the operator.
 pub trait Host: Send + Sync {
@@ -34,6 +36,15 @@ pub trait Host: Send + Sync {
 
     /// As [`Self::records`], but also while they are being opened or closed.
     fn last_records(&self) -> Option<Arc<Kms>>;
+
+    /// Returns the records from which a serving standby answers.
+    fn reads(&self) -> Option<Arc<Kms>>;
+
+    /// Opens those records, or updates what they derive from the store and the seal.
+    fn open_reads(&self) -> Task<'_, Result<(), String>>;
+
+    /// Returns whether the server is a standby, serving or not.
+    fn is_standby(&self) -> bool;
 
     /// Returns whether `restriction` applies.
     fn is(&self, restriction: Restriction) -> bool;
@@ -76,6 +87,8 @@ pub struct Backups {
     pub(crate) rounds: Rounds,
     pub(crate) snapshots: Arc<SnapshotRequest>,
     pub(crate) standby: OnceLock<Arc<Standby>>,
+    /// Present if the server started as a standby that serves.
+    pub(crate) serving: Option<Arc<Serving>>,
     /// Held from a comparison until its result has been acted on.
     pub(crate) deciding: tokio::sync::Mutex<()>,
     /// See [`identity::home`].
@@ -86,9 +99,15 @@ pub struct Backups {
 
 impl Backups {
     /// Nothing runs until [`Self::start`].
-    pub fn new(site: Site, schedule: Option<Schedule>, journal: Option<Arc<Journal>>) -> Self {
+    pub fn new(
+        site: Site,
+        schedule: Option<Schedule>,
+        journal: Option<Arc<Journal>>,
+        serving: Option<ServingOptions>,
+    ) -> Self {
         crate::takeover::remove_copies(&site.data);
         Self {
+            serving: serving.map(|options| Arc::new(Serving::new(&site, options))),
             home: site
                 .machine
                 .as_ref()
@@ -113,6 +132,9 @@ impl Backups {
             }
         }
         spawn(self.standby_worker());
+        spawn(self.serving_worker());
+        spawn(self.report_writer());
+        spawn(self.report_reader());
         spawn(self.journal_worker());
         spawn(self.schedule_worker());
         spawn(self.probe_worker());
@@ -127,6 +149,10 @@ impl Backups {
         findings.extend(self.branch_health());
         findings.extend(self.fork_health());
         findings.extend(self.sharing_health());
+        findings.extend(self.standbys_health());
+        if let Some(serving) = self.serving.as_ref().filter(|_| self.is_unsealed_standby()) {
+            findings.extend(serving.findings());
+        }
         let report = self.report();
         findings.extend(
             report
@@ -137,6 +163,11 @@ impl Backups {
                 .cloned(),
         );
         findings
+    }
+
+    /// Returns the state that calls share with the follower, if the server started as a serving standby.
+    pub fn following(&self) -> Option<&Arc<Following>> {
+        Some(&self.serving.as_ref()?.following)
     }
 
     /// Returns the target, if the server has a journal.
@@ -179,7 +210,7 @@ impl Backups {
     }
 
     pub(crate) fn is_standby(&self) -> bool {
-        self.host().is_ok_and(|host| host.is(Restriction::Standby))
+        self.host().is_ok_and(|host| host.is_standby())
     }
 
     pub(crate) fn is_unsealed_standby(&self) -> bool {
@@ -199,9 +230,14 @@ impl Site {
         self.unlock(&self.engine).await
     }
 
+    /// Returns the key under which stores are measured.
+    pub(crate) async fn root_key(&self) -> Result<Secret<[u8; 32]>, Failure> {
+        Ok(self.key_process.call(&GetStoreKeys {}).await?.anchor)
+    }
+
     /// Returns the root of `engine`, which from then on checks the root of each replay.
     pub(crate) async fn measure(&self, engine: &Arc<dyn Engine>) -> Result<[u8; 32], Failure> {
-        let key = self.key_process.call(&GetStoreKeys {}).await?.anchor;
+        let key = self.root_key().await?;
         let engine = Arc::clone(engine);
         let measured = tokio::task::spawn_blocking(move || engine.measure(&key)).await;
         Ok(measured.unwrap_or(Err(StoreError::Closed))?.root.to_bytes())

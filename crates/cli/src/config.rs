@@ -75,6 +75,8 @@ pub(crate) struct Config {
     pub(crate) delivery: Option<Configured>,
     /// The backups that the server makes by itself; none without it.
     pub(crate) backup: Option<backup_schedule::Configured>,
+    /// Whether the server answers calls while it is a standby.
+    pub(crate) standby: Option<crate::serving_standby::Configured>,
     /// How often accounts may call, and how much they may have; without it only IAM has quotas, AWS's own.
     pub(crate) quotas: Option<quotas::Written>,
     /// Where HSMs for applications are reached.

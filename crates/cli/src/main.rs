@@ -36,6 +36,7 @@ mod s3_process;
 mod secret_source;
 mod seed;
 mod server;
+mod serving_standby;
 mod share_texts;
 mod sign_in;
 mod supervision;

@@ -236,7 +236,7 @@ pub(crate) async fn run(
     };
     // During the first attempt to unseal, connections wait in the backlog instead of failing.
     let has_tried =
-        || !unseals_itself || service.kms().is_some() || service.sealed_because().is_some();
+        || !unseals_itself || service.answering().is_some() || service.sealed_because().is_some();
     tokio::select! {
         () = wait_briefly(has_tried) => {}
         () = &mut stop => {

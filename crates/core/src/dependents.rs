@@ -9,6 +9,7 @@ pub mod used_keys;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use strongroom_aws::text::SILENT_STANDBY;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::Table;
 
@@ -126,6 +127,11 @@ pub async fn find(
             if let Some(dependents) = search.found.get_mut(&key.arn) {
                 dependents.gaps.extend(search.gaps.iter().cloned());
             }
+        }
+    }
+    if !matches!(kms.may_lack_use(None), Ok(false)) {
+        for dependents in found.values_mut() {
+            dependents.gaps.insert(SILENT_STANDBY.to_owned());
         }
     }
     Ok(found)

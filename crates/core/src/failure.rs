@@ -72,6 +72,8 @@ pub enum Cause {
     Restricted(Restriction),
     /// The account has used its share of a nearly full etcd, so nothing was changed.
     SpaceShare,
+    /// A standby has the key's material only as an intent of the journal.
+    UnconfirmedKey,
 }
 
 impl Failure {
@@ -162,6 +164,7 @@ impl Cause {
             Self::Audit | Self::Record(_) => internal(text::AUDIT_UNAVAILABLE),
             Self::Restricted(restriction) => internal(restriction.client_message()),
             Self::SpaceShare => internal(text::SPACE_SHARE_USED),
+            Self::UnconfirmedKey => internal(text::UNCONFIRMED_KEY),
             Self::SilentNode => internal(text::SILENT_NODE),
             Self::Log(_) => internal(text::AUDIT_UNREADABLE),
         }
@@ -212,6 +215,7 @@ impl fmt::Display for Cause {
                 other.name()
             ),
             Self::Backlog => out.write_str("too many calls of the account are waiting; try again"),
+            Self::UnconfirmedKey => out.write_str("the main site has not confirmed a key"),
             Self::SilentNode => out.write_str("another node did not answer"),
             Self::Contention => {
                 out.write_str("the request conflicted with a concurrent change; try again")

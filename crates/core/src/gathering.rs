@@ -12,7 +12,7 @@ use strongroom_aws::text;
 
 pub use earlier_uses::begin_use_recovery;
 pub use metrics::{samples, series};
-pub use uses::{access_key_use, key_use, known_use};
+pub use uses::{access_key_use, check_standbys, key_use, known_use};
 
 use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;

@@ -27,6 +27,7 @@ use crate::metrics::Metrics;
 use crate::nodes::Message;
 use crate::operation::Op;
 use crate::state::{AccountRule, State, hold};
+use crate::storage::following::ServingOptions;
 use crate::storage::journal::Journal;
 use crate::storage::records::Strictness;
 use crate::storage::timers::Timers;
@@ -42,6 +43,7 @@ pub mod deletion_grace;
 mod hooks;
 pub mod provider_keys;
 mod rotation_functions;
+pub mod standbys;
 mod watcher;
 mod webhooks;
 mod xks_endpoints;
@@ -103,6 +105,8 @@ pub struct Settings {
     pub enforces_fips_mode: bool,
     /// The backup journal, if one is configured.
     pub journal: Option<Arc<Journal>>,
+    /// Present if the server answers calls while it is a standby.
+    pub serving_standby: Option<ServingOptions>,
     /// Absent on a development server, whose data folder may be copied freely.
     pub machine: Option<Machine>,
     /// What a development server does otherwise; production has none.
@@ -138,6 +142,7 @@ impl Settings {
             tokens: Arc::default(),
             enforces_fips_mode: false,
             journal: None,
+            serving_standby: None,
             machine: None,
             development: None,
         }

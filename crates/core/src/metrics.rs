@@ -70,7 +70,7 @@ pub enum Rejection {
     Unauthenticated,
     /// The domain is sealed.
     Sealed,
-    /// The node has no lease, or is being removed.
+    /// The node has no lease or is being removed, or the standby is stale.
     NoLease,
     /// It is a change, and the cluster has no leader.
     NoLeader,

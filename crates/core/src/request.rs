@@ -5,6 +5,7 @@ mod attempts;
 mod measurements;
 pub mod nested;
 mod scheduling;
+pub mod standby;
 
 use std::hash::Hash;
 use std::pin::{Pin, pin};
@@ -67,14 +68,10 @@ pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
 async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<Vec<u8>, Failure> {
     let arrived = Instant::now();
     let _running = call.kms.nodes().map(|nodes| nodes.count_call());
-    let result = match (admit(call), needs_turn) {
-        (Ok(()), true) => match scheduling::start(call).await {
-            Ok(_) if call.kms.records.is(Restriction::Sealed) => Err(Restriction::Sealed.into()),
-            Ok(_place) => run(call).await,
-            Err(throttled) => Err(throttled.into()),
-        },
-        (Ok(()), false) => run(call).await,
-        (Err(failure), _) => Err(failure),
+    let result = match call.kms.records.following() {
+        // Boxed, so that it does not enlarge the future of every call.
+        Some(following) => Box::pin(standby::run(call, following, run, needs_turn)).await,
+        None => admit_and_run(call, run, needs_turn).await,
     };
     // No key or plaintext leaves after `seal --hold`. A change that was made is still reported.
     let result = match call.kms.records.is(Restriction::Sealed)
@@ -102,8 +99,23 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
     hide(call, arrived).await;
     let took = arrived.elapsed();
     count(call, CallResult::from(&result), took);
-    measurements::note(call, result.as_ref().err(), took);
+    // A standby stores no samples.
+    if call.kms.records.following().is_none() {
+        measurements::note(call, result.as_ref().err(), took);
+    }
     result
+}
+
+async fn admit_and_run(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<Vec<u8>, Failure> {
+    match (admit(call), needs_turn) {
+        (Ok(()), true) => match scheduling::start(call).await {
+            Ok(_) if call.kms.records.is(Restriction::Sealed) => Err(Restriction::Sealed.into()),
+            Ok(_place) => run(call).await,
+            Err(throttled) => Err(throttled.into()),
+        },
+        (Ok(()), false) => run(call).await,
+        (Err(failure), _) => Err(failure),
+    }
 }
 
 /// A repeated revocation changes nothing, but vouches for the first one, which may still await its copy.
@@ -235,10 +247,15 @@ pub async fn run<O: Operation>(call: &Call<'_>, input: &O::Input) -> Result<O::O
     loop {
         // Each attempt is authorized again, because the policies may have changed too.
         let failure = match authorize::<O>(call, input, &targets) {
-            Ok(request) => match O::run(request).await {
-                Ok(output) => return Ok(output),
-                Err(failure) => failure,
-            },
+            Ok(request) => {
+                if call.kms.records.following().is_some() {
+                    standby::check_keys(call, &mut request.keys())?;
+                }
+                match O::run(request).await {
+                    Ok(output) => return Ok(output),
+                    Err(failure) => failure,
+                }
+            }
             Err(failure) => failure,
         };
         attempts.retry(failure).await?;
@@ -318,7 +335,9 @@ fn note_use(call: &Call<'_>, time: UnixMillis) {
     };
     call.with_touched_keys(|keys| {
         call.kms.last_uses.note(&call.caller.account, used, keys);
-        series::note_request(&call.kms.measurements, operation, keys, time);
+        if call.kms.records.following().is_none() {
+            series::note_request(&call.kms.measurements, operation, keys, time);
+        }
     });
 }
 

@@ -30,6 +30,10 @@ pub enum Restriction {
     Anchor,
     /// The server only follows a journal.
     Standby,
+    /// The server follows a journal, and answers the calls that change nothing.
+    ReadOnly,
+    /// It does so, but its answers could be older than its settings allow.
+    Stale,
     /// The key process does not answer.
     KeyProcess,
     /// The audit log cannot be written.
@@ -86,11 +90,12 @@ impl Activity {
     pub const fn forbidden_by(self) -> &'static [Restriction] {
         use Restriction::*;
         match self {
-            Self::Serve => &[Sealed, Standby, Cluster, Behind],
+            Self::Serve => &[Sealed, Standby, Stale, Cluster, Behind],
             Self::BeReady => &[
                 Sealed,
                 Anchor,
                 Standby,
+                Stale,
                 KeyProcess,
                 AuditLog,
                 Certificate,
@@ -98,15 +103,26 @@ impl Activity {
                 Superseded,
                 Behind,
             ],
-            Self::Change => &[Sealed, Standby, Superseded, Behind],
-            Self::AddMaterial => &[Sealed, Standby, Superseded, Behind, Forked, JournalRequired],
-            Self::Lead => &[
-                Sealed, Standby, Superseded, Behind, Forked, Restored, Follower,
+            Self::Change => &[Sealed, Standby, ReadOnly, Superseded, Behind],
+            Self::AddMaterial => &[
+                Sealed,
+                Standby,
+                ReadOnly,
+                Superseded,
+                Behind,
+                Forked,
+                JournalRequired,
             ],
-            Self::RunSchedules => &[Sealed, Standby, Superseded, Behind, Forked, Restored],
+            Self::Lead => &[
+                Sealed, Standby, ReadOnly, Superseded, Behind, Forked, Restored, Follower,
+            ],
+            Self::RunSchedules => &[
+                Sealed, Standby, ReadOnly, Superseded, Behind, Forked, Restored,
+            ],
             Self::Destroy => &[
                 Sealed,
                 Standby,
+                ReadOnly,
                 Cluster,
                 Superseded,
                 Behind,
@@ -126,6 +142,8 @@ impl Restriction {
             Self::Sealed => "sealed",
             Self::Anchor => "anchor",
             Self::Standby => "standby",
+            Self::ReadOnly => "read_only",
+            Self::Stale => "stale",
             Self::KeyProcess => "key_process",
             Self::AuditLog => "audit_log",
             Self::Certificate => "certificate",
@@ -145,6 +163,8 @@ impl Restriction {
     pub fn client_message(self) -> &'static str {
         match self {
             Self::Sealed | Self::Anchor | Self::Standby => text::SEALED,
+            Self::ReadOnly => text::READ_ONLY,
+            Self::Stale => text::STALE,
             Self::KeyProcess => text::KEY_PROCESS_UNAVAILABLE,
             Self::AuditLog => text::AUDIT_UNAVAILABLE,
             Self::Certificate | Self::Cluster | Self::Follower => text::NO_LEASE,

@@ -140,7 +140,10 @@ impl State {
     /// Returns permission to make changes, which a single server and the leader of a cluster have.
     /// Hold it from before the records are read until the commit, and no longer.
     pub fn lead(&self) -> Option<Lead> {
-        self.nodes().map_or(Some(Lead::ALONE), |nodes| nodes.lead())
+        match self.nodes() {
+            Some(nodes) => nodes.lead(),
+            None => self.records.following().is_none().then_some(Lead::ALONE),
+        }
     }
 
     /// As [`Self::lead`], for a call that another node forwarded. Returns `None` unless this node

@@ -3,6 +3,7 @@
 pub mod buckets;
 pub(crate) mod cache;
 pub mod entities;
+pub mod following;
 pub mod journal;
 pub mod key;
 pub mod managed_keys;

@@ -22,7 +22,7 @@ use crate::gathering::earlier_uses;
 use crate::keys::life_cycle::end_of_window;
 use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
-use crate::kms::Kms;
+use crate::kms::{Kms, provider_keys};
 use crate::restriction::Activity;
 use crate::runner::{self, Next, Routine};
 use crate::storage::key::{Key, KeyName};
@@ -66,6 +66,17 @@ pub async fn start_jobs(kms: &Arc<Kms>) {
             }
             (Work::Scheduled(..), _) => {}
         }
+    }
+}
+
+/// Starts the only job that a serving standby needs: it fetches the keys of identity providers.
+pub async fn start_standby_jobs(kms: &Arc<Kms>) {
+    for job in kms
+        .catalog
+        .jobs()
+        .filter(|job| job.name == provider_keys::JOB)
+    {
+        run_job(Arc::downgrade(kms), job).await;
     }
 }
 

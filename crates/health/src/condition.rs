@@ -118,6 +118,8 @@ conditions! {
     JournalFailing "journal_failing" Critical "Changes are not copied to the backup journal.";
     JournalInactive "journal_inactive" Warning "The backup journal waits for an upgrade to be finalized.";
     StandbyBehind "standby_behind" Critical "The standby does not receive the main server's changes.";
+    StandbyStale "standby_stale" Critical "The standby may lack revocations, so it refuses calls.";
+    StandbySilent "standby_silent" Warning "A standby does not report its uses of keys, so last uses are unknown.";
     HistoryForked "history_forked" Critical "Another copy of this server has its own history, so a recovery can lack keys.";
     StoreBehind "store_behind" Critical "The store lacks changes of its backup journal, so calls are refused.";
     StoreForked "store_forked" Critical "The store and its backup journal have different changes, so new key material is refused.";

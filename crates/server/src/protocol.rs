@@ -207,7 +207,7 @@ impl Parsed<'_> {
 /// Answers a request.
 pub async fn answer(server: &Server, request: Request) -> Reply {
     let request_id = uuid(&*server.env.random);
-    let kms = server.kms();
+    let kms = server.answering();
     if let Channel::Service(principal) = &request.peer.channel
         && **principal == *s3::PRINCIPAL
         && request.uri.path().starts_with(messages::PREFIX)
@@ -260,7 +260,8 @@ async fn answer_gateway(
     request: &Request,
     request_id: String,
 ) -> Reply {
-    let refuse = |text| messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text));
+    let refuse =
+        |text: &str| messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text));
     let (status, body) = match kms {
         _ if request.uri.path() == LoadedFiles::PATH => {
             record_report(&request.body, |it| server.gateway_health.record_files(it))
@@ -268,6 +269,9 @@ async fn answer_gateway(
         _ if request.uri.path() == StoreFault::PATH => record_report(&request.body, |it| {
             server.gateway_health.record_store_fault(it)
         }),
+        Some(kms) if let Some(following) = kms.records.following() => {
+            refuse(&text::for_main_site(&following.options.main_site))
+        }
         Some(kms) if !kms.is_current() => refuse(text::NO_LEASE),
         Some(kms)
             if let Err(restriction) = kms.records.check(Activity::Serve)
@@ -477,7 +481,7 @@ impl Unanswered {
 /// Returns what a request counts as that gets status 503 with `message`.
 fn rejection_for(message: &str) -> Rejection {
     match message {
-        text::NO_LEASE => Rejection::NoLease,
+        text::NO_LEASE | text::STALE => Rejection::NoLease,
         text::NO_LEADER => Rejection::NoLeader,
         _ => Rejection::Sealed,
     }
@@ -553,10 +557,10 @@ async fn answer_open(
     if let Some(nodes) = kms.nodes().filter(|_| !op.audit.is_read_only()) {
         Box::pin(forwarding::settle(nodes, op)).await;
     }
-    if answered.is_ok() && call.source.via.is_some() {
+    let may_store = answered.is_ok() && kms.records.following().is_none();
+    if may_store && call.source.via.is_some() {
         strongroom_service_s3::dependents::remember_key_of(&call).await;
-    } else if answered.is_ok()
-        && let Some(used) = strongroom_service_strongroom::clients::used_key(&call)
+    } else if may_store && let Some(used) = strongroom_service_strongroom::clients::used_key(&call)
     {
         used.remember(kms).await;
     }
@@ -865,6 +869,11 @@ fn in_query(service: &AwsService, unanswered: &Unanswered) -> QueryError {
         if refusal.exception == KmsException::KmsInternal.into() {
             let own = QueryException::named(service.errors.name(refusal.exception));
             refusal.exception = own.unwrap_or(QueryException::InternalFailure).into();
+        }
+        // Query has no such code, and would hide the main site's name behind an internal error.
+        let message = refusal.message.as_deref().unwrap_or_default();
+        if message.starts_with(text::READ_ONLY) {
+            refusal.exception = QueryException::Validation.into();
         }
         QueryError::Refused(refusal)
     };

@@ -19,6 +19,7 @@ pub mod retention;
 mod seal_hold;
 pub mod sensor;
 mod standby;
+mod standby_reads;
 mod standby_status;
 pub mod tamper;
 pub mod tls_review;
@@ -378,6 +379,12 @@ impl Server {
             key_process: key_process.clone(),
             clock: Arc::clone(&parts.env.clock),
         };
+        let role = standby::Role::of(parts.folder.path());
+        let serving = parts
+            .settings
+            .serving_standby
+            .clone()
+            .filter(|_| role.is_standby());
         let server = Arc::new_cyclic(|itself: &Weak<Self>| Self {
             itself: itself.clone(),
             backup_plan: match (&parts.backups, &parts.settings.development) {
@@ -398,9 +405,10 @@ impl Server {
                 },
                 parts.backups,
                 parts.settings.journal.clone(),
+                serving,
             )),
             runs_jobs: parts.runs_jobs,
-            role: standby::Role::of(parts.folder.path()),
+            role,
             hold: SealHold::load(parts.folder.path()),
             damage: KnownDamage::read(parts.folder.path()).into(),
             tamper: Tamper::new(parts.tamper),
@@ -640,6 +648,7 @@ impl Server {
     /// Writes what still waits: called once, when no request is under way.
     pub async fn close(&self) {
         self.backups.stop_removals().await;
+        self.save_standby_uses().await;
         if let Some(kms) = self.kms()
             && let Err(failure) = settle_within(&kms, STOP_FLUSH_TIME_MAX).await
         {
@@ -908,7 +917,13 @@ impl Server {
         self.share_health(&kms);
         self.share_status(&kms);
         *self.previous() = Arc::downgrade(&kms);
-        self.open.store(Some(kms));
+        self.open.store(Some(Arc::clone(&kms)));
+        // The calls that a promoted standby has begun still finish.
+        if let Some(reads) = self.role.reads.swap(None)
+            && let Some(uses) = self.backups.save_uses(reads).await
+        {
+            uses.note(&kms);
+        }
     }
 
     async fn start_jobs(&self, kms: &Arc<Kms>, log: PathBuf) {
@@ -946,7 +961,8 @@ impl Server {
     /// Answers requests as a sealed server does, from now on.
     fn close_records(&self) {
         self.open.store(None);
-        self.role.is_unsealed.store(false, Ordering::Relaxed);
+        self.role.is_unsealed.store(false, Ordering::SeqCst);
+        self.close_standby_reads();
         self.stop_node();
         drop(self.standby_hsms.take_all());
         self.audit.clear_signer();
@@ -960,7 +976,7 @@ impl Server {
     fn key_process_ended(&self) {
         self.key_process.disconnect();
         match self.unsealing {
-            Unsealing::Automatic(_) => {}
+            Unsealing::Automatic(_) => self.close_standby_reads(),
             // Sealed again: neither store keys nor cached records stay in memory.
             Unsealing::ByOperators | Unsealing::Fetched(_) => self.close_records(),
         }

@@ -251,6 +251,8 @@ SpaceShares = 64,
     Uncopied = 143,
     /// Nothing -> the audit logs of present and former nodes.
     AuditLogs = 150,
+    /// Nothing -> the standbys that have answered calls.
+    Standbys = 151,
     /// Cluster id -> the token label of a restored HSM cluster.
     HsmLabels = 200,
     /// Account, ARN of a resource, ARN of a key -> that the resource has data under that key.

@@ -175,6 +175,27 @@ pub const JOURNAL_UNAVAILABLE: &str = "New key material cannot be copied to the 
 /// OWN, KMSInternalException.
 pub const SUPERSEDED: &str = "A standby has replaced this server. Send changes to the new server.";
 
+/// OWN, UnsupportedOperationException, from a serving standby.
+pub fn for_main_site(main_site: &str) -> String {
+    format!("{READ_ONLY} Send this call to the main site, {main_site}.")
+}
+
+/// OWN, the beginning of [`for_main_site`].
+pub const READ_ONLY: &str = "This server is a standby. It makes no changes, checks no MFA codes, and \
+    serves no HSMs, custom key stores, S3 objects, certificates, metrics or audit events.";
+
+/// OWN, ServiceUnavailableException, from a serving standby.
+pub const STALE: &str = "This server is a standby that may lack changes of the main site, so it \
+    answers no calls. An operator can see why with `strongroom status`.";
+
+/// OWN, KMSInternalException, from a serving standby.
+pub const UNCONFIRMED_KEY: &str = "This server is a standby, and the main site has not yet confirmed \
+    the key's newest material. Until then, the key only decrypts and verifies here. Try again.";
+
+/// OWN, an internal error.
+pub const SILENT_STANDBY: &str = "A standby has not reported its uses of keys and credentials, so the \
+    last use is unknown. An operator can check with `strongroom status`.";
+
 /// OWN, ServiceUnavailableException.
 pub const BEHIND: &str =
     "This server lacks changes that its backup journal has. Contact the operator.";

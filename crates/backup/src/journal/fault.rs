@@ -24,6 +24,8 @@ pub(crate) enum Fault {
     FormerAhead(String),
     /// The main server has started without the files that the standby has applied.
     Branched,
+    /// A serving standby does not follow this live journal unasked.
+    Unfollowed(String),
     /// The journal does not end where the writer left it, or the writer no longer leads. On a standby,
     /// a command has taken over from the background task.
     Overtaken,
@@ -97,6 +99,10 @@ impl Fault {
                 "if the main server was reverted, stop it and run `strongroom promote --force`; \
                  otherwise create the standby again"
             }
+            Self::Unfollowed(_) => {
+                "if it replaces the main site, set `follow` in [standby] to that name, and restart; \
+                 if it is a copy, stop it, and run `strongroom resume --keep store` at the main site"
+            }
             Self::Local(_) => "check the data folder and the free space on its disk",
         }
     }
@@ -119,6 +125,10 @@ impl fmt::Display for Fault {
             Self::Branched => out.write_str(
                 "the main server started without its end, and may lack changes that this standby \
                  has",
+            ),
+            Self::Unfollowed(name) => write!(
+                out,
+                "{name} has become the live history, and no promotion began it, so it may be a copy"
             ),
             Self::FormerAhead(folder) => write!(
                 out,

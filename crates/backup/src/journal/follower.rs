@@ -6,7 +6,7 @@ use std::io::{self, BufReader, ErrorKind, Read, Seek, Write};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use strongroom_base::UnixMillis;
+use strongroom_base::{Secret, UnixMillis};
 use strongroom_core::threads::sharded::locked;
 use strongroom_store::{
     Engine, NotReplayed, Replay, SealedStore, StoreDraft, StoreError, replace_file_with,
@@ -19,6 +19,7 @@ use super::file::{JournalFile, MEMORY_BYTES_MAX, peek};
 use crate::journal::replayed::Replayed;
 use crate::link::{Content, Link};
 use crate::schedule::name::Name;
+use crate::serving::Serving;
 use crate::{Summary, local_store};
 
 /// The file that a standby is applying. Rows and seal change in separate steps, and the target may be
@@ -69,6 +70,8 @@ pub(crate) struct Follower {
     is_frozen: Mutex<bool>,
     /// For each history, a file up to which none is a usable full one.
     searched: Mutex<BTreeMap<[u8; 8], u64>>,
+    /// Present if calls read the store meanwhile.
+    pub(crate) serving: Option<Arc<Serving>>,
 }
 
 /// Where a follower puts the rows.
@@ -140,6 +143,7 @@ impl Follower {
             position: Mutex::new(position),
             is_frozen: Mutex::new(false),
             searched: Mutex::default(),
+            serving: None,
         }
     }
 
@@ -193,6 +197,24 @@ impl Follower {
         *locked(&self.is_frozen) = is_frozen;
     }
 
+    /// Lets a serving standby answer from its store, if its last file vouches for that.
+    pub(crate) fn vouch(
+        &self,
+        keys: &SealedStore,
+        root_key: &Secret<[u8; 32]>,
+    ) -> Result<(), Fault> {
+        let (Some(serving), Destination::Open(engine)) = (&self.serving, &self.store) else {
+            return Ok(());
+        };
+        // From here on, the store checks the root of each replay.
+        engine.measure(root_key)?;
+        self.recover(keys)?;
+        let _unchanging = locked(&self.is_frozen);
+        let root = engine.measure(root_key)?.root.to_bytes();
+        let file = locked(&self.position).clone().ok_or(Fault::Overtaken)?;
+        serving.begin_update().finish(&file, &root, keys)
+    }
+
     /// Completes the file that a crash or a failure has interrupted, if there is one.
     pub(crate) fn recover(&self, keys: &SealedStore) -> Result<(), Fault> {
         let is_frozen = locked(&self.is_frozen);
@@ -210,8 +232,12 @@ impl Follower {
             .ok()
             .filter(|it| it.is_authentic(keys))
         {
+            let update = self.serving.as_deref().map(Serving::begin_update);
             match self.replay_file(&file, staged) {
-                Ok(()) => file.id.write(&self.data).map_err(Fault::local)?,
+                Ok(()) => {
+                    update.map_or(Ok(()), |it| it.finish(&file.id, file.root(), keys))?;
+                    file.id.write(&self.data).map_err(Fault::local)?;
+                }
                 Err(fault) if fault.is_of_one_file() => {}
                 Err(fault) => return Err(fault),
             }
@@ -491,6 +517,7 @@ impl Pass<'_> {
         if self.keys.is_some() {
             follower.stage(&mut content).map_err(Fault::local)?;
         }
+        let update = follower.serving.as_deref().map(Serving::begin_update);
         if let Some((name, rows)) = backup {
             follower.replay(
                 rows,
@@ -500,6 +527,9 @@ impl Pass<'_> {
             )?;
         }
         follower.replay_file(&file, content)?;
+        if let Some((update, keys)) = update.zip(self.keys) {
+            update.finish(&file.id, file.root(), keys)?;
+        }
         if self.keys.is_some() {
             let noted = file.id.write(&follower.data);
             noted

@@ -28,7 +28,7 @@ pub(crate) fn after_loss(known: u64, now: UnixMillis) -> u64 {
 }
 
 /// Returns a number that grows with the time.
-pub(super) fn by_clock(now: UnixMillis) -> u64 {
+pub(crate) fn by_clock(now: UnixMillis) -> u64 {
     let hundredths = now.0.saturating_sub(EPOCH_MILLIS) / 10;
     u64::try_from(hundredths).unwrap_or(0).min(CLOCK_NUMBER_MAX)
 }

@@ -17,7 +17,7 @@ use strongroom_core::storage::journal::Moment;
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::storage::repository::Changes;
 use strongroom_health::{Condition, Finding};
-use strongroom_store::StoreError;
+use strongroom_store::{SealedStore, StoreError};
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout;
 
@@ -40,6 +40,10 @@ use crate::schedule::target::Target;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the target is listed, which reveals gaps.
 const LISTING_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a serving standby looks for another live history, which may have revocations.
+const LIVE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// The least pause before a read that calls have asked for.
+const DEMAND_PAUSE: Duration = Duration::from_millis(100);
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 /// How often a promotion competes with a running main server for the next file.
@@ -66,7 +70,7 @@ pub struct Lag {
 }
 
 pub(crate) struct Standby {
-    follower: Arc<Follower>,
+    pub(crate) follower: Arc<Follower>,
     /// Its writer ID.
     id: u64,
     promoting: Mutex<()>,
@@ -77,11 +81,13 @@ pub struct StandbyWorker {
     backups: Arc<Backups>,
     standby: Arc<Standby>,
     listed: Option<Moment>,
+    /// The number of the record of the live history, and when it was looked up.
+    live: Option<(Option<u64>, Moment)>,
 }
 
 impl Worker for StandbyWorker {
     async fn round(&mut self) -> Next {
-        let (backups, standby) = (&*self.backups, &self.standby);
+        let (backups, standby) = (&*Arc::clone(&self.backups), &Arc::clone(&self.standby));
         if !backups.is_standby() {
             return Next::Stop;
         }
@@ -90,10 +96,11 @@ impl Worker for StandbyWorker {
             return Next::After(POLL_INTERVAL);
         }
         let clock = &*backups.site.env.clock;
+        backups.report().behind_since = Some(clock.monotonic());
         let lists = self
             .listed
-            .is_none_or(|time| time.age(clock) >= LISTING_INTERVAL);
-        backups.report().behind_since = Some(clock.monotonic());
+            .is_none_or(|time| time.age(clock) >= LISTING_INTERVAL)
+            || self.has_live_record_changed().await;
         let failure = match standby.update(backups, lists).await {
             Ok(Stop::Ended(id)) if id != standby.id => Some(unusable(OTHER_STANDBY.to_owned())),
             Ok(Stop::Ended(_)) => Some(Condition::StandbyBehind.found(
@@ -120,6 +127,35 @@ impl Worker for StandbyWorker {
         }
         Next::After(POLL_INTERVAL)
     }
+
+    async fn woken(&mut self) {
+        let Some(following) = self.backups.following() else {
+            return std::future::pending().await;
+        };
+        tokio::time::sleep(DEMAND_PAUSE).await;
+        // A slow failure must not delay the revocations that a returning target has.
+        let _elapsed = timeout(FAILURE_PAUSE, following.wake.notified()).await;
+    }
+}
+
+impl StandbyWorker {
+    /// Takes one request, where a listing takes many. It is false unless the standby serves.
+    async fn has_live_record_changed(&mut self) -> bool {
+        let clock = &*self.backups.site.env.clock;
+        let is_due = self
+            .live
+            .is_none_or(|(_, time)| time.age(clock) >= LIVE_CHECK_INTERVAL);
+        if self.backups.serving.is_none() || !is_due {
+            return false;
+        }
+        let (folder, time) = (
+            self.standby.follower.archive().beside("live"),
+            Moment::now(clock),
+        );
+        let number = folder.run(|folder| Ok(folder.numbers(1)?.pop())).await.ok();
+        let earlier = std::mem::replace(&mut self.live, number.map(|number| (number, time)));
+        number.is_none() || number != earlier.map(|(number, _)| number)
+    }
 }
 
 fn unusable(cause: String) -> Finding {
@@ -142,6 +178,7 @@ impl Backups {
             backups: Arc::clone(self),
             standby,
             listed: None,
+            live: None,
         })
     }
 
@@ -186,13 +223,10 @@ impl Standby {
             Archive::new(target, series),
             Arc::clone(&backups.site.engine),
         );
+        let mut follower = Follower::new(archive, data.to_owned(), engine, Some(position));
+        follower.serving.clone_from(&backups.serving);
         Ok(Self {
-            follower: Arc::new(Follower::new(
-                archive,
-                data.to_owned(),
-                engine,
-                Some(position),
-            )),
+            follower: Arc::new(follower),
             id: u64::from_be_bytes(id),
             promoting: Mutex::new(()),
         })
@@ -238,6 +272,7 @@ impl Standby {
 
     /// Applies new files. Unless it `lists` the target, a gap looks like the end.
     async fn update(&self, backups: &Backups, lists: bool) -> Result<Stop, Fault> {
+        let read = backups.following().map(|it| (it, it.begin_read()));
         let local = self.follower.archive().pulse.local_step();
         backups.site.measure(&backups.site.engine).await?;
         drop(local);
@@ -252,9 +287,22 @@ impl Standby {
                 pass.advance()
             })
         };
-        let stop = self.follower.archive().run(update).await?;
-        if backups.is_unsealed_standby() {
+        let archive = self.follower.archive();
+        let stop = archive.run(update).await;
+        let has_run = stop.is_ok();
+        let stop = stop.flatten();
+        if let Some(serving) = &backups.serving {
+            serving.note_pass(&stop, lists, id, &*archive.target);
+        }
+        if has_run && backups.is_unsealed_standby() {
             backups.host()?.adopt_seal().await.map_err(Fault::Local)?;
+        }
+        match (read, &stop) {
+            (None, _) => {}
+            (Some((following, number)), Ok(_) | Err(Fault::Doubtful(_))) => {
+                following.end_read(number)
+            }
+            (Some((following, _)), Err(_)) => following.stop_waiting(),
         }
         stop
     }
@@ -463,6 +511,12 @@ fn follow_live(pass: &mut Pass<'_>, id: u64) -> Result<Stop, Fault> {
             .map_err(Fault::Target)?
             .choose(None, Until::End)
     {
+        if let Some(serving) = &pass.follower.serving {
+            let (live, chosen) = (own.of_id(record.live), &serving.following.options.follow);
+            if chosen.as_ref() != Some(&live.name) && !is_promotion(&own, &live, pass.keys)? {
+                return Err(Fault::Unfollowed(live.name));
+            }
+        }
         tracing::info!(journal = live.name, "following the live history");
         pass.archive = own.of_id(record.live);
         stop = pass.run();
@@ -479,6 +533,18 @@ fn follow_live(pass: &mut Pass<'_>, id: u64) -> Result<Stop, Fault> {
         .into_iter()
         .find(|doubt| !matches!(doubt, Doubt::Unchecked | Doubt::Unconfirmed));
     doubt.map_or(Ok(Stop::Exhausted), |doubt| Err(Fault::Doubtful(doubt)))
+}
+
+/// Returns whether `live` began with the promotion of a standby of `own`. A copy of the promoted server
+/// inherits what that has replaced, so `live` must be the only successor.
+fn is_promotion(own: &Archive, live: &Archive, keys: Option<&SealedStore>) -> Result<bool, Fault> {
+    let successors = live::successors(own)?;
+    let is_alone = matches!(successors.as_slice(), [only] if only.id() == live.id());
+    let Some(number) = live.numbers(1)?.pop().filter(|_| is_alone) else {
+        return Ok(false);
+    };
+    let file = live.check(number, live.open(number)?)?;
+    Ok(keys.is_some_and(|keys| file.is_authentic(keys)) && file.link.replaced == Some(own.id()))
 }
 
 /// Fails if the main server has started without this journal, of which the standby may have the only copy.

@@ -38,6 +38,9 @@ pub struct JournalStatus {
     /// The calls since the start that may have ended access only at this site.
     #[serde(default)]
     pub uncopied_revocations: u64,
+    /// The age up to which a standby answers calls; absent if it answers none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub serves_up_to_seconds: Option<u64>,
 }
 
 /// The latest results of the workers.
@@ -107,6 +110,10 @@ impl Backups {
             lag_seconds: lag.map(|lag| lag.as_secs_f64()),
             uncopied_keys: uncopied.map(|rows| rows.len() as u64),
             uncopied_revocations: self.uncopied_revocations(),
+            serves_up_to_seconds: self
+                .following()
+                .filter(|_| self.is_standby())
+                .map(|it| it.options.max_age.as_secs()),
         })
     }
 
@@ -131,7 +138,11 @@ impl Backups {
     fn journal_finding(&self) -> Option<Finding> {
         let failure = self.report().failure.clone();
         if self.is_unsealed_standby() {
-            return failure.or_else(|| self.standby_finding());
+            let mut finding = failure.or_else(|| self.standby_finding())?;
+            finding
+                .cause
+                .extend(self.serving.as_ref().and_then(|it| it.describe_age()));
+            return Some(finding);
         }
         let kms = self.kms()?;
         if kms.records.is(Restriction::Superseded) {
@@ -208,6 +219,9 @@ impl Backups {
     }
 
     fn age_of_last_file(&self) -> Option<Duration> {
+        if let Some(age) = self.serving.as_ref().and_then(|serving| serving.age()) {
+            return Some(age);
+        }
         let time = self.report().last.as_ref()?.2;
         Some(self.site.env.clock.now().since(time))
     }

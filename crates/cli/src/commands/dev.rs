@@ -243,6 +243,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             disks_url: None,
             status_accounts: Arc::default(),
             standby_metrics: Arc::default(),
+            serving_standby: None,
             xks_endpoints,
             tokens,
             enforces_fips_mode: false,

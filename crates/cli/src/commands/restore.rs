@@ -126,7 +126,7 @@ fn restore_journal(arguments: &Arguments, server: &Server, data: &Path) -> Resul
     if arguments.standby {
         return Ok(writeln!(
             Standard,
-            "Start the standby and unseal it. It serves no calls until you run `strongroom promote`."
+            "Start the standby and unseal it. Unless [standby] lets it serve, it serves no calls until you run `strongroom promote`."
         )?);
     }
     writeln!(

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
-use strongroom_aws::error::{KmsException, QueryException};
+use strongroom_aws::error::{Exception, KmsException, QueryException};
+use strongroom_aws::text;
 
 use super::earlier_uses;
-use crate::failure::Failure;
+use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
 use crate::nodes::Message;
 use crate::storage::key::KeyName;
@@ -53,8 +54,17 @@ pub async fn key_use(kms: &Kms, key: &KeyName) -> Result<Option<KeyUsageRecord>,
         None => Vec::new(),
     };
     let own = last_use::of(kms, &kms.last_uses, key)?;
-    let all = others.into_iter().flatten().chain(own);
-    Ok(all.max_by_key(|used| used.time))
+    let last = others
+        .into_iter()
+        .flatten()
+        .chain(own)
+        .max_by_key(|used| used.time);
+    check_standbys(
+        kms,
+        last.as_ref().map(|used| used.time),
+        KmsException::DependencyTimeout,
+    )?;
+    Ok(last)
 }
 
 /// Returns the last use of the access key `id`, unless none is recorded.
@@ -67,8 +77,17 @@ pub async fn access_key_use(kms: &Kms, id: &str) -> Result<Option<CredentialUsag
         None => Vec::new(),
     };
     let own = known_use(kms, id, None).await?;
-    let all = others.into_iter().flatten().chain(own);
-    Ok(all.max_by_key(|used| used.time))
+    let last = others
+        .into_iter()
+        .flatten()
+        .chain(own)
+        .max_by_key(|used| used.time);
+    check_standbys(
+        kms,
+        last.as_ref().map(|used| used.time),
+        QueryException::ServiceFailure,
+    )?;
+    Ok(last)
 }
 
 /// Returns the last use of the access key or role `id` that this node knows.
@@ -80,4 +99,16 @@ pub async fn known_use(
     let known = kms.signers.uses.last(kms, id)?.map(|used| used.time);
     earlier_uses::wait(kms, known.or(created)).await?;
     kms.signers.uses.last(kms, id)
+}
+
+/// Fails with `exception` if a silent standby may have used what looks unused since `known`.
+pub fn check_standbys(
+    kms: &Kms,
+    known: Option<Millis>,
+    exception: impl Into<Exception>,
+) -> Result<(), Failure> {
+    match kms.may_lack_use(known)? {
+        true => Err(refuse_with(exception, text::SILENT_STANDBY)),
+        false => Ok(()),
+    }
 }

@@ -152,7 +152,7 @@ impl Signers {
     }
 
     /// Forgets all signing keys: each is derived again when it is next asked for.
-    pub(crate) fn forget_keys(&self) {
+    pub fn forget_keys(&self) {
         self.keys.0.clear();
         self.bearers.clear();
     }

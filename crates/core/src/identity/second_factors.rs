@@ -16,6 +16,7 @@ use strongroom_store::Expect;
 use super::{Caller, Identity, iam_arn};
 use crate::failure::{Failure, refuse_with};
 use crate::key_process::CallError;
+use crate::restriction::Restriction;
 use crate::state::State;
 use crate::storage::records::{MfaDeviceRecord, Stored};
 use crate::storage::repository::{Changes, DeviceName};
@@ -77,6 +78,10 @@ pub async fn judge(
     device: &MfaDeviceRecord,
     shown: Shown<'_>,
 ) -> Result<Judged, Failure> {
+    // It could neither spend a right code nor count a wrong one, so its answer would help to guess.
+    if state.records.is(Restriction::ReadOnly) {
+        return Err(Restriction::ReadOnly.into());
+    }
     let now = state.env.clock.now();
     if device.paused_until.is_some_and(|until| now < until.into()) {
         return Ok(Judged::Paused);

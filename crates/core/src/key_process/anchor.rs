@@ -260,6 +260,20 @@ impl StoreAnchor {
         }
     }
 
+    /// Lets the key process use the keys of a standby, which has no anchor: the statement in its store
+    /// stands in for one. Call it only if the journal vouches for the store.
+    pub async fn present_replayed(&self, client: &Client) -> Result<(), AnchorError> {
+        let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
+        let mut findings = self.look(anchor).await?;
+        let statement = findings.measured.statement.clone().unwrap_or_default();
+        findings.slots = [statement, Vec::new()];
+        let found = findings.found();
+        match client.call(&CheckAnchor { found }).await?.fit {
+            Fit::Fits => Ok(()),
+            fit => Err(AnchorError::Mismatch(findings.mismatch(fit))),
+        }
+    }
+
     /// What is there, and how it goes together.
     pub async fn show(&self, client: &Client) -> Result<Mismatch, AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;

@@ -143,7 +143,7 @@ impl Refresher {
     async fn store(&mut self, kms: &Kms, saved: Saved, set: String) -> Result<(), Failure> {
         let (expect, saved) = saved?;
         self.superseded = expect;
-        if saved.is_some_and(|saved| saved.set == set) {
+        if saved.is_some_and(|saved| saved.set == set) || kms.records.following().is_some() {
             return Ok(());
         }
         // A withdrawal ends access, so it may use the reserve of a full store.

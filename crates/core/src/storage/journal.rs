@@ -24,7 +24,7 @@ const SHARED_BYTES: usize = 256 << 10;
 const ADMISSION_LOCK: LockClass = LockClass("journal admission");
 
 /// The tables that a server updates by itself, and whose last minute can be lost without harm.
-const BOOKKEEPING: [Table; 19] = [
+const BOOKKEEPING: [Table; 20] = [
     Table::AlarmProgress,
     Table::AuditLogs,
     Table::Backups,
@@ -40,6 +40,7 @@ const BOOKKEEPING: [Table; 19] = [
     Table::Outbox,
     Table::Samples,
     Table::Series,
+    Table::Standbys,
     Table::Stream,
     Table::Terms,
     Table::TrailDeliveries,

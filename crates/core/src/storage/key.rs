@@ -104,6 +104,8 @@ pub struct Key {
     pub record: KeyRecord,
     /// Whether every node has this version.
     pub propagation: Propagation,
+    /// Whether a standby has this version only as an intent, which the main site may not commit.
+    pub is_unconfirmed: bool,
     /// A time by which imported material in `record` had expired, although it is not deleted yet.
     expired_by: Option<UnixMillis>,
 }
@@ -118,6 +120,7 @@ impl Key {
             version,
             record,
             propagation: Propagation::new(Table::Keys),
+            is_unconfirmed: false,
             expired_by: None,
         }
     }
@@ -126,6 +129,7 @@ impl Key {
     pub(crate) fn expired_by(&self, now: UnixMillis) -> Option<Self> {
         let expiry = self.record.expiration().flatten()?;
         (UnixMillis::from(expiry) <= now).then(|| Self {
+            is_unconfirmed: self.is_unconfirmed,
             expired_by: Some(now),
             ..Self::new(self.record.clone(), self.version)
         })

@@ -20,6 +20,7 @@ mod selectors;
 mod series;
 mod service_keys;
 mod space_shares;
+pub mod standbys;
 pub mod text;
 mod trails;
 

@@ -48,6 +48,7 @@ use crate::nodes::{NodeId, Nodes};
 use crate::storage::buckets::Bucket;
 use crate::storage::cache::Cache;
 use crate::storage::entities::compile;
+use crate::storage::following::Following;
 use crate::storage::journal::{Intent, Journal};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::managed_keys;
@@ -118,6 +119,8 @@ pub struct Repository {
     nodes: OnceLock<Arc<Nodes>>,
     /// The backup journal, if one is configured.
     journal: OnceLock<Arc<Journal>>,
+    /// Present on a serving standby.
+    following: OnceLock<Arc<Following>>,
     pub(crate) gate: restrictions::Gate,
     spans: spans::Spans,
     /// Whether no commit goes through any more.
@@ -209,6 +212,7 @@ impl Repository {
             store,
             nodes: OnceLock::new(),
             journal: OnceLock::new(),
+            following: OnceLock::new(),
             gate: restrictions::Gate::default(),
             spans: spans::Spans::default(),
             closed: RwLock::default(),
@@ -264,8 +268,17 @@ impl Repository {
     /// The key, unless there is none.
     pub fn key(&self, name: &KeyName) -> Result<Option<Arc<Key>>, Failure> {
         cached(&self.keys, name, || {
-            let found = self.read::<KeyRecord>(&key_store_name(Table::Keys, name))?;
-            Ok(found.map(|stored| Key::new(stored.record, stored.version)))
+            let name = key_store_name(Table::Keys, name);
+            let read = || self.read::<KeyRecord>(&name);
+            let (found, is_unconfirmed) = match self.following() {
+                Some(following) => following.read_row(&self.store.store_key(&name)?, read),
+                None => (read(), false),
+            };
+            Ok(found?.map(|stored| {
+                let mut key = Key::new(stored.record, stored.version);
+                key.is_unconfirmed = is_unconfirmed;
+                key
+            }))
         })
     }
 
@@ -631,7 +644,13 @@ impl Repository {
     /// How many changes there were, for [`Repository::have_changed_since`].
     pub(crate) fn changes(&self) -> u64 {
         let replicated = self.nodes().map_or(0, |nodes| nodes.replica().index());
-        self.changing.count().wrapping_add(replicated)
+        let replayed = self
+            .following()
+            .map_or(0, |following| following.generation());
+        self.changing
+            .count()
+            .wrapping_add(replicated)
+            .wrapping_add(replayed)
     }
 
     /// Whether anything that was read since `seen` may have been read in the middle of a change. Waits until the changes
@@ -640,6 +659,9 @@ impl Repository {
         self.changing.settle().await;
         if let Some(nodes) = self.nodes() {
             nodes.replica().quiesce().await;
+        }
+        if let Some(following) = self.following() {
+            Box::pin(following.settle()).await;
         }
         self.changes() != seen
     }

@@ -183,6 +183,43 @@ impl<U: Usage> LastUses<U> {
         }
     }
 
+    /// Notes the uses of another server.
+    pub(crate) fn note_all(&self, uses: &[(U::Key, U)]) {
+        for (key, used) in uses {
+            self.note_with(
+                key,
+                used.time(),
+                || used.clone(),
+                |known| known.clone_from(used),
+            );
+        }
+    }
+
+    /// Returns whether a key was added since the last call of [`Self::unstored`].
+    pub(crate) fn has_added(&self) -> bool {
+        !locked(&self.added).is_empty()
+    }
+
+    /// Returns the uses that the store of a standby lacks, and forgets the others.
+    pub(crate) fn unstored(&self, state: &State) -> Vec<(U::Key, U)> {
+        locked(&self.added).clear();
+        warn_of_dropped(self);
+        let is_obsolete = |key: &U::Key, used: &U| {
+            let (expect, stored) = U::read(state, key)?;
+            let is_stored = stored.is_some_and(|stored| stored.time() >= used.time());
+            Ok::<_, Failure>(is_stored || !used.put(state, key, expect, &mut Changes::default())?)
+        };
+        let mut uses = self.keys.all();
+        uses.retain(|(key, used)| {
+            let is_obsolete = is_obsolete(key, used).unwrap_or(false);
+            if is_obsolete {
+                self.forget(key, used);
+            }
+            !is_obsolete
+        });
+        uses
+    }
+
     pub fn noted(&self, key: &U::Key) -> Option<U> {
         self.keys.shard(key).get(key).cloned()
     }

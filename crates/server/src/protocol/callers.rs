@@ -13,6 +13,8 @@ use strongroom_core::identity::Caller;
 use strongroom_core::identity::accounts::Unverified;
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::{Op, ResourceKind, Service as AwsService};
+use strongroom_core::restriction::Activity;
+use strongroom_core::storage::following::Following;
 use strongroom_crypto::digest::sha256;
 
 use super::{Channel, Request, Unanswered, kmip, service_headers};
@@ -65,8 +67,32 @@ impl<'r> Sent<'r> {
             (Some(form), Some(op)) if is_unsigned(op) && kmip::account(self.request).is_none() => {
                 self.unsigned(form, kms.env.clock.now())
             }
-            _ => self.authenticate(kms).await,
+            _ => match kms.records.following() {
+                // Boxed, so that it does not enlarge the future of every API call.
+                Some(following) => Box::pin(self.authenticate_on_standby(kms, following)).await,
+                None => self.authenticate(kms).await,
+            },
         }
+    }
+
+    /// Looks for an unknown credential in the journal, and waits out a promotion.
+    async fn authenticate_on_standby(
+        &self,
+        kms: &Kms,
+        following: &Following,
+    ) -> Result<(Caller, Region), Unanswered> {
+        let seen = following.generation();
+        let outcome = self.authenticate(kms).await;
+        let may_be_outdated = matches!(
+            outcome,
+            Err(Unanswered::Unauthenticated(AuthFailure::UnknownAccessKey)
+                | Unanswered::Refused(_)
+                | Unanswered::Failed(_))
+        );
+        if may_be_outdated && following.catch_up(seen).await && kms.may(Activity::Serve) {
+            return self.authenticate(kms).await;
+        }
+        outcome
     }
 
     async fn authenticate(&self, kms: &Kms) -> Result<(Caller, Region), Unanswered> {

@@ -6,9 +6,12 @@ mod status;
 
 use http::{Method, Uri};
 use strongroom_base::id::uuid;
+use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
+use strongroom_core::request::standby;
 use strongroom_core::restriction::Activity;
+use strongroom_core::storage::following::Following;
 use strongroom_service_vault::{self as vault, Error, Logins, Response};
 
 use super::{Reply, Request, source};
@@ -56,15 +59,47 @@ async fn answer_anywhere(
     request: &Request,
     request_id: &str,
 ) -> Result<Response, Error> {
-    let result = match server.kms() {
+    let result = match server.answering() {
         Some(kms) if let Err(restriction) = kms.records.check(Activity::Serve) => {
             Err(Error::Unavailable(restriction.client_message()))
+        }
+        Some(ref kms) if let Some(following) = kms.records.following() => {
+            Box::pin(answer_on_standby(
+                kms, following, logins, request, request_id,
+            ))
+            .await
         }
         Some(kms) => answer_open(&kms, logins, request, request_id).await,
         None => Err(Error::Unavailable("Vault is sealed")),
     };
     match result {
         Err(error) if error.is_for_leader() => Box::pin(leader::forward(server, request)).await,
+        result => result,
+    }
+}
+
+/// Looks in the journal for a token, key or version that no call has looked for.
+async fn answer_on_standby(
+    kms: &Kms,
+    following: &Following,
+    logins: &Logins,
+    request: &Request,
+    request_id: &str,
+) -> Result<Response, Error> {
+    let seen = following.generation();
+    let mut result = answer_open(kms, logins, request, request_id).await;
+    let may_be_outdated = result.as_ref().is_err_and(|error| match error {
+        Error::Call(Failure::Refused(_)) => false,
+        Error::InvalidToken | Error::NotFound | Error::Invalid(_) | Error::Call(_) => true,
+        Error::Unavailable(_) | Error::Unsupported | Error::UnsupportedHeader | Error::TooLarge => {
+            false
+        }
+    });
+    if may_be_outdated && following.catch_up(seen).await && kms.may(Activity::Serve) {
+        result = answer_open(kms, logins, request, request_id).await;
+    }
+    match result {
+        Err(error) if error.is_for_leader() => Err(standby::refusal(following).into()),
         result => result,
     }
 }

@@ -6,6 +6,7 @@ use strongroom_audit::Record;
 use strongroom_backup::Host;
 use strongroom_core::catalog::Task;
 use strongroom_core::domain::{DomainError, distribution};
+use strongroom_core::key_process::anchor::AnchorError;
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 
@@ -18,6 +19,27 @@ impl Host for Server {
 
     fn last_records(&self) -> Option<Arc<Kms>> {
         self.previous().upgrade()
+    }
+
+    fn reads(&self) -> Option<Arc<Kms>> {
+        self.standby_reads()
+    }
+
+    fn open_reads(&self) -> Task<'_, Result<(), String>> {
+        Box::pin(async {
+            self.open_standby_reads()
+                .await
+                .map_err(|error| match error {
+                    StartError::Anchor(AnchorError::Mismatch(_)) => {
+                        "the key process does not accept the standby's store".to_owned()
+                    }
+                    other => other.to_string(),
+                })
+        })
+    }
+
+    fn is_standby(&self) -> bool {
+        self.role.is_standby()
     }
 
     fn is(&self, restriction: Restriction) -> bool {

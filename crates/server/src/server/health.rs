@@ -55,7 +55,12 @@ impl Server {
                 findings.extend(of_services(&kms, account));
                 findings.extend(kms.nodes().into_iter().flat_map(|nodes| nodes.health()));
             }
-            None if !self.has_restriction(Restriction::Sealed) => {}
+            None if !self.has_restriction(Restriction::Sealed) => {
+                if let Some(reads) = self.standby_reads() {
+                    findings.extend(reads.records.check_damage());
+                    findings.extend(reads.health.findings());
+                }
+            }
             None => findings.extend(self.sealed_findings()),
         }
         findings.extend(self.tamper_findings());
@@ -129,7 +134,7 @@ pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
         let (mut journal, mut signing) = (Journal::default(), SigningWatch::default());
         while !server.closed.load(Ordering::Relaxed) {
             let now = server.env.clock.monotonic();
-            let status = server.kms().is_some().then(|| server.audit_status());
+            let status = server.answering().is_some().then(|| server.audit_status());
             let unsigned = signing.observe(status.as_ref(), now);
             server.checks.post("audit signatures", unsigned);
             if server.audit_status().needs_segment {

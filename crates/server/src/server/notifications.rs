@@ -114,7 +114,7 @@ fn observe(server: &Server) -> Observation {
     let is_complete = || {
         matches!(
             server.restriction(Activity::RunSchedules),
-            None | Some(Restriction::Standby)
+            None | Some(Restriction::Standby | Restriction::ReadOnly)
         )
     };
     let was_complete = is_complete();

@@ -36,9 +36,17 @@ impl Server {
     /// Returns the records, if the server may answer calls.
     #[inline]
     pub(crate) fn serving(&self) -> Result<Arc<Kms>, Restriction> {
-        let kms = self.kms().ok_or(Restriction::Sealed)?;
+        let kms = self.kms().ok_or_else(|| self.closed_because())?;
         kms.records.check(Activity::Serve)?;
         Ok(kms)
+    }
+
+    /// Returns why [`Self::kms`] has no records.
+    pub(crate) fn closed_because(&self) -> Restriction {
+        match self.standby_reads() {
+            Some(_) => Restriction::ReadOnly,
+            None => Restriction::Sealed,
+        }
     }
 
     /// Returns the first restriction that forbids `activity`. It waits for nothing.
@@ -99,11 +107,16 @@ impl Server {
 
     /// Returns whether `restriction` applies now.
     pub fn has_restriction(&self, restriction: Restriction) -> bool {
-        match (restriction, self.kms()) {
+        let serves_as_standby = || self.is_standby() && self.backups.following().is_some();
+        match (restriction, self.answering()) {
             (Restriction::Sealed, None) => {
                 !(self.is_standby() && self.role.is_unsealed.load(Ordering::Relaxed))
             }
-            (Restriction::Standby, _) => self.is_standby(),
+            (Restriction::Standby, _) => self.is_standby() && !serves_as_standby(),
+            (Restriction::ReadOnly, None) => serves_as_standby(),
+            (Restriction::Stale, None) => {
+                serves_as_standby() && self.role.is_unsealed.load(Ordering::Relaxed)
+            }
             (Restriction::Anchor, _) => self.mismatch().is_some(),
             (Restriction::KeyProcess, _) => !self.key_process.is_connected(),
             (Restriction::AuditLog, _) => is_stuck(&self.audit_status()),

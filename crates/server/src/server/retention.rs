@@ -22,6 +22,7 @@ use arc_swap::ArcSwapOption;
 use strongroom_audit::retention::Retention;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_core::failure::Failure;
 use strongroom_health::{Condition, Finding};
 use strongroom_service_cloudtrail::copies::accept_gaps;
 use tokio::sync::Mutex;
@@ -75,7 +76,7 @@ impl Server {
         before: UnixMillis,
         faults: Faults,
     ) -> Result<Pruned, String> {
-        let now = self.kms().map(|kms| Now::of(&kms));
+        let now = self.answering().map(|kms| Now::of(&kms));
         let now = now.ok_or_else(|| Obstacle::Sealed.to_string())?;
         let cutoff = now.cutoff_at(before).ok_or_else(|| {
             if now.has_system_passed(before) {
@@ -100,7 +101,12 @@ impl Server {
         let kms = self
             .kms()
             .ok_or("the server is sealed; run `strongroom unseal` first")?;
-        let accepted = accept_gaps(&kms).await;
+        let accepting = async {
+            let mut accepted = accept_gaps(&kms).await?;
+            accepted.extend(kms.accept_silent_standbys().await?);
+            Ok::<_, Failure>(accepted)
+        };
+        let accepted = accepting.await;
         accepted.map_err(|failure| format!("{failure}; check `strongroom status`, and try again"))
     }
 

@@ -1,5 +1,5 @@
-//! Describes a standby from its metrics. A standby only reads the backup target and serves no calls,
-//! so nothing else at this site can know its lag.
+//! Describes a standby from its metrics. A standby reads the journal from the backup target, so
+//! nothing else at this site can know its lag.
 //!
 //! The metrics are not authenticated. They are only displayed, and never decide anything.
 
@@ -22,6 +22,7 @@ const VERSION_BYTES_MAX: usize = 64;
 
 const LAG: &str = "strongroom_journal_lag_seconds ";
 const VERSION: &str = "strongroom_build_info{version=\"";
+const READ_ONLY: &str = "strongroom_restricted{activity=\"change\",reason=\"read_only\"";
 const RESTRICTION: &str = "strongroom_restricted{activity=\"serve\",reason=\"";
 
 /// Reads the metrics at `endpoint`. A failure becomes a condition of the standby.
@@ -45,6 +46,8 @@ fn from_metrics(name: &str, metrics: Result<&str, &Unreachable>) -> NodeDescript
     let text = metrics.unwrap_or_default();
     let (state, fault) = match (metrics, label(text, RESTRICTION)) {
         (_, Some("standby")) => ("following", None),
+        (_, Some("stale")) => ("stale", None),
+        (_, Some("none")) if rest_of_line(text, READ_ONLY).is_some() => ("serving-reads", None),
         (_, Some("sealed")) => ("sealed", Some("is sealed".to_owned())),
         (_, Some(_)) => ("no-standby", Some("is not a standby".to_owned())),
         (Ok(_), None) => ("unreachable", Some("sent no metrics".to_owned())),

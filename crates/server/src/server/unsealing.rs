@@ -144,7 +144,8 @@ impl Server {
     /// [`Server::seal`] must follow.
     pub async fn begin_seal_hold(&self) -> Result<(), String> {
         self.hold.begin(Cause::Operator);
-        if let Some(kms) = self.previous().upgrade() {
+        let open = self.previous().upgrade();
+        for kms in open.into_iter().chain(self.standby_reads()) {
             kms.records.cut_off();
         }
         let stored = self.hold.store();
@@ -191,6 +192,7 @@ impl Server {
         self.by_itself.is_held.store(true, Ordering::Relaxed);
         self.notices
             .change(|noted| noted.sealed = Some(HELD.to_owned()));
+        self.save_standby_uses().await;
         if let Some(kms) = self.open.swap(None) {
             // A full disk must not keep anybody from sealing.
             if let Err(error) = domain::write_audit_record(&kms, "SealDomain").await {

@@ -21,7 +21,8 @@ use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
 use strongroom_core::catalog::Task;
-use strongroom_core::failure::{Failure, log_failure};
+use strongroom_core::failure::{Failure, log_failure, skip_damage};
+use strongroom_core::request::standby;
 use strongroom_core::threads::aside::aside;
 
 use crate::events::{
@@ -69,6 +70,10 @@ pub async fn page(
     input: &SearchEventsRequest,
     current: CurrentSynonyms,
 ) -> Result<SearchEventsResponse, Failure> {
+    // Its log lacks all calls of the main site, so every permission would look unused.
+    if let Some(following) = call.kms.records.following() {
+        return Err(standby::refusal(following));
+    }
     let lookups = call.kms.extensions.get::<Lookups>();
     let now = call.kms.env.clock.monotonic();
     lookups
@@ -82,6 +87,13 @@ pub async fn page(
         pruned_before: None,
         uses: Uses::default(),
     };
+    let Query { start, end, .. } = search.query(input);
+    search
+        .gaps
+        .extend(match skip_damage(call.kms.other_standbys())? {
+            Some(standbys) => Gap::of_standbys(&standbys, start, end),
+            None => Some(Gap::MissingRecords),
+        });
     let position = match &input.marker {
         Some(marker) => Some(search.resume(marker.as_str())?),
         None => {

@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 
 use strongroom_audit::Record;
 use strongroom_audit::cloudtrail::{self, Event, Filter, SessionQuery, started_session};
+use strongroom_backup::serving::has_served;
 use strongroom_base::id::Region;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_cli_client::commands::audit::source::Coverage;
 use strongroom_core::audit::server_events::ends_restore;
+use strongroom_core::kms::standbys;
 use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_service_cloudtrail::copies::registry::EXPIRED;
 use strongroom_service_cloudtrail::search::{Gap, Scope};
@@ -127,8 +129,9 @@ pub(super) fn search(
     }
     // Versions before the chain could write a record twice after a crash.
     let mut seen = HashSet::new();
-    // A restore that no server has recorded yet may have lost any event until now.
-    let is_unrecorded = data.join(MARKER_FILE).exists();
+    // A restore that no server has recorded yet may have lost any event until now. The log of a
+    // serving standby has all of its own calls.
+    let is_unrecorded = data.join(MARKER_FILE).exists() && !has_served(data);
     let mut restored = is_unrecorded.then(|| Env::system().clock.now());
     let mut origins = Origins::default();
     for (_, path) in listed {
@@ -160,6 +163,7 @@ pub(super) fn search(
     let is_origin_lost = origins.earliest.is_some() && origins.earliest < coverage.start;
     let gaps = [
         Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start()),
+        Gap::of_standbys(&standbys::listed_in(data)?, *period.start(), *period.end()),
         Gap::of_empty_result(&filter).filter(|_| !coverage.has_events),
         is_origin_lost.then_some(Gap::PrunedSignIn),
         (sessions >= SESSIONS_MAX).then_some(Gap::TooManySessions),

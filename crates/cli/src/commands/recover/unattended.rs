@@ -1,4 +1,5 @@
-//! Recovers a single server whose data folder was lost, and leaves it on hold for an operator.
+//! Recovers a single server whose data folder was lost, and leaves it on hold for an operator. The
+//! server of a second site becomes a standby instead.
 
 use std::path::Path;
 
@@ -17,13 +18,28 @@ use crate::findings::Findings;
 use crate::operator::Server;
 use crate::owner::Owner;
 use crate::secret_source::Source;
-use crate::{Failed, server};
+use crate::{Failed, output, server};
 
 /// Returns whether the data folder of the configuration at `path` was recovered. That needs an empty
 /// folder and a journal in the target, or an interrupted recovery.
 pub(crate) fn run(path: &Path, config: &Config, secret_file: &Path) -> Result<bool, Failed> {
     // A node gets its data from the others.
-    if config.cluster.is_some() || !is_due(config)? {
+    if config.cluster.is_some() {
+        return Ok(false);
+    }
+    // Neither a new domain nor a recovery may begin beside a main site that runs.
+    if config.standby.as_ref().is_some_and(|table| table.serve)
+        && FolderDraft::can_begin(&config.data)?
+    {
+        JournalPoint::default().restore_as(&Server::configured(path), None, &config.data, true)?;
+        encrypt_secret_again(config, secret_file)?;
+        output::print(&format!(
+            "{} was created as a standby.\n",
+            config.data.display()
+        ))?;
+        return Ok(true);
+    }
+    if !is_due(config)? {
         return Ok(false);
     }
     recover(path, config, secret_file).map_err(|error| {
@@ -66,7 +82,18 @@ fn recover(path: &Path, config: &Config, secret_file: &Path) -> Result<(), Faile
         Owner::of_new(&config.data),
     );
     let restored = arguments.restore(&mut out, config, owner)?;
-    // Backups omit the encrypted secret.
+    encrypt_secret_again(config, secret_file)?;
+    let mut process = Process::spawn(path, owner)?;
+    takeover::open_on_hold(&arguments.server, &mut process, &restored.secrets)?;
+    drop(process);
+    remove_file(&config.data, PROGRESS_FILE)?;
+    let success = "The server is recovered, and serves on hold until you run `strongroom resume`.";
+    super::report::conclude(&mut out, &restored.doubts, success)?;
+    Ok(out.finish()?)
+}
+
+/// Backups omit the encrypted secret.
+fn encrypt_secret_again(config: &Config, secret_file: &Path) -> Result<(), Failed> {
     if let Some(Source::Kms(kms)) = config.unseal_sources()?.secret {
         let (program, data) = (config.key_program(), &config.data);
         server::block_on(encrypt_secret::encrypt(
@@ -76,11 +103,5 @@ fn recover(path: &Path, config: &Config, secret_file: &Path) -> Result<(), Faile
             Some(secret_file),
         ))?;
     }
-    let mut process = Process::spawn(path, owner)?;
-    takeover::open_on_hold(&arguments.server, &mut process, &restored.secrets)?;
-    drop(process);
-    remove_file(&config.data, PROGRESS_FILE)?;
-    let success = "The server is recovered, and serves on hold until you run `strongroom resume`.";
-    super::report::conclude(&mut out, &restored.doubts, success)?;
-    Ok(out.finish()?)
+    Ok(())
 }

@@ -49,7 +49,7 @@ impl JournalPoint {
         Ok(self.restore_as(server, folder, data, false)?.summary)
     }
 
-    pub(super) fn restore_as(
+    pub(crate) fn restore_as(
         &self,
         server: &Server,
         folder: Option<&Path>,

@@ -156,6 +156,10 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
             .backup
             .as_ref()
             .map_or(Ok(None), |table| table.journal())?,
+        serving_standby: config
+            .standby
+            .as_ref()
+            .map_or(Ok(None), |table| table.open())?,
         machine: Some(Machine {
             id: std::fs::read("/etc/machine-id").ok(),
             boot_id: crate::cluster::identity::boot_id()?,

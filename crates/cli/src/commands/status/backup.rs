@@ -62,6 +62,10 @@ pub(super) fn show_journal(
     if let (Some(name), Some(file), Some(time)) = (&status.name, status.file, &status.time) {
         writeln!(Standard, "  last file  {time}, number {file} of {name}")?;
     }
+    if let Some(seconds) = status.serves_up_to_seconds {
+        let effect = "calls that change nothing, up to a lag of";
+        writeln!(Standard, "  serves     {effect} {seconds} s")?;
+    }
     match status.uncopied_keys {
         Some(_) if backup.is_some_and(|backup| backup.shares_disk) => writeln!(
             Standard,

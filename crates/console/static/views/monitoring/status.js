@@ -25,7 +25,7 @@ import { isStandby } from "./cluster.js";
 import { CONDITION_COLUMNS, mergeConditions, noBackupsNotice, omissionNotice, readNodesIfAllowed } from "./health.js";
 
 /** @type {Record<string, Tone>} */
-const STATE_TONES = { serving: "success", following: "success", invited: "info" };
+const STATE_TONES = { serving: "success", "serving-reads": "success", following: "success", invited: "info" };
 /** @type {Record<string, string>} */
 const USAGES = { listener: "Shown to clients", client: "Shown to other servers", trusted: "Trusted CAs" };
 const STANDBY_LAG = "A standby's lag is the age of the last file that it applied. An idle server writes one a minute.";

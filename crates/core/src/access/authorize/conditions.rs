@@ -732,6 +732,9 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         let used =
             last_use::of(self.kms, &self.kms.last_uses, &key.name).map_err(|_| Undetermined)?;
         let since = used.map_or(key.record.created, |used| used.time);
+        if self.kms.may_lack_use(Some(since)).unwrap_or(true) {
+            return Err(Undetermined);
+        }
         // Uses are dated by the system clock, but its jump ahead must not make a key look idle.
         let now = self.kms.env.clock.now().min(self.kms.domain_time());
         let idle = now.0.saturating_sub(UnixMillis::from(since).0);

@@ -12,6 +12,7 @@ use strongroom_store::{
 use super::{Changes, Repository};
 use crate::failure::Failure;
 use crate::restriction::{Activity, Restriction};
+use crate::storage::following::Following;
 use crate::storage::journal::{Journal, Mode, holds_access};
 use crate::threads::queue::may_refuse;
 use crate::threads::scope;
@@ -45,6 +46,17 @@ impl Repository {
         journal.set_confirmation(None);
         self.gate.clock.get_or_init(|| Arc::clone(clock));
         self.journal.get_or_init(|| Arc::clone(journal));
+    }
+
+    /// Makes these the records of a serving standby. Call it before anything else uses them.
+    pub fn follow(&self, following: &Arc<Following>) {
+        self.following.get_or_init(|| Arc::clone(following));
+    }
+
+    /// Returns the state of a serving standby, if these are its records.
+    #[inline]
+    pub fn following(&self) -> Option<&Following> {
+        self.following.get().map(Arc::as_ref)
     }
 
     /// Returns whether a journal is configured.

@@ -226,14 +226,15 @@ impl Repository {
         })
     }
 
-    /// Policies come before keys, as in [`Repository::forget_key`].
-    fn forget_all(&self) {
+    /// Empties all caches. Policies come before keys, so that no new key is read beside its old policy.
+    pub fn forget_all(&self) {
         // No field is omitted, so that a new cache cannot be forgotten here.
         let Self {
             metrics: _,
             store: _,
             nodes: _,
             journal: _,
+            following: _,
             gate: _,
             spans: _,
             closed: _,

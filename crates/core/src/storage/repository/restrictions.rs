@@ -10,6 +10,7 @@ use strongroom_base::Clock;
 use super::{Changes, Repository};
 use crate::failure::{Failure, skip_damage};
 use crate::restriction::{Activity, Restriction};
+use crate::storage::following::Following;
 use crate::storage::journal::{Mode, is_bookkeeping};
 use crate::storage::records::Millis;
 use crate::storage::records::lineage::{Branch, BranchState};
@@ -67,6 +68,8 @@ impl Repository {
             | Restriction::AuditLog
             | Restriction::Certificate => false,
             Restriction::Sealed => self.gate.is_cut_off.load(Ordering::SeqCst),
+            Restriction::ReadOnly => self.following().is_some(),
+            Restriction::Stale => self.following().is_some_and(Following::is_stale),
             Restriction::Cluster => self.nodes().is_some_and(|nodes| !nodes.accepts_calls()),
             Restriction::Follower => self.leading_term().is_none(),
             Restriction::Superseded => self.is_superseded(),
@@ -156,8 +159,11 @@ impl Repository {
         hold
     }
 
-    /// Bookkeeping is always allowed, so that the audit log goes on.
+    /// Bookkeeping is always allowed, so that the audit log goes on, except on a standby.
     pub(super) fn check_change(&self, changes: &Changes) -> Result<(), Restriction> {
+        if self.is(Restriction::ReadOnly) {
+            return Err(Restriction::ReadOnly);
+        }
         match changes.transaction.tables().all(is_bookkeeping) {
             true => Ok(()),
             false => self.check(Activity::Change),

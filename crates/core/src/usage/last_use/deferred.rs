@@ -29,13 +29,8 @@ pub fn load<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<(), Failure> 
         &[&[U::TABLE.number()]],
         &mut after,
     )? {
-        for (key, used) in page.into_iter().flat_map(|Page(entries)| entries) {
-            uses.note_with(
-                &key,
-                used.time(),
-                || used.clone(),
-                |known| known.clone_from(&used),
-            );
+        if let Ok(Page(entries)) = page {
+            uses.note_all(&entries);
         }
     }
     Ok(())

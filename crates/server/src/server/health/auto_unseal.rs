@@ -43,7 +43,7 @@ pub fn watch(server: Arc<Server>, mut reload: Signal) -> BoxFuture<'static, ()> 
             }
             (pause, stamp) = (FIRST_PAUSE, secrets.stamp());
             // Without the key process nothing is known, and another condition reports that.
-            if server.kms().is_some()
+            if server.answering().is_some()
                 && let Ok(failures) = check(&server, &**secrets).await
             {
                 pause = INTERVAL;

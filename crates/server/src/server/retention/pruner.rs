@@ -92,7 +92,11 @@ impl Pruner {
             faults,
             includes_absent: false,
         };
-        let result = result.and(self.copies.prune(server, expiry, &mut pruned).await);
+        // A standby has no copies of other logs.
+        let result = match server.is_standby() {
+            true => result,
+            false => result.and(self.copies.prune(server, expiry, &mut pruned).await),
+        };
         pruned.obstacle = result.err().map(|obstacle| obstacle.to_string());
         if let Ok(files) = files::list(server.audit.folder()).await
             && let Ok(Some(first)) = self.survey.first_with_records(&files).await
@@ -110,7 +114,7 @@ impl Pruner {
         pruned: &mut Pruned,
     ) -> Result<(), Obstacle> {
         let retention = server.retention.settings();
-        let now = server.kms().map(|kms| Now::of(&kms));
+        let now = server.answering().map(|kms| Now::of(&kms));
         // A sealed server is reported as such.
         let Some(now) = now.filter(|_| retention != Retention::default()) else {
             return Ok(());
@@ -400,6 +404,10 @@ fn count_surplus(files: &[SegmentFile], max_bytes: Option<u64>) -> usize {
 }
 
 async fn first_undelivered(server: &Server, end: u64) -> Result<Option<(u64, Consumer)>, Obstacle> {
+    // A standby delivers nothing, so its log would grow for good.
+    if server.standby_reads().is_some() && server.is_standby() {
+        return Ok(None);
+    }
     let kms = server.kms().ok_or(Obstacle::Sealed)?;
     let backlog = Backlog::read(&kms, server.delivery.as_deref()).await?;
     drop(kms);
@@ -457,7 +465,7 @@ fn linked_headers(files: &[SegmentFile], first: Header) -> io::Result<Vec<Header
 
 /// Returns the public keys from the store. Anyone who can alter the log can alter those beside it.
 pub(super) fn checkpoint_keys(server: &Server) -> Result<Keys, Obstacle> {
-    let kms = server.kms().ok_or(Obstacle::Sealed)?;
+    let kms = server.answering().ok_or(Obstacle::Sealed)?;
     let keys = kms.records.list_audit_keys()?.into_iter();
     Ok(keys
         .filter(|key| key.record.signs == AuditKeyUse::Checkpoints)

@@ -5,6 +5,7 @@ use std::time::Duration;
 use strongroom_audit::cloudtrail::{Fact, Filter};
 use strongroom_aws::s3::operation::{Executor, ROUTES};
 use strongroom_base::UnixMillis;
+use strongroom_core::storage::records::standbys::ServingStandby;
 
 /// How long a session can outlast the record of its sign-in.
 pub(super) const SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
@@ -26,6 +27,8 @@ pub enum Scope {
 pub enum Gap {
     /// Some records cannot be read.
     MissingRecords,
+    /// A standby has answered calls in the period, and only its own log has them.
+    ServingStandby,
     /// A node ignores synonyms.
     OutdatedNode,
     /// The synonyms exceed their limit.
@@ -90,6 +93,19 @@ impl Gap {
             .then_some(Self::PrunedSignIn)
     }
 
+    /// Judges a search from `start` to `end` on a server that has these other `standbys`.
+    pub fn of_standbys(
+        standbys: &[ServingStandby],
+        start: UnixMillis,
+        end: UnixMillis,
+    ) -> Option<Self> {
+        let has_served = |standby: &ServingStandby| standby.has_served(start, end);
+        standbys
+            .iter()
+            .any(has_served)
+            .then_some(Self::ServingStandby)
+    }
+
     /// Judges a search that has found no event. Only one for a use can have missed it.
     pub fn of_empty_result(filter: &Filter) -> Option<Self> {
         let is_use = |operation: &String| {
@@ -110,6 +126,9 @@ impl Gap {
         match self {
             Self::MissingRecords => {
                 "A node is absent, or the audit log is damaged or has a gap. An operator can check with `strongroom status` and `strongroom audit verify`."
+            }
+            Self::ServingStandby => {
+                "A standby at another site may have answered calls in this period, and only its own log has them. An operator can search there with `strongroom audit list`."
             }
             Self::OutdatedNode => {
                 "A node runs an earlier version, which finds fewer names. Search again after its upgrade."

@@ -102,7 +102,12 @@ fn add_details(
     }
     if reads.allows(KeyRead::LastUse) {
         let used = last_use::of(kms, &kms.last_uses, &key.name)?;
-        row.last_used_date = used.map(|used| wire_date(used.time));
+        let time = used.map(|used| used.time);
+        // Clients show a detail that is withheld as unknown, and a missing date as "never".
+        match kms.may_lack_use(time)? {
+            true => row.denied.0.push("kms:GetKeyLastUsage".into()),
+            false => row.last_used_date = time.map(wire_date),
+        }
     }
     Ok(())
 }

@@ -5,11 +5,13 @@ use std::iter::Peekable;
 use std::ops::Bound::{self, Excluded, Unbounded};
 use std::time::Duration;
 
+use strongroom_aws::error::KmsException;
 use strongroom_base::id::KeyId;
 use strongroom_core::access::authorize::Requester;
 use strongroom_core::access::authorize::key_reads::KeyReader;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::gathering::check_standbys;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::views::Current;
@@ -190,6 +192,7 @@ impl Page {
 
 impl LastUses {
     async fn read(kms: &Kms, place: &Place) -> Result<Self, Failure> {
+        check_standbys(kms, None, KmsException::DependencyTimeout)?;
         // Memory comes first, or a use could move to the store in between and be missed.
         let (account, region) = place;
         let noted = kms

@@ -1,0 +1,250 @@
+//! Decides whether a standby may answer calls (docs/design/journal.md). It only observes the follower,
+//! and takes no part in a takeover.
+
+mod keeper;
+mod notes;
+mod reports;
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use strongroom_aws::time::iso8601;
+use strongroom_base::{Clock, UnixMillis};
+use strongroom_core::audit::log::AuditLog;
+use strongroom_core::storage::following::{Age, Change, Following, ServingOptions};
+use strongroom_core::storage::records::Record;
+use strongroom_core::storage::records::standbys::StandbysRecord;
+use strongroom_core::threads::sharded::locked;
+use strongroom_health::{Condition, Finding};
+use strongroom_store::{Engine, SealedStore};
+
+use crate::journal::doubt::Doubt;
+use crate::journal::fault::Fault;
+use crate::journal::follower::Stop;
+use crate::journal::replayed::{Replayed, rows_of_intents};
+use crate::schedule::target::Target;
+use crate::{Host, Site};
+pub use keeper::Keeper;
+use notes::Notes;
+pub use reports::{ReportReader, ReportWriter, has_served};
+
+/// How much of an age a restart may forget, if the system clock is also set back.
+const NOTE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The state of a standby whose configuration lets it serve.
+pub(crate) struct Serving {
+    pub(crate) following: Arc<Following>,
+    host: Weak<dyn Host>,
+    clock: Arc<dyn Clock>,
+    engine: Arc<dyn Engine>,
+    audit: Arc<AuditLog>,
+    data: PathBuf,
+    state: Mutex<State>,
+    /// The content of the notes in the data folder.
+    stored: Mutex<Notes>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The file that vouches for the store. Absent before the first check, and after a failed change.
+    file: Option<Vouched>,
+    /// Whether the standby has tried to read the journal since it was unsealed.
+    has_looked: bool,
+    /// Why the journal is known to lack changes of the main site, or cannot be applied.
+    obstacle: Option<(String, String)>,
+    /// Why the records cannot be opened.
+    unopened: Option<String>,
+    /// Why the last report was not stored.
+    unreported: Option<Finding>,
+}
+
+#[derive(Clone, Copy)]
+struct Vouched {
+    digest: [u8; 32],
+    made: UnixMillis,
+    age: Age,
+    /// Whether the main site knows that it lacks the calls of this standby.
+    is_listed: bool,
+}
+
+/// A change of the store. Unless [`Update::finish`] succeeds, the standby stops serving.
+pub(crate) struct Update<'s> {
+    serving: &'s Serving,
+    file: Option<Vouched>,
+    _change: Change<'s>,
+}
+
+impl Serving {
+    pub(crate) fn new(site: &Site, options: ServingOptions) -> Self {
+        let (clock, notes) = (Arc::clone(&site.env.clock), Notes::read(&site.data));
+        Self {
+            following: Arc::new(Following::new(options, Arc::clone(&clock))),
+            host: site.host.clone(),
+            clock,
+            engine: Arc::clone(&site.engine),
+            audit: Arc::clone(&site.audit),
+            data: site.data.clone(),
+            state: Mutex::new(State {
+                obstacle: notes.obstacle.clone(),
+                ..State::default()
+            }),
+            stored: Mutex::new(notes),
+        }
+    }
+
+    /// Call it before the store changes, while no other file can be applied.
+    pub(crate) fn begin_update(&self) -> Update<'_> {
+        Update {
+            serving: self,
+            file: None,
+            _change: self.following.begin_change(),
+        }
+    }
+
+    /// Notes the end of a pass by the standby `id`. Only one that `lists` the target sees every obstacle.
+    pub(crate) fn note_pass(
+        &self,
+        outcome: &Result<Stop, Fault>,
+        lists: bool,
+        id: u64,
+        target: &dyn Target,
+    ) {
+        let obstacle = match outcome {
+            Ok(Stop::Ended(writer)) if *writer != id => Some(Some((
+                "another standby was promoted".to_owned(),
+                "wait until that one has written its journal; if this remains, create the standby \
+                 again"
+                    .to_owned(),
+            ))),
+            // Unproven nodes may write elsewhere, which is no worse than a site without its target.
+            Ok(_) | Err(Fault::Doubtful(Doubt::Unshared)) => lists.then_some(None),
+            // Neither says anything about the journal, so only the age limits the answers.
+            Err(Fault::Target(_) | Fault::Overtaken) => None,
+            Err(fault) => Some(Some((fault.to_string(), fault.remedy(target).to_owned()))),
+        };
+        self.change_state(|state| {
+            state.has_looked |= !matches!(outcome, Err(Fault::Overtaken));
+            if let Some(obstacle) = obstacle {
+                state.obstacle = obstacle;
+            }
+        });
+    }
+
+    /// Returns the age of the answers, once a file vouches for the store.
+    pub(crate) fn age(&self) -> Option<Duration> {
+        Some(locked(&self.state).file?.age.read(&*self.clock))
+    }
+
+    /// Returns the conditions of an unsealed standby.
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        let (age, limit) = (self.age(), self.following.options.max_age);
+        let state = locked(&self.state);
+        let found = |cause: &str, step: &str| Condition::StandbyStale.found(cause, step);
+        let stale = if let Some((cause, next_step)) = &state.obstacle {
+            Some(found(cause, next_step))
+        } else if let Some(cause) = &state.unopened {
+            let next_step = "restart the server; if this remains, create the standby again";
+            Some(found(cause, next_step))
+        } else if !state.has_looked {
+            None
+        } else if let Some(file) = state.file.filter(|_| age.is_some_and(|age| age > limit)) {
+            let (made, limit) = (iso8601(file.made), limit.as_secs());
+            Some(found(
+                &format!(
+                    "its last journal file, of {made}, counts as older than max_age, {limit} seconds"
+                ),
+                "check the main site, the backup target and both clocks; if the main site is lost, \
+                 run `strongroom promote`",
+            ))
+        } else if state.file.is_some_and(|file| !file.is_listed) {
+            Some(found(
+                "the main site has not acknowledged this standby",
+                "wait a few seconds; the main server must run this version, and write its journal",
+            ))
+        } else {
+            None
+        };
+        stale.into_iter().chain(state.unreported.clone()).collect()
+    }
+
+    /// Returns the age and its limit, as the end of a cause. A text that changed with the time would
+    /// count as a new condition.
+    pub(crate) fn describe_age(&self) -> Option<String> {
+        let made = locked(&self.state).file?.made;
+        let (made, end) = (
+            iso8601(made),
+            iso8601(made.plus(self.following.options.max_age)),
+        );
+        Some(format!(
+            "; its state is that of {made}, and must not be served after {end}"
+        ))
+    }
+
+    /// Remembers the age, and stores what a restart must not forget. Blocks.
+    fn keep_time(&self) -> std::io::Result<()> {
+        let mut stored = locked(&self.stored);
+        let mut notes = stored.clone();
+        self.change_state(|state| {
+            notes.obstacle.clone_from(&state.obstacle);
+            if let Some(file) = &mut state.file {
+                file.age = file.age.advanced(&*self.clock);
+                if file.age.reached() >= notes.age_of(&file.digest) + NOTE_INTERVAL {
+                    notes.set_age(file.digest, file.age.reached());
+                }
+            }
+        });
+        if notes != *stored {
+            notes.write(&self.data)?;
+            *stored = notes;
+        }
+        Ok(())
+    }
+
+    /// The only writer of what calls see, so that no two causes can undo each other.
+    fn change_state(&self, change: impl FnOnce(&mut State)) {
+        let mut state = locked(&self.state);
+        change(&mut state);
+        let may_serve = state.has_looked && state.obstacle.is_none();
+        let file = state.file.filter(|file| may_serve && file.is_listed);
+        self.following.serve_with(file.map(|file| file.age));
+    }
+}
+
+impl Update<'_> {
+    /// Checks that `file` vouches for the store, which has `root`, and shows its intents to calls.
+    pub(crate) fn finish(
+        mut self,
+        file: &Replayed,
+        root: &[u8; 32],
+        keys: &SealedStore,
+    ) -> Result<(), Fault> {
+        let serving = self.serving;
+        let intents = file
+            .verify(keys, root)
+            .ok_or_else(|| Fault::local("the standby's store does not match its journal"))?;
+        let rows = rows_of_intents(&*serving.engine, intents)?;
+        serving.following.set_intents(rows.into_iter().collect());
+        let listed = keys.get(&StandbysRecord::name())?;
+        let listed = listed.and_then(|row| StandbysRecord::from_bytes(&row.bytes).ok());
+        let mut listed = listed.unwrap_or_default().0.into_iter();
+        let reached = locked(&serving.stored).age_of(&file.digest);
+        self.file = Some(Vouched {
+            digest: file.digest,
+            made: file.time.into(),
+            age: Age::new(file.time.into(), reached, &*serving.clock),
+            is_listed: listed.any(|it| it.log == serving.audit.id() && it.until.is_none()),
+        });
+        Ok(())
+    }
+}
+
+impl Drop for Update<'_> {
+    fn drop(&mut self) {
+        // INVARIANT: the caches are empty before the standby states the new file's age.
+        if let Some(kms) = self.serving.host.upgrade().and_then(|host| host.reads()) {
+            kms.records.forget_all();
+        }
+        self.serving.change_state(|state| state.file = self.file);
+    }
+}

@@ -1,0 +1,85 @@
+//! What a serving standby remembers across a restart, after which the target may be unreachable.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_store::{read_file, replace_file};
+
+const FILE: &str = "standby-notes";
+const BYTES_MAX: u64 = 64 << 10;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Notes {
+    /// The digest of a journal file.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    file: [u8; 32],
+    /// The age that it has reached.
+    #[n(1)]
+    seconds: u64,
+    /// Why the standby does not serve, and the next step.
+    #[n(2)]
+    pub(super) obstacle: Option<(String, String)>,
+}
+
+impl Notes {
+    /// Unreadable notes may have named an obstacle, so they count as one.
+    pub(super) fn read(data: &Path) -> Self {
+        let notes = match read_file(&data.join(FILE), BYTES_MAX) {
+            Ok(None) => Some(Self::default()),
+            Ok(Some(bytes)) => minicbor::decode(&bytes).ok(),
+            Err(_) => None,
+        };
+        notes.unwrap_or_else(|| Self {
+            obstacle: Some((
+                format!("{FILE} in the data folder is damaged"),
+                "let the standby read the backup target".to_owned(),
+            )),
+            ..Self::default()
+        })
+    }
+
+    pub(super) fn write(&self, data: &Path) -> io::Result<()> {
+        let bytes = minicbor::to_vec(self).map_err(|_| ErrorKind::InvalidData)?;
+        replace_file(data, FILE, &bytes)
+    }
+
+    /// Returns the age that the journal file with `digest` is known to have reached.
+    pub(super) fn age_of(&self, digest: &[u8; 32]) -> Duration {
+        match self.file == *digest {
+            true => Duration::from_secs(self.seconds),
+            false => Duration::ZERO,
+        }
+    }
+
+    pub(super) fn set_age(&mut self, digest: [u8; 32], age: Duration) {
+        (self.file, self.seconds) = (digest, age.as_secs());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strongroom_base::hex;
+
+    use super::*;
+
+    #[test]
+    fn notes_have_fixed_bytes_and_damage_is_an_obstacle() {
+        let data = tempfile::tempdir().unwrap();
+        let mut notes = Notes::read(data.path());
+        assert_eq!(notes.obstacle, None);
+        notes.set_age([9; 32], Duration::from_secs(7));
+        notes.obstacle = Some(("a".into(), "b".into()));
+        notes.write(data.path()).unwrap();
+        let bytes = std::fs::read(data.path().join(FILE)).unwrap();
+        assert_eq!(
+            hex::encode(&bytes),
+            format!("835820{}078261616162", "09".repeat(32))
+        );
+        assert_eq!(Notes::read(data.path()), notes);
+
+        std::fs::write(data.path().join(FILE), b"x").unwrap();
+        assert!(Notes::read(data.path()).obstacle.is_some());
+    }
+}

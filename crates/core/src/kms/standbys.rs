@@ -1,0 +1,197 @@
+//! What the main site knows of its serving standbys. Their last uses reach it in reports, and their
+//! audit events do not, so each answer that could lack either asks here.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_aws::time::iso8601;
+use strongroom_store::{Expect, read_file, replace_file};
+
+use super::Kms;
+use crate::failure::{Cause, Failure};
+use crate::storage::key::KeyName;
+use crate::storage::records::standbys::{ServingStandby, StandbysRecord};
+use crate::storage::records::{KeyUsageRecord, Millis, Record};
+use crate::storage::repository::Changes;
+use crate::usage::credentials::CredentialUsageRecord;
+
+/// The most standbys that the store lists. Beyond that, it forgets the oldest former one.
+const STANDBYS_MAX: usize = 256;
+/// A key or credential that was used this recently does not look unused, whatever a standby adds.
+const RECENT_USE: Duration = Duration::from_secs(24 * 60 * 60);
+/// Repeats the list in the data folder, for searches of the audit log that run without the store.
+const LIST_FILE: &str = "serving-standbys";
+const LIST_BYTES_MAX: u64 = 1 << 20;
+
+/// The last uses of a standby that its store lacks. Each report therefore replaces all earlier ones.
+#[derive(Encode, Decode)]
+pub struct UseReport {
+    #[cbor(n(0), with = "minicbor::bytes")]
+    log: [u8; 16],
+    #[n(1)]
+    name: String,
+    #[n(2)]
+    keys: Vec<(KeyName, KeyUsageRecord)>,
+    #[n(3)]
+    credentials: Vec<(String, CredentialUsageRecord)>,
+}
+
+impl UseReport {
+    /// Returns the report of the standby `name`, which forgets the uses that its store has. Blocks.
+    pub fn collect(kms: &Kms, name: &str) -> Self {
+        Self {
+            log: kms.audit.id(),
+            name: name.to_owned(),
+            keys: kms.last_uses.unstored(kms),
+            credentials: kms.signers.uses.unstored(kms),
+        }
+    }
+
+    /// Returns whether a key or credential was used that the last report did not name.
+    pub fn has_news(kms: &Kms) -> bool {
+        kms.last_uses.has_added() || kms.signers.uses.has_added()
+    }
+
+    /// Returns the number of its uses.
+    pub fn count(&self) -> usize {
+        self.keys.len() + self.credentials.len()
+    }
+
+    /// Notes its uses, as if `kms` had answered those calls.
+    pub fn note(&self, kms: &Kms) {
+        kms.last_uses.note_all(&self.keys);
+        kms.signers.uses.note_all(&self.credentials);
+    }
+}
+
+impl Kms {
+    /// Returns the standbys that serve or have served, except this server itself.
+    pub fn other_standbys(&self) -> Result<Vec<ServingStandby>, Failure> {
+        let stored = self
+            .records
+            .read::<StandbysRecord>(&StandbysRecord::name())?;
+        let mut standbys = stored.map(|stored| stored.record.0).unwrap_or_default();
+        standbys.retain(|standby| standby.log != self.audit.id());
+        Ok(standbys)
+    }
+
+    /// Returns those that may have uses which they have not reported.
+    pub fn silent_standbys(&self) -> Result<Vec<ServingStandby>, Failure> {
+        let (mut standbys, now) = (self.other_standbys()?, self.env.clock.now());
+        standbys.retain(|standby| standby.is_silent(now));
+        Ok(standbys)
+    }
+
+    /// Returns whether something whose last use is `known` could wrongly look unused.
+    pub fn may_lack_use(&self, known: Option<Millis>) -> Result<bool, Failure> {
+        let is_recent =
+            known.is_some_and(|time| self.env.clock.now().since(time.into()) < RECENT_USE);
+        Ok(!is_recent && !self.silent_standbys()?.is_empty())
+    }
+
+    /// Takes the uses of `reports`, and lists their standbys. Returns whether one may begin to serve.
+    pub async fn take_reports(&self, reports: &[(u64, UseReport)]) -> Result<bool, Failure> {
+        let (now, own) = (Millis::from(self.env.clock.now()), self.audit.id());
+        let mut has_admitted = false;
+        for (_, report) in reports {
+            report.note(self);
+        }
+        self.update_standbys(|standbys| {
+            for (number, report) in reports {
+                has_admitted |= enter(standbys, *number, report, now);
+            }
+            // This server was that standby until its promotion.
+            for standby in standbys.iter_mut().filter(|standby| standby.log == own) {
+                standby.until.get_or_insert(now);
+            }
+        })
+        .await?;
+        Ok(has_admitted)
+    }
+
+    /// Stops waiting for the reports of silent standbys. Returns each one's name, and what is lost.
+    pub async fn accept_silent_standbys(&self) -> Result<Vec<(String, String)>, Failure> {
+        let (now, mut accepted) = (self.env.clock.now(), Vec::new());
+        self.update_standbys(|standbys| {
+            for standby in standbys.iter_mut().filter(|it| it.is_silent(now)) {
+                standby.until = Some(now.into());
+                let heard = iso8601(standby.heard.into());
+                let cause = format!("this standby has reported no use of a key since {heard}");
+                accepted.push((standby.name.clone(), cause));
+            }
+        })
+        .await?;
+        Ok(accepted)
+    }
+
+    /// Updates the list that [`listed_in`] reads. Blocks.
+    pub fn publish_standbys(&self, data: &Path) -> Result<(), Failure> {
+        let mut standbys = self.other_standbys()?;
+        // These change every minute, and no search needs them.
+        for standby in &mut standbys {
+            (standby.report, standby.heard) = (0, standby.since);
+        }
+        if listed_in(data).is_ok_and(|listed| listed == standbys) {
+            return Ok(());
+        }
+        replace_file(data, LIST_FILE, &StandbysRecord(standbys).to_bytes())
+            .map_err(|error| Cause::File(LIST_FILE, error.kind()).into())
+    }
+
+    /// Replaces a damaged record, because the reports in the target restore it.
+    async fn update_standbys(
+        &self,
+        change: impl FnOnce(&mut Vec<ServingStandby>),
+    ) -> Result<(), Failure> {
+        let name = StandbysRecord::name();
+        let (expect, stored) = self.records.read_replaceable::<StandbysRecord>(&name)?;
+        let mut record = stored.clone().unwrap_or_default();
+        change(&mut record.0);
+        let is_absent = expect == Expect::Absent && record.0.is_empty();
+        if is_absent || stored.as_ref() == Some(&record) {
+            return Ok(());
+        }
+        let changes = Changes::default().put(name, expect, &record);
+        self.records.commit_from_any_node(changes).await
+    }
+}
+
+/// Returns the other standbys of the server whose data folder is `data`, as it last saw them.
+pub fn listed_in(data: &Path) -> io::Result<Vec<ServingStandby>> {
+    let Some(bytes) = read_file(&data.join(LIST_FILE), LIST_BYTES_MAX)? else {
+        return Ok(Vec::new());
+    };
+    let record = StandbysRecord::from_bytes(&bytes);
+    let damaged = |_| io::Error::other(format!("{LIST_FILE} is damaged; unseal the server"));
+    Ok(record.map_err(damaged)?.0)
+}
+
+/// Notes the report `number`, and returns whether its standby was not listed as serving.
+fn enter(standbys: &mut Vec<ServingStandby>, number: u64, report: &UseReport, now: Millis) -> bool {
+    if let Some(known) = standbys.iter_mut().find(|it| it.log == report.log) {
+        // Each start of the main server reads the last report again.
+        if number <= known.report {
+            return false;
+        }
+        (known.report, known.heard) = (number, now);
+        known.name.clone_from(&report.name);
+        return known.until.take().is_some();
+    }
+    if standbys.len() >= STANDBYS_MAX {
+        match standbys.iter().position(|it| it.until.is_some()) {
+            Some(former) => drop(standbys.remove(former)),
+            None => return false,
+        }
+    }
+    standbys.push(ServingStandby {
+        log: report.log,
+        name: report.name.clone(),
+        since: now,
+        until: None,
+        report: number,
+        heard: now,
+    });
+    true
+}

@@ -1,0 +1,109 @@
+//! Calls on a serving standby: which it answers, and how one that fails gets a second look at the
+//! journal (docs/design/journal.md).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::text;
+use tokio::time::Instant;
+
+use super::{Run, admit_and_run};
+use crate::call::Call;
+use crate::failure::{Cause, Failure, refuse_with};
+use crate::operation::{AuditClass, Op};
+use crate::restriction::{Activity, Restriction};
+use crate::storage::following::Following;
+use crate::storage::key::Key;
+
+/// The services whose reads need nothing but the store and the key process.
+const SERVICES: [&str; 7] = [
+    "iam",
+    "kmip",
+    "kms",
+    "secretsmanager",
+    "ssm",
+    "strongroom",
+    "sts",
+];
+/// The permission of operations that read the audit log, which has only this site's calls.
+const READS_AUDIT_LOG: &str = "cloudtrail:LookupEvents";
+/// Parts of the names of the KMS operations that only open or check an earlier result.
+const OPENING: [&str; 3] = ["Decapsulate", "Decrypt", "Verify"];
+/// The main site writes the file that confirms an intent within about a second.
+const CONFIRMATION_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// Returns whether a serving standby answers `op`.
+pub fn is_served(op: &Op) -> bool {
+    op.audit != AuditClass::Mutation
+        && SERVICES.contains(&op.service.name)
+        && !op.actions.contains(&READS_AUDIT_LOG)
+}
+
+/// Returns the error of a call that only the main site can answer.
+pub fn refusal(following: &Following) -> Failure {
+    let message = text::for_main_site(&following.options.main_site);
+    refuse_with(KmsException::UnsupportedOperation, message)
+}
+
+/// Runs `call`, and once more if it fails and the journal has news. An unknown key, version or grant
+/// has many errors, because a caller may not learn which exist, so every failure counts.
+pub(super) async fn run(
+    call: &Call<'_>,
+    following: &Following,
+    run: Run,
+    needs_turn: bool,
+) -> Result<Vec<u8>, Failure> {
+    if !is_served(call.op) {
+        return Err(refusal(following));
+    }
+    let (start, mut has_looked) = (Instant::now(), false);
+    loop {
+        let seen = following.generation();
+        let failure = match admit_and_run(call, run, needs_turn).await {
+            Ok(body) => return Ok(body),
+            Err(failure) => failure,
+        };
+        let is_due = match &failure {
+            Failure::Internal(Cause::Restricted(Restriction::ReadOnly)) => {
+                return Err(refusal(following));
+            }
+            failure if failure.is_not_leader() => return Err(refusal(following)),
+            Failure::Internal(Cause::UnconfirmedKey) => {
+                following.is_read() && start.elapsed() < CONFIRMATION_WAIT_MAX
+            }
+            failure if failure.refusal().exception == KmsException::Throttling.into() => false,
+            // The outer call looks again, and has the turn.
+            Failure::Refused(_) => needs_turn && !has_looked,
+            // A promotion or a new domain key can interrupt the second attempt too.
+            _ => start.elapsed() < CONFIRMATION_WAIT_MAX,
+        };
+        let is_unconfirmed = matches!(failure, Failure::Internal(Cause::UnconfirmedKey));
+        if !is_due || !(following.catch_up(seen).await || is_unconfirmed) {
+            return Err(failure);
+        }
+        call.kms.records.check(Activity::Serve)?;
+        has_looked = true;
+    }
+}
+
+/// Refuses the uses of `keys` that a standby cannot answer.
+pub(super) fn check_keys(
+    call: &Call<'_>,
+    keys: &mut dyn Iterator<Item = &Arc<Key>>,
+) -> Result<(), Failure> {
+    let is_use = call.op.audit == AuditClass::Cryptographic;
+    if call.op.service.name != "kms" || !(is_use || call.op.name == "GetPublicKey") {
+        return Ok(());
+    }
+    for key in keys {
+        if is_use && key.record.key_store.is_some() {
+            return Err(Restriction::ReadOnly.into());
+        }
+        // The commit of an intent can still fail, and data under its material would then be lost.
+        if key.is_unconfirmed && !OPENING.iter().any(|part| call.op.name.contains(part)) {
+            return Err(Cause::UnconfirmedKey.into());
+        }
+    }
+    Ok(())
+}

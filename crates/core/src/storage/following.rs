@@ -1,0 +1,188 @@
+//! The state that the calls of a serving standby share with the reader of its journal
+//! (docs/design/journal.md).
+
+mod age;
+mod overlay;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use arc_swap::{ArcSwap, ArcSwapOption};
+use strongroom_base::Clock;
+use strongroom_store::Entry;
+use tokio::sync::{Notify, watch};
+use tokio::time::timeout;
+
+pub use age::Age;
+pub use overlay::Overlay;
+
+/// How long a call waits for a read of the journal.
+const READ_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long it waits for a file that is being applied, or for a promotion to anchor the store.
+const CHANGE_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The rows of the last file's intents, each with its entry or with none for a deletion.
+pub type IntentRows = BTreeMap<Vec<u8>, Option<Entry>>;
+
+/// The settings of a standby that serves.
+#[derive(Clone, Debug)]
+pub struct ServingOptions {
+    /// What the main site calls this standby.
+    pub name: String,
+    /// Where clients send their changes.
+    pub main_site: String,
+    /// How long it serves without a new journal file.
+    pub max_age: Duration,
+    /// The journal of a history that it may follow although no promotion began it.
+    pub follow: Option<String>,
+}
+
+/// A store that changes underneath its readers, by the files of a journal.
+pub struct Following {
+    /// Its settings.
+    pub options: ServingOptions,
+    /// Notified when a call waits for a read of the journal.
+    pub wake: Notify,
+    clock: Arc<dyn Clock>,
+    /// Absent while the standby must not serve at any age.
+    age: ArcSwapOption<Age>,
+    intents: ArcSwap<IntentRows>,
+    /// The number of changes that have ended.
+    generation: AtomicU64,
+    progress: watch::Sender<Progress>,
+}
+
+#[derive(Default)]
+struct Progress {
+    reads_begun: u64,
+    reads_ended: u64,
+    /// Whether a call would wait for a read in vain.
+    is_unread: bool,
+    changes_under_way: usize,
+}
+
+/// Lasts from before the store changes until no cache holds what was replaced.
+pub struct Change<'f>(&'f Following);
+
+impl Following {
+    /// Returns the state of a standby that does not serve yet.
+    pub fn new(options: ServingOptions, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            options,
+            wake: Notify::new(),
+            clock,
+            age: ArcSwapOption::empty(),
+            intents: ArcSwap::default(),
+            generation: AtomicU64::new(0),
+            progress: watch::Sender::default(),
+        }
+    }
+
+    /// Lets the standby serve until `age` exceeds its limit, or stops it.
+    pub fn serve_with(&self, age: Option<Age>) {
+        self.age.store(age.map(Arc::new));
+    }
+
+    /// Returns whether its answers could be older than the operator allows.
+    pub fn is_stale(&self) -> bool {
+        let age = self.age.load();
+        age.as_deref()
+            .is_none_or(|age| age.read(&*self.clock) > self.options.max_age)
+    }
+
+    /// Replaces the rows that the [`Overlay`] adds. Call it during a [`Change`].
+    pub fn set_intents(&self, rows: IntentRows) {
+        self.intents.store(Arc::new(rows));
+    }
+
+    /// Runs `read`, which reads the row `key`, and also returns whether that came from an intent.
+    pub(super) fn read_row<T>(&self, key: &[u8], mut read: impl FnMut() -> T) -> (T, bool) {
+        loop {
+            let intents = self.intents.load_full();
+            let row = read();
+            if Arc::ptr_eq(&intents, &self.intents.load()) {
+                return (row, intents.contains_key(key));
+            }
+        }
+    }
+
+    /// Returns a number that grows when a [`Change`] ends.
+    pub fn generation(&self) -> u64 {
+        self.generation.load(Ordering::SeqCst)
+    }
+
+    /// Begins a change. A call that fails meanwhile waits for its end, and runs again.
+    pub fn begin_change(&self) -> Change<'_> {
+        self.progress
+            .send_modify(|progress| progress.changes_under_way += 1);
+        Change(self)
+    }
+
+    /// Waits briefly for the end of the change that is under way.
+    pub(super) async fn settle(&self) {
+        let (mut progress, seen) = (self.progress.subscribe(), self.generation());
+        let ended = progress.wait_for(|it| it.changes_under_way == 0 || self.generation() != seen);
+        drop(timeout(CHANGE_WAIT_MAX, ended).await);
+    }
+
+    /// Counts a read of the journal that begins now, and returns its number.
+    pub fn begin_read(&self) -> u64 {
+        let mut number = 0;
+        self.progress.send_if_modified(|progress| {
+            progress.reads_begun += 1;
+            number = progress.reads_begun;
+            false
+        });
+        number
+    }
+
+    /// Releases the calls that have waited for the successful read `number`.
+    pub fn end_read(&self, number: u64) {
+        self.progress.send_modify(|progress| {
+            progress.reads_ended = progress.reads_ended.max(number);
+            progress.is_unread = false;
+        });
+    }
+
+    /// Releases all calls, and lets none wait until a read has succeeded.
+    pub fn stop_waiting(&self) {
+        self.progress
+            .send_if_modified(|progress| !std::mem::replace(&mut progress.is_unread, true));
+    }
+
+    /// Returns whether the last read of the journal succeeded in time.
+    pub fn is_read(&self) -> bool {
+        !self.progress.borrow().is_unread
+    }
+
+    /// Waits briefly for a read of the journal that begins after this call, and returns whether the
+    /// store has changed since the generation `seen`. All waiting calls share one read.
+    pub async fn catch_up(&self, seen: u64) -> bool {
+        let mut progress = self.progress.subscribe();
+        let begun = progress.borrow().reads_begun;
+        if self.is_read() {
+            self.wake.notify_one();
+            let read = progress.wait_for(|it| it.reads_ended > begun || it.is_unread);
+            let is_late = timeout(READ_WAIT_MAX, read).await.is_err();
+            if is_late {
+                self.stop_waiting();
+            }
+        }
+        self.settle().await;
+        self.generation() != seen
+    }
+}
+
+impl Drop for Change<'_> {
+    fn drop(&mut self) {
+        self.0.generation.fetch_add(1, Ordering::SeqCst);
+        self.0
+            .progress
+            .send_modify(|progress| progress.changes_under_way -= 1);
+    }
+}
+
+#[cfg(test)]
+mod tests;

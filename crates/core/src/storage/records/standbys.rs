@@ -1,0 +1,85 @@
+//! The standbys that have answered calls, and whose audit logs this server lacks.
+//!
+//! The table grants and revokes nothing, so it needs no stored version.
+
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_base::UnixMillis;
+use strongroom_store::{Name, Table};
+
+use super::{Millis, records};
+
+/// A serving standby reports every minute.
+const SILENCE_MAX: Duration = Duration::from_secs(3 * 60);
+
+/// All of them, the oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct StandbysRecord(#[n(0)] pub Vec<ServingStandby>);
+
+/// One standby. Its times are those of the main site.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ServingStandby {
+    /// The ID of its audit log.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub log: [u8; 16],
+    /// Its host name.
+    #[n(1)]
+    pub name: String,
+    /// When it was listed. It serves only once its own store lists it.
+    #[n(2)]
+    pub since: Millis,
+    /// When it was promoted, or an operator declared it gone.
+    #[n(3)]
+    pub until: Option<Millis>,
+    /// The number of its last report.
+    #[n(4)]
+    pub report: u64,
+    /// When that was read.
+    #[n(5)]
+    pub heard: Millis,
+}
+
+impl StandbysRecord {
+    /// Returns the name of the only such record.
+    pub fn name() -> Name {
+        Name::new(Table::Standbys, &[])
+    }
+}
+
+impl ServingStandby {
+    /// Returns whether it may have uses that it has not reported.
+    pub fn is_silent(&self, now: UnixMillis) -> bool {
+        let silence = Duration::from_millis(now.0.abs_diff(self.heard.0));
+        self.until.is_none() && silence > SILENCE_MAX
+    }
+
+    /// Returns whether it may have answered calls between `start` and `end`.
+    pub fn has_served(&self, start: UnixMillis, end: UnixMillis) -> bool {
+        self.since.0 <= end.0 && self.until.is_none_or(|until| start.0 <= until.0)
+    }
+}
+
+records!(StandbysRecord);
+
+#[cfg(test)]
+mod tests {
+    use strongroom_base::hex;
+
+    use super::*;
+    use crate::storage::records::Record;
+
+    #[test]
+    fn the_stored_form_is_stable() {
+        let record = StandbysRecord(vec![ServingStandby {
+            log: [9; 16],
+            name: "b".into(),
+            since: Millis(1),
+            until: Some(Millis(2)),
+            report: 3,
+            heard: Millis(4),
+        }]);
+        let expected = format!("0181818650{}616201020304", "09".repeat(16));
+        assert_eq!(hex::encode(&record.to_bytes()), expected);
+    }
+}

@@ -1,0 +1,119 @@
+//! The records from which a serving standby answers. They are kept apart from [`Server::kms`], so that
+//! no job, operator command or other listener can reach them by accident.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use strongroom_core::audit::{self, audit_folder};
+use strongroom_core::kms::{Kms, Settings};
+use strongroom_core::storage::following::{Following, Overlay};
+use strongroom_core::{domain, timers};
+use strongroom_hsm_api::command::GetStoreKeys;
+
+use super::{Server, StartError, key_process_failed};
+use crate::services::CATALOG;
+
+impl Server {
+    /// Returns the records that answer the AWS APIs, KMIP and the Vault port.
+    #[inline]
+    pub fn answering(&self) -> Option<Arc<Kms>> {
+        // A promotion opens the first before it closes the second, perhaps between these reads.
+        self.kms()
+            .or_else(|| self.standby_reads())
+            .or_else(|| self.kms())
+    }
+
+    /// Returns the open records of a serving standby.
+    pub(crate) fn standby_reads(&self) -> Option<Arc<Kms>> {
+        self.role.reads.load_full()
+    }
+
+    /// Opens them, or updates what they derive from the store and the seal. The journal must have
+    /// vouched for the store.
+    pub(super) async fn open_standby_reads(&self) -> Result<(), StartError> {
+        let _changing = self.changing.lock().await;
+        let is_wanted = || self.is_standby() && self.role.is_unsealed.load(Ordering::SeqCst);
+        let Some(following) = self.backups.following().filter(|_| is_wanted()) else {
+            return Ok(());
+        };
+        let status = self.key_process_status().await;
+        let seal = status.map_err(key_process_failed)?.seal_version;
+        let has_new_seal = self.role.seal_version.swap(seal, Ordering::Relaxed) != seal;
+        let Some(kms) = self.standby_reads() else {
+            let kms = self.read_replayed_store(following).await?;
+            self.load_audit_keys(&kms).await;
+            let signer = audit::keys::Checkpoints::new(Arc::clone(&kms.audit_keys));
+            self.audit.set_signer(Arc::new(signer));
+            if self.runs_jobs {
+                timers::start_standby_jobs(&kms).await;
+            }
+            self.share_health(&kms);
+            self.share_status(&kms);
+            self.role.reads.store(Some(kms));
+            // A tamper alarm seals the server without the lock.
+            if !is_wanted() {
+                self.close_records();
+            }
+            return Ok(());
+        };
+        if has_new_seal {
+            // Calls that have met a token of the new domain key run again.
+            let _change = following.begin_change();
+            kms.signers.forget_keys();
+        }
+        kms.reload_domain_time();
+        self.load_audit_keys(&kms).await;
+        Ok(())
+    }
+
+    /// Keeps the last uses that only the memory of a serving standby has.
+    pub(super) async fn save_standby_uses(&self) {
+        if let Some(reads) = self.standby_reads() {
+            self.backups.save_uses(reads).await;
+        }
+    }
+
+    /// Fails the calls that are under way, and all later ones.
+    pub(super) fn close_standby_reads(&self) {
+        if let Some(reads) = self.role.reads.swap(None) {
+            reads.records.cut_off();
+        }
+    }
+
+    async fn read_replayed_store(
+        &self,
+        following: &Arc<Following>,
+    ) -> Result<Arc<Kms>, StartError> {
+        let client = self.client().map_err(key_process_failed)?;
+        let presented = self.store_anchor.present_replayed(&client).await;
+        presented.map_err(StartError::Anchor)?;
+        let keys = client.call(&GetStoreKeys {}).await;
+        let engine = Arc::new(Overlay {
+            store: Arc::clone(&self.engine),
+            following: Arc::clone(following),
+        });
+        let settings = Settings {
+            journal: None,
+            ..self.settings.clone()
+        };
+        let kms = Kms::open(
+            &CATALOG,
+            self.env.clone(),
+            settings,
+            domain::sealed_store(keys.map_err(key_process_failed)?, engine, &self.env),
+            self.key_process.clone(),
+            Arc::clone(&self.audit),
+            self.metrics(),
+        );
+        kms.records.follow(following);
+        Ok(Arc::new(kms))
+    }
+
+    /// The standby signs its own log with the main site's key, which a rotation wraps anew.
+    async fn load_audit_keys(&self, kms: &Kms) {
+        let log = audit_folder(self.folder.path());
+        let loading =
+            audit::keys::look_after_checkpoint_keys(kms, &kms.audit_keys, &log, &kms.health);
+        kms.record_job("the audit signing keys", loading.await.as_ref().err());
+    }
+}
