@@ -212,6 +212,13 @@ def test_hold(values: Object, arguments: list[str]) -> None:
     assert pod_of(render(values))["containers"][0]["args"] == arguments
 
 
+def test_a_standby_gets_its_table() -> None:
+    standby = {"enabled": True, "mainSite": "https://a:4599", "follow": "journal-1"}
+    objects = render({"standby": standby, "backup": {"sharedClaim": "journal"}})
+    table = {"serve": True, "main_site": "https://a:4599", "max_age": "16h", "follow": "journal-1"}
+    assert config_of(objects)["standby"] == table
+
+
 def test_the_vault_port_is_open_from_the_ingress_to_the_server() -> None:
     ingress = {"enabled": True, "hosts": [{"host": "vault.example.com", "port": "vault"}]}
     service = {"type": "NodePort", "ports": {"vault": 443}, "nodePorts": {"vault": 30820}}

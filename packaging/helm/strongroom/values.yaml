@@ -32,6 +32,16 @@ initialize: true
 # system. To end the hold, set it to false, and then run `strongroom resume`.
 hold: false
 
+# Makes a single server with an empty volume a standby that serves: see docs/operations/second-site.md.
+# It needs the main site's backup target and passphrase. A promoted server ignores these values.
+standby:
+  enabled: false
+  # Required: the address to which clients send changes.
+  mainSite: ""
+  maxAge: 16h
+  # The name of a journal that no promotion began, as the condition standby_stale gives it.
+  follow: ""
+
 # Stops the server but keeps its container, for commands such as `recover` and `move`.
 maintenance: false
 

@@ -49,6 +49,19 @@
 {{- if and .hold $clustered -}}
 {{- fail "a copy runs as a single server; set replicas to 1, or hold to false" -}}
 {{- end -}}
+{{- if (.standby).enabled -}}
+{{- if or $clustered .hold -}}
+{{- fail "a standby is a single server, and no copy; set replicas to 1, and hold to false" -}}
+{{- end -}}
+{{- if not .standby.mainSite -}}
+{{- fail "a standby names the main site when it refuses a change; set standby.mainSite" -}}
+{{- end -}}
+{{- if not (and (or .backup.bucket.name .backup.sharedClaim) (include "strongroom.journal" $)) -}}
+{{- fail "a standby follows the main site's journal; set backup.journal, and backup.bucket or backup.sharedClaim" -}}
+{{- end -}}
+{{- else if or (.standby).mainSite (.standby).follow -}}
+{{- fail "standby.mainSite and standby.follow are for a standby; set standby.enabled to true, or clear them" -}}
+{{- end -}}
 {{- if and (.vault).enabled (regexMatch `(?m)^\s*\[vault\]` .extraConfig) -}}
 {{- fail "extraConfig already opens the Vault port; remove its [vault] table and its entry in service.extraPorts" -}}
 {{- end -}}

@@ -76,6 +76,17 @@ listen = "{{ $host }}:8200"
 audiences = {{ toJson . }}
 {{- end }}
 {{- end }}
+{{- if (.Values.standby).enabled }}
+
+[standby]
+serve = true
+main_site = {{ toJson .Values.standby.mainSite }}
+{{- range $setting, $value := dict "max_age" .Values.standby.maxAge "follow" .Values.standby.follow }}
+{{- with $value }}
+{{ $setting }} = {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- with (.Values.proxy).url }}
 
 [proxy]
