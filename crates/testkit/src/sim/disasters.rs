@@ -10,6 +10,7 @@ mod events;
 mod ledger;
 mod operator;
 mod revocations;
+mod second_site;
 mod server;
 mod target;
 mod values;
@@ -86,7 +87,9 @@ pub enum Step {
     RestoreFile,
     /// A standby is created.
     CreateStandby,
-    /// It is promoted, through a slow link to the target.
+    /// Another standby is created, which serves. Only scripts have this step.
+    CreateSecondSite,
+    /// The first is promoted, through a slow link to the target.
     Promote,
     /// The server becomes a cluster, of which only a node that lags survives.
     LoseCluster,

@@ -112,6 +112,29 @@ fn fresh_seeds_lose_nothing_unannounced() {
 }
 
 #[test]
+fn a_serving_standby_keeps_every_revocation_that_is_older_than_its_stated_age() {
+    let first = number(SEED_VARIABLE).unwrap_or(1);
+    let count = number(HISTORIES_VARIABLE).unwrap_or(HISTORIES).div_ceil(5);
+    let outcomes = Vec::from_iter((first..first + count).flat_map(|seed| {
+        let mut history = history(seed, STEPS);
+        history.steps.insert(0, (STEPS, CreateSecondSite));
+        check(&history)
+    }));
+    if first == 1 && count >= HISTORIES / 5 {
+        for outcome in [
+            "second site denied",
+            "second site lagged",
+            "second site stopped",
+        ] {
+            assert!(
+                outcomes.contains(&outcome),
+                "no history has reached: {outcome}"
+            );
+        }
+    }
+}
+
+#[test]
 fn a_seed_repeats_its_outcomes() {
     for seed in 0..3 {
         assert_eq!(
@@ -281,6 +304,7 @@ fn a_deletion_in_any_table_survives_a_revert() {
         Samples,
         Series,
         SpaceShares,
+        Standbys,
         Stream,
         Terms,
         TrailDeliveries,

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use strongroom_backup::takeover::{Listing, Losses};
+use strongroom_base::UnixMillis;
 
 use super::server::Running;
 use crate::model::Signer;
@@ -50,13 +51,26 @@ pub(super) enum Promise {
     Holds(Access),
 }
 
-/// Each promise, with whether the server has said that the journal has it.
+/// Each promise, with whether the server has said that the journal has it, and the time of a revocation.
 #[derive(Default)]
-pub(super) struct Ledger(Vec<(Promise, bool)>);
+pub(super) struct Ledger(Vec<(Promise, bool, Option<UnixMillis>)>);
 
 impl Ledger {
     pub(super) fn add(&mut self, promise: Promise, is_copied: bool) {
-        self.0.push((promise, is_copied));
+        self.0.push((promise, is_copied, None));
+    }
+
+    pub(super) fn add_revocation(&mut self, promise: Promise, is_copied: bool, time: UnixMillis) {
+        self.0.push((promise, is_copied, Some(time)));
+    }
+
+    /// Returns the promises that deny something, each with its time.
+    pub(super) fn revocations(&self) -> impl Iterator<Item = (&Promise, UnixMillis)> {
+        let timed = self
+            .0
+            .iter()
+            .filter_map(|(promise, _, time)| Some((promise, (*time)?)));
+        timed.filter(|(promise, _)| matches!(promise, Promise::Disabled(_) | Promise::Revoked(_)))
     }
 
     pub(super) fn set_copied(&mut self) {
@@ -65,18 +79,18 @@ impl Ledger {
 
     /// The server's disk is gone, with all that `status` showed as not copied.
     pub(super) fn lose_disk(&mut self) {
-        self.0.retain(|(_, is_copied)| *is_copied);
+        self.0.retain(|(_, is_copied, _)| *is_copied);
     }
 
     pub(super) fn protects(&self, key: &str) -> bool {
         self.0
             .iter()
-            .any(|(promise, _)| matches!(promise, Promise::Survives(arn) if arn == key))
+            .any(|(promise, ..)| matches!(promise, Promise::Survives(arn) if arn == key))
     }
 
     /// Drops the promises that `losses` has named to the operator.
     pub(super) fn release_listed(&mut self, losses: &Losses) {
-        self.0.retain(|(promise, _)| {
+        self.0.retain(|(promise, ..)| {
             let (listing, name) = match promise {
                 Promise::Decrypts(key, _) | Promise::Survives(key) => (&losses.keys, key.as_str()),
                 Promise::Disabled(key) => (&losses.revocations, key.as_str()),
@@ -90,7 +104,7 @@ impl Ledger {
 
     /// Returns the promises that a serving server breaks.
     pub(super) fn broken(&self, server: &mut Running, signer: &Signer) -> Vec<Promise> {
-        let promises = self.0.iter().map(|(promise, _)| promise);
+        let promises = self.0.iter().map(|(promise, ..)| promise);
         promises
             .filter(|promise| !promise.holds(server, signer))
             .cloned()
@@ -99,7 +113,7 @@ impl Ledger {
 }
 
 impl Promise {
-    fn holds(&self, server: &mut Running, signer: &Signer) -> bool {
+    pub(super) fn holds(&self, server: &mut Running, signer: &Signer) -> bool {
         match self {
             Self::Decrypts(_, ciphertext) => {
                 match server.call(signer, "Decrypt", &json!({"CiphertextBlob": ciphertext})) {

@@ -13,6 +13,7 @@ use strongroom_backup::Writer;
 use strongroom_backup::contents::Checker;
 use strongroom_backup::journal::StandbyWorker;
 use strongroom_backup::schedule::{FolderTarget, Schedule, Scheduler};
+use strongroom_backup::serving::{Keeper, ReportReader, ReportWriter};
 use strongroom_base::{Env, Secret, hex};
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::AuditLog;
@@ -23,6 +24,7 @@ use strongroom_core::kms::{Machine, Settings};
 use strongroom_core::nodes::NodeOptions;
 use strongroom_core::runner::Worker;
 use strongroom_core::state::AccountRule;
+use strongroom_core::storage::following::ServingOptions;
 use strongroom_core::storage::journal::{Journal, Mode};
 use strongroom_core::threads::workers::Workers;
 use strongroom_health::Condition;
@@ -49,6 +51,8 @@ pub(super) struct Setup {
     pub(super) mode: Mode,
     /// The machine of the next server.
     pub(super) machine: Machine,
+    /// Whether the next server serves while it is a standby.
+    pub(super) serving: Option<ServingOptions>,
     /// A server that runs only to answer questions.
     pub(super) bystander: Arc<Mutex<Option<Running>>>,
     pub(super) target: PathBuf,
@@ -65,6 +69,8 @@ pub(super) struct Running {
     scheduler: Scheduler,
     checker: Checker,
     standby: Option<StandbyWorker>,
+    serving: Option<(Keeper, ReportWriter)>,
+    reports: ReportReader,
     runtime: Runtime,
 }
 
@@ -149,6 +155,7 @@ impl Setup {
             settings: Settings {
                 journal: Some(Arc::clone(&journal)),
                 machine: Some(self.machine.clone()),
+                serving_standby: self.serving.clone(),
                 ..Settings::new(AccountRule::Created)
             },
             engine: Arc::new(Sqlite::open(&folder, SqliteOptions::default()).unwrap()),
@@ -177,6 +184,11 @@ impl Setup {
             scheduler: server.backups.schedule_worker().unwrap(),
             checker: server.backups.check_worker().unwrap(),
             standby: server.backups.standby_worker(),
+            serving: server
+                .backups
+                .serving_worker()
+                .zip(server.backups.report_writer()),
+            reports: server.backups.report_reader().unwrap(),
             server,
             journal,
             runtime,
@@ -288,9 +300,26 @@ impl Running {
             if let Some(standby) = &mut self.standby {
                 standby.round().await;
             }
+            if let Some((keeper, reports)) = &mut self.serving {
+                keeper.round().await;
+                reports.round().await;
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
             // The second round acts on the result of the first.
             self.writer.round().await;
             self.writer.round().await;
+        });
+    }
+
+    pub(super) fn read_reports(&mut self) {
+        self.runtime.block_on(async {
+            let mut round = pin!(self.reports.round());
+            while tokio::time::timeout(POLL_INTERVAL, &mut round)
+                .await
+                .is_err()
+            {
+                self.writer.round().await;
+            }
         });
     }
 

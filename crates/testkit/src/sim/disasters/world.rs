@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use strongroom_admin::socket::{Answer, Question};
-use strongroom_base::Env;
+use strongroom_base::{Clock, Env};
 use strongroom_core::kms::Machine;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::journal::Mode;
@@ -32,6 +32,7 @@ pub(super) struct World {
     /// Absent only within a step.
     pub(super) main: Option<Running>,
     pub(super) standby: Option<Running>,
+    pub(super) second_site: Option<Running>,
     pub(super) setup: Setup,
     pub(super) clock: Arc<SimClock>,
     /// Decides the details of the present step.
@@ -69,6 +70,7 @@ impl World {
                 id: Some(vec![1]),
                 boot_id: Some(vec![1]),
             },
+            serving: None,
             bystander: Arc::default(),
             target: root.path().join("target"),
             target_state: Arc::new(Mutex::new(TargetState::Working)),
@@ -88,6 +90,7 @@ impl World {
         let mut world = Self {
             main: Some(main),
             standby: None,
+            second_site: None,
             setup,
             clock,
             chance: chance.apart(2),
@@ -165,9 +168,14 @@ impl World {
                 self.copy_target();
             }
             Step::LoseSite => self.lose_site(),
-            Step::Recover => self.recover(),
+            Step::CreateSecondSite => self.create_second_site(),
+            Step::Recover => {
+                self.recover();
+                self.repair_second_site();
+            }
         }
         self.unseal_if_needed();
+        self.check_second_site();
     }
 
     pub(super) fn main(&mut self) -> &mut Running {
@@ -211,7 +219,8 @@ impl World {
                 || self.main().reports(Condition::JournalFailing),
             "a revocation is not copied, and no condition says so"
         );
-        self.ledger.add(promise, is_copied);
+        self.ledger
+            .add_revocation(promise, is_copied, self.clock.now());
     }
 
     /// A catch-up seals a server whose slot the journal has removed.
