@@ -26,6 +26,7 @@ mod pkcs11;
 mod profiled;
 mod rates;
 mod revocation;
+mod second_site;
 mod secrets;
 mod setup;
 mod sizing;
@@ -100,6 +101,7 @@ const ROWS: &[Row] = &[
     Row::asked("promotion", journal::measure_promotion),
     Row::asked("restore", journal::measure_restores),
     Row::asked("revocation", revocation::measure),
+    Row::asked("second-site", second_site::measure),
     Row::asked("sizing", sizing::measure),
     Row::asked("memory-limit", sizing::measure_limited),
 ];
