@@ -202,12 +202,12 @@ def test_it_follows_a_promotion_but_a_recovered_copy_only_by_choice(site: Site) 
     assert_decrypts(standby, ciphertext, later)
     production = journal(other)["name"]
 
-    other.command("seal")
+    assert "goes on decrypting" in other.command("seal")
     recovery(staging := site.single("staging"))
     staging.start()
     staged = encrypt(staging, new_key(staging))
     name = journal(staging)["name"]
-    assert_stale(standby, ciphertext, f"{name} has become the live history")
+    assert_stale(standby, ciphertext, f"the live history is {name}")
     assert journal(standby)["name"] == production
     assert name in standby.command("promote", "--yes", status=1)
     standby.stop()
@@ -216,6 +216,9 @@ def test_it_follows_a_promotion_but_a_recovered_copy_only_by_choice(site: Site) 
         standby.reports("standby_behind", "its state is")
         assert_stale(standby, ciphertext, name)
         standby.stop()
+
+    (new := restore_serving(site, "new")).spawn()
+    assert_stale(new, staged, f"the live history is {name}")
 
     standby.settings["standby"]["follow"] = name
     standby.configure()
@@ -265,10 +268,12 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     wait(main, lambda: last_use(used) == "Encrypt")
     assert len(list(site.target.glob("standby-*/*.journal"))) <= 2
 
-    # This use outlasts an outage and a restart.
+    # Only the audit log has this use.
     with site.outage():
+        report = (standby.data / "standby-uses").read_bytes()
         encrypt(standby, late)
-        standby.stop()
+        standby.kill()
+        (standby.data / "standby-uses").write_bytes(report)
     remove_reports(site)
     clock.set_ahead(200)
     main.reports("standby_silent", "has not reported")
@@ -285,7 +290,9 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     remove_reports(site)
     clock.set_ahead(400)
     main.reports("standby_silent")
-    assert "this standby has reported no use" in main.command("audit", "accept-gaps")
+    assert "no gap" in main.command("audit", "accept-gaps")
+    remedy = main.reports("standby_silent")["next_step"].split("`")[3].split()[1:]
+    assert "this standby has reported no use" in main.command(*remedy)
     main.ends("standby_silent")
     assert last_use(idle) is None
     assert "Incomplete" not in api.search_events(StartTime=clock.now().timestamp() + 1)

@@ -173,6 +173,11 @@ pub enum Question {
     },
     /// Stop reporting the audit records that were lost with former nodes.
     AcceptAuditGaps,
+    /// Stop waiting for the reports of a serving standby that is gone.
+    AcceptSilentStandby {
+        /// Its name in the condition `standby_silent`.
+        name: String,
+    },
     /// Remove the oldest segments of this server's audit log.
     PruneAudit {
         /// Only records before this time are removed; in milliseconds since the epoch.
@@ -806,6 +811,10 @@ async fn dispatch(server: &Arc<Server>, question: Question, asking: NodeId) -> A
         Question::AddProvider(new) => add_provider(server, new).await,
         Question::ListProviders => list_providers(server),
         Question::RemoveProvider { issuer } => remove_provider(server, &issuer).await,
+        Question::AcceptSilentStandby { name } => {
+            let accepted = server.accept_silent_standby(&name).await;
+            accepted.map_or_else(refused, |gaps| Answer::AuditGapsAccepted { gaps })
+        }
         Question::AcceptAuditGaps => {
             let accepted = server.accept_audit_gaps().await;
             accepted.map_or_else(refused, |gaps| Answer::AuditGapsAccepted { gaps })

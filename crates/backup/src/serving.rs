@@ -2,6 +2,7 @@
 //! and takes no part in a takeover.
 
 mod keeper;
+mod log_tail;
 mod notes;
 mod reports;
 

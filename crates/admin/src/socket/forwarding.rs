@@ -97,6 +97,7 @@ fn place(question: &Question) -> Place {
         | Question::OpenSlot { .. }
         | Question::PruneAudit { .. }
         | Question::AcceptAuditGaps
+        | Question::AcceptSilentStandby { .. }
         | Question::ShowAnchor
         | Question::CatchUp
         | Question::Promote { .. }

@@ -190,7 +190,8 @@ pub const STALE: &str = "This server is a standby that may lack changes of the m
 
 /// OWN, KMSInternalException, from a serving standby.
 pub const UNCONFIRMED_KEY: &str = "This server is a standby, and the main site has not yet confirmed \
-    the key's newest material. Until then, the key only decrypts and verifies here. Try again.";
+    the key's newest material. Until then, the key only decrypts and verifies here. If the main site is \
+    lost, an operator must promote this server.";
 
 /// OWN, an internal error.
 pub const SILENT_STANDBY: &str = "A standby has not reported its uses of keys and credentials, so the \

@@ -128,7 +128,7 @@ impl fmt::Display for Fault {
             ),
             Self::Unfollowed(name) => write!(
                 out,
-                "{name} has become the live history, and no promotion began it, so it may be a copy"
+                "the live history is {name}, which no promotion began, so it may be a copy"
             ),
             Self::FormerAhead(folder) => write!(
                 out,

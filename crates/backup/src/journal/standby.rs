@@ -281,18 +281,29 @@ impl Standby {
         let update = move |_: &Archive| {
             follower.recover(&keys)?;
             let mut pass = follower.pass(Until::End, Some(&keys));
-            Ok(if lists {
+            let stop = if lists {
                 follow_live(&mut pass, id)
             } else {
                 pass.advance()
-            })
+            };
+            // Only calls need this. It must not change what a promotion does.
+            let has_read = matches!(stop, Ok(_) | Err(Fault::Doubtful(Doubt::Unshared)));
+            let origin = match lists && has_read {
+                true => check_origin(&follower),
+                false => Ok(()),
+            };
+            Ok((stop, origin))
         };
         let archive = self.follower.archive();
-        let stop = archive.run(update).await;
-        let has_run = stop.is_ok();
-        let stop = stop.flatten();
+        let (has_run, stop, origin) = match archive.run(update).await {
+            Ok((stop, origin)) => (true, stop, origin),
+            Err(fault) => (false, Err(fault), Ok(())),
+        };
         if let Some(serving) = &backups.serving {
-            serving.note_pass(&stop, lists, id, &*archive.target);
+            match origin {
+                Ok(()) => serving.note_pass(&stop, lists, id, &*archive.target),
+                Err(fault) => serving.note_pass(&Err(fault), lists, id, &*archive.target),
+            }
         }
         if has_run && backups.is_unsealed_standby() {
             backups.host()?.adopt_seal().await.map_err(Fault::Local)?;
@@ -535,12 +546,42 @@ fn follow_live(pass: &mut Pass<'_>, id: u64) -> Result<Stop, Fault> {
     doubt.map_or(Ok(Stop::Exhausted), |doubt| Err(Fault::Doubtful(doubt)))
 }
 
-/// Returns whether `live` began with the promotion of a standby of `own`. A copy of the promoted server
-/// inherits what that has replaced, so `live` must be the only successor.
+/// Fails if a serving standby was created in, or has earlier followed, a history that may be a copy's.
+fn check_origin(follower: &Follower) -> Result<(), Fault> {
+    let own = follower.archive();
+    let Some(serving) = follower
+        .serving
+        .as_ref()
+        .filter(|_| own.history().is_some())
+    else {
+        return Ok(());
+    };
+    if serving.following.options.follow.as_ref() == Some(&own.name) {
+        return Ok(());
+    }
+    let link = follower.link()?;
+    let is_promoted = match link.replaced {
+        Some(replaced) => is_first_successor(&own.of_id(replaced), &own)?,
+        None => false,
+    };
+    match is_promoted {
+        true => Ok(()),
+        false => Err(Fault::Unfollowed(own.name)),
+    }
+}
+
+/// A copy of a promoted server inherits what that has replaced, but begins a later history.
+fn is_first_successor(replaced: &Archive, later: &Archive) -> Result<bool, Fault> {
+    let successors = live::successors(replaced)?;
+    Ok(successors
+        .first()
+        .is_some_and(|first| first.id() == later.id()))
+}
+
+/// Returns whether `live` began with the promotion of a standby of `own`.
 fn is_promotion(own: &Archive, live: &Archive, keys: Option<&SealedStore>) -> Result<bool, Fault> {
-    let successors = live::successors(own)?;
-    let is_alone = matches!(successors.as_slice(), [only] if only.id() == live.id());
-    let Some(number) = live.numbers(1)?.pop().filter(|_| is_alone) else {
+    let is_first = is_first_successor(own, live)?;
+    let Some(number) = live.numbers(1)?.pop().filter(|_| is_first) else {
         return Ok(false);
     };
     let file = live.check(number, live.open(number)?)?;

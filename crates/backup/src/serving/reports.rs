@@ -19,7 +19,7 @@ use strongroom_store::{SealedStore, read_file, replace_file};
 use tempfile::spooled_tempfile;
 use tokio::task::JoinHandle;
 
-use super::Serving;
+use super::{Serving, log_tail};
 use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
 use crate::journal::numbering;
@@ -108,8 +108,7 @@ impl Backups {
             let (name, heard) = (standby.name, iso8601(standby.heard.into()));
             Condition::StandbySilent.found(
                 format!("the standby {name} has not reported the uses of keys since {heard}"),
-                "run `strongroom status` there; if it no longer serves, run `strongroom audit \
-                 accept-gaps` here",
+                format!("run `strongroom status` there; if it is gone for good, run `strongroom audit accept-gaps --standby {name}` here"),
             )
         });
         findings.collect()
@@ -253,6 +252,9 @@ fn save(kms: &Kms, name: &str, data: &Path) -> UseReport {
     let (keys, recalled) = (kms.records.journal_keys(), kms.extensions.get::<Recalled>());
     let mut is_recalled = locked(&recalled.0);
     if !std::mem::replace(&mut *is_recalled, true) {
+        if let Err(error) = log_tail::note_uses(kms, &data.join(LOCAL_FILE)) {
+            tracing::warn!(%error, "cannot read the audit log; the uses just before a crash are lost");
+        }
         match read_file(&data.join(LOCAL_FILE), REPORT_BYTES_MAX.into()) {
             Ok(None) => {}
             read => match read

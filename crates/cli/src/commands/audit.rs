@@ -73,6 +73,9 @@ enum Action {
     ///
     /// The server must be unsealed. The command applies to all nodes.
     AcceptGaps {
+        /// Stop waiting for the last uses of this serving standby instead. Stop it for good first
+        #[arg(long, value_name = "NAME")]
+        standby: Option<String>,
         #[command(flatten)]
         server: Server,
     },
@@ -83,7 +86,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Action::List(arguments) => list::run(arguments),
         Action::Checkpoint { server, json } => checkpoint::run(server, *json),
         Action::Key { server, json } => keys::run(server, *json),
-        Action::AcceptGaps { server } => accept_gaps::run(server),
+        Action::AcceptGaps { standby, server } => accept_gaps::run(server, standby.clone()),
         Action::Prune(arguments) => prune::run(arguments),
         Action::Verify(arguments) => return verified(verify::run(arguments)),
     };

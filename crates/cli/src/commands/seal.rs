@@ -3,10 +3,11 @@
 use std::io::Write;
 
 use strongroom_admin::socket::{Answer, Question};
+use strongroom_core::kms::standbys;
 
 use crate::Failed;
 use crate::operator::{Server, unexpected};
-use crate::output::Standard;
+use crate::output::{self, Standard};
 
 const HELD: &str = "sealed, and auto-unseal is blocked";
 
@@ -24,6 +25,21 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let server = &arguments.server;
+    // A load balancer sends all clients there as soon as this site is sealed.
+    let listed = server
+        .data()
+        .ok()
+        .and_then(|data| standbys::listed_in(&data).ok());
+    for standby in listed
+        .iter()
+        .flatten()
+        .filter(|standby| standby.until.is_none())
+    {
+        output::note(&format!(
+            "strongroom: warning: the standby {} goes on decrypting; to stop that, seal it too",
+            standby.name
+        ));
+    }
     if arguments.all {
         return seal_all(arguments);
     }

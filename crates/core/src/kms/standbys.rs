@@ -6,7 +6,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_aws::time::iso8601;
 use strongroom_store::{Expect, read_file, replace_file};
 
 use super::Kms;
@@ -111,19 +110,18 @@ impl Kms {
         Ok(has_admitted)
     }
 
-    /// Stops waiting for the reports of silent standbys. Returns each one's name, and what is lost.
-    pub async fn accept_silent_standbys(&self) -> Result<Vec<(String, String)>, Failure> {
-        let (now, mut accepted) = (self.env.clock.now(), Vec::new());
+    /// Stops waiting for the silent standbys called `name`. Returns when each was last heard.
+    pub async fn accept_silent_standby(&self, name: &str) -> Result<Vec<Millis>, Failure> {
+        let (now, mut heard) = (self.env.clock.now(), Vec::new());
         self.update_standbys(|standbys| {
-            for standby in standbys.iter_mut().filter(|it| it.is_silent(now)) {
+            let named = standbys.iter_mut().filter(|it| it.name == name);
+            for standby in named.filter(|it| it.is_silent(now)) {
                 standby.until = Some(now.into());
-                let heard = iso8601(standby.heard.into());
-                let cause = format!("this standby has reported no use of a key since {heard}");
-                accepted.push((standby.name.clone(), cause));
+                heard.push(standby.heard);
             }
         })
         .await?;
-        Ok(accepted)
+        Ok(heard)
     }
 
     /// Updates the list that [`listed_in`] reads. Blocks.

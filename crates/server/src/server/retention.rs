@@ -22,7 +22,6 @@ use arc_swap::ArcSwapOption;
 use strongroom_audit::retention::Retention;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-use strongroom_core::failure::Failure;
 use strongroom_health::{Condition, Finding};
 use strongroom_service_cloudtrail::copies::accept_gaps;
 use tokio::sync::Mutex;
@@ -101,13 +100,31 @@ impl Server {
         let kms = self
             .kms()
             .ok_or("the server is sealed; run `strongroom unseal` first")?;
-        let accepting = async {
-            let mut accepted = accept_gaps(&kms).await?;
-            accepted.extend(kms.accept_silent_standbys().await?);
-            Ok::<_, Failure>(accepted)
-        };
-        let accepted = accepting.await;
+        let accepted = accept_gaps(&kms).await;
         accepted.map_err(|failure| format!("{failure}; check `strongroom status`, and try again"))
+    }
+
+    /// Stops waiting for the reports of a standby that is gone. Returns it with what is lost.
+    pub async fn accept_silent_standby(&self, name: &str) -> Result<Vec<(String, String)>, String> {
+        let kms = self
+            .kms()
+            .ok_or("run this command on the unsealed main server")?;
+        let heard = kms.accept_silent_standby(name).await;
+        let heard = heard
+            .map_err(|failure| format!("{failure}; check `strongroom status`, and try again"))?;
+        if heard.is_empty() {
+            return Err("no standby of that name has been silent for three minutes; `standby_silent` in `strongroom status` names those".to_owned());
+        }
+        let gap = |time: String| {
+            (
+                name.to_owned(),
+                format!("this standby has reported no use of a key since {time}"),
+            )
+        };
+        Ok(heard
+            .into_iter()
+            .map(|time| gap(iso8601(time.into())))
+            .collect())
     }
 
     /// Applies the retention now, as after a move of the development clock.

@@ -8,8 +8,12 @@ use crate::Failed;
 use crate::operator::{Server, unexpected};
 use crate::output::Standard;
 
-pub(super) fn run(server: &Server) -> Result<(), Failed> {
-    let Answer::AuditGapsAccepted { gaps } = server.ask(&Question::AcceptAuditGaps)? else {
+pub(super) fn run(server: &Server, standby: Option<String>) -> Result<(), Failed> {
+    let question = match standby {
+        Some(name) => Question::AcceptSilentStandby { name },
+        None => Question::AcceptAuditGaps,
+    };
+    let Answer::AuditGapsAccepted { gaps } = server.ask(&question)? else {
         return Err(unexpected());
     };
     if gaps.is_empty() {

@@ -23,11 +23,12 @@ impl World {
         let Ok(data) = self.restore(Until::End, true) else {
             return;
         };
+        let journal = self.main().server.backups.journal_status();
         self.setup.serving = Some(ServingOptions {
             name: "second".to_owned(),
             main_site: "first".to_owned(),
             max_age: MAX_AGE,
-            follow: None,
+            follow: journal.and_then(|status| status.name),
         });
         let mut site = self.setup.start(&data, None);
         self.setup.serving = None;

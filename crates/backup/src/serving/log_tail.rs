@@ -1,0 +1,70 @@
+//! Recovers the uses of keys that a crash has kept out of a standby's report. Its audit log has each
+//! of them, because a record is written before its answer.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, ErrorKind};
+use std::path::Path;
+use std::time::Duration;
+
+use strongroom_audit::{LogReader, Outcome, Record};
+use strongroom_aws::kms::KeyLastUsageTrackingOperation;
+use strongroom_core::audit::log::segments;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::usage::last_use::Use;
+
+/// Covers the time between the collection of a report and its file.
+const OVERLAP: Duration = Duration::from_secs(60);
+
+/// Notes the uses in the segments that were written since about the time of the file `report`. Blocks.
+pub(super) fn note_uses(kms: &Kms, report: &Path) -> io::Result<()> {
+    let reported = match fs::metadata(report) {
+        // It has never served.
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        metadata => metadata?.modified()?,
+    };
+    for (_, path) in segments(kms.audit.folder())?.into_iter().rev() {
+        let segment = File::open(path)?;
+        let lead = reported.duration_since(segment.metadata()?.modified()?);
+        if lead.is_ok_and(|lead| lead > OVERLAP) {
+            break;
+        }
+        // A crash can leave a torn frame at the end.
+        for frame in LogReader::new(BufReader::new(segment)).map_while(Result::ok) {
+            if frame.is_record()
+                && let Ok(record) = Record::decode(&frame.payload)
+            {
+                note(kms, &record);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn note(kms: &Kms, record: &Record) {
+    let is_use = KeyLastUsageTrackingOperation::named(&record.operation).is_some();
+    if !is_use || record.outcome != Outcome::Success {
+        return;
+    }
+    let used = Use {
+        operation: &record.operation,
+        time: record.time.into(),
+        event_id: &record.event_id,
+        request_id: &record.request_id,
+    };
+    let resources = record.resources.iter();
+    let keys = Vec::from_iter(resources.filter_map(|resource| key_name(&resource.arn)));
+    kms.last_uses.note(&record.account, used, &keys);
+}
+
+fn key_name(arn: &str) -> Option<KeyName> {
+    let parts = Vec::from_iter(arn.splitn(6, ':'));
+    let ["arn", _, "kms", region, account, resource] = parts.as_slice() else {
+        return None;
+    };
+    Some(KeyName {
+        account: account.parse().ok()?,
+        region: region.parse().ok()?,
+        id: resource.strip_prefix("key/")?.parse().ok()?,
+    })
+}
