@@ -202,6 +202,7 @@ def test_it_follows_a_promotion_but_a_recovered_copy_only_by_choice(site: Site) 
     assert_decrypts(standby, ciphertext, later)
     production = journal(other)["name"]
 
+    wait(other, lambda: LACKS_STANDBY in other.command("audit", "list"))
     assert "goes on decrypting" in other.command("seal")
     recovery(staging := site.single("staging"))
     staging.start()
