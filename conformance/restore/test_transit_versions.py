@@ -9,12 +9,11 @@ import openbao
 import pytest
 from dev_server import Client
 from journal_site import Site, accept, destroy
+from nodes import Node
 from pages import free_ports
 from recovering import lost, recover
 from secret_clients import allow, create_user
 from workstation import Workstation
-
-from nodes import Node
 
 TEXT = base64.b64encode(b"text").decode()
 

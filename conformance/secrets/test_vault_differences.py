@@ -23,6 +23,7 @@ from workstation import Workstation
 TEXTS = [base64.b64encode(text).decode() for text in [b"text", b"other", b"\0" * 32]]
 TYPES = ["aes256-gcm96"] * 4 + ["ecdsa-p256", "ecdsa-p384", "ed25519", "hmac", "hmac", "aes128-gcm96"]
 CALLS = 1200
+NULLS = {name: [None] for name in ["cas_required", "custom_metadata", "max_versions"]}
 Body = dict[str, Any]
 
 
@@ -123,7 +124,7 @@ def kv_call(dice: random.Random, secret: Subject) -> Call:
             *[Call(f"GET kv/data/{name}", {}), Call(f"GET kv/data/{name}?version={dice.randint(0, 5)}", {})] * 2,
             *[Call(f"GET kv/metadata/{name}", {})] * 3,
             Call(f"POST kv/metadata/{name}", settings),
-            Call(f"PATCH kv/metadata/{name}", settings),
+            Call(f"PATCH kv/metadata/{name}", settings | some(dice, 0.2, **NULLS)),
             Call(f"DELETE kv/{dice.choice(['data'] * 4 + ['metadata'])}/{name}", {}),
             *[Call(f"POST kv/{action}/{name}", numbers) for action in ["delete", "undelete", "destroy"]],
         ]
@@ -148,6 +149,11 @@ def undestroyed(data: Any) -> Any:  # noqa: ANN401 (JSON)
     return {name: undestroyed(value) for name, value in data.items() if name not in ignored and not is_gone.get(name)}
 
 
+def keeps_more(secret: Subject) -> bool:
+    """Returns whether OpenBao's default of ten versions may have pruned some."""
+    return sum(line.startswith(("POST kv/data", "PATCH kv/data")) for line in secret.history) > 10
+
+
 def row_of(subject: Subject, call: Call, found: tuple[int, Any], expected: tuple[int, Any]) -> str | None:
     """Returns the row of the guide's table that explains a difference."""
     message = str(found[1]) if found[0] >= 400 else ""
@@ -166,9 +172,11 @@ def row_of(subject: Subject, call: Call, found: tuple[int, Any], expected: tuple
         ("/rewrap/" in call.line and "associated_data" in call.body and expected[0] == 400, "ciphertexts"),
         ((found[0], expected[0]) == (400, 500), "statuses"),
         (f"POST {is_empty}" in lines or lines[0] == f"PATCH {is_empty}", "KV metadata"),
-        (call.line.startswith("PATCH kv/data") and found == (404, []) and expected[0] == 400, "statuses"),
+        (call.line.startswith("PATCH kv/") and found == (404, []) and expected[0] == 400, "statuses"),
         ("/verify/" in call.line and "algorithm" in call.body and expected == (200, {"valid": False}), "hashes"),
         (essence(found[0], undestroyed(found[1])) == essence(expected[0], undestroyed(expected[1])), "KV deletion"),
+        (call.line.startswith("GET kv/") and keeps_more(subject), "KV metadata"),
+        (expected == (404, []) and found[0] == 404 and "'destroyed': True" in message, "KV deletion"),
         (subject.is_removed, "KV deletion"),
     ]:
         if applies:

@@ -161,6 +161,10 @@ def patch_and_hash(call: Transcript) -> None:
         call("GET kv/data/c")
     call("POST kv/metadata/c", cas_required=True)
     call("PATCH kv/data/c", data={"a": 1})
+    call("PATCH kv/metadata/c", max_versions=7, custom_metadata={"a": "b"})
+    for name in ["max_versions", "cas_required", "custom_metadata"]:
+        call("PATCH kv/metadata/c", **{name: None})
+        call("GET kv/metadata/c")
     for path in ["hash", "hash/sha3-384", "hash/md5"]:
         call(f"POST transit/{path}", input=TEXT)
         call(f"POST transit/{path}", input=TEXT, algorithm="sha2-512", format="base64")
@@ -359,6 +363,15 @@ def test_only_a_caller_who_may_delete_makes_a_secret_drop_its_oldest_versions(me
     user = create_user(me.client("iam"), allow("secretsmanager:TagResource"))
     with pytest.raises(ClientError, match="secretsmanager:DeleteSecret"):
         dev_server.client(me.endpoint, "secretsmanager", user).tag_resource(SecretId="kv/a", Tags=tags)
+    secrets.tag_resource(SecretId="kv/a", Tags=tags)
+
+
+def test_a_secret_with_a_limit_cannot_be_told_to_keep_its_versions(me: Workstation, ours: Client) -> None:
+    secrets, tags = me.client("secretsmanager"), [{"Key": "strongroom:keep-versions", "Value": "true"}]
+    send(ours, "POST kv/metadata/a", {"max_versions": 2})
+    with pytest.raises(ClientError, match="Remove the tag strongroom:max-versions"):
+        secrets.tag_resource(SecretId="kv/a", Tags=tags)
+    secrets.untag_resource(SecretId="kv/a", TagKeys=["strongroom:max-versions"])
     secrets.tag_resource(SecretId="kv/a", Tags=tags)
 
 

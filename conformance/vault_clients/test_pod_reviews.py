@@ -1,6 +1,7 @@
 """A real Kubernetes API server says whether the pod of a token still exists."""
 
 import contextlib
+import json
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,8 @@ from kube_apiserver import ApiServer
 from pages import block
 from vault_port import PAGE, send
 
-ISSUER = "https://kubernetes.default.svc.cluster.local"
+HOST = "kubernetes.default.svc.cluster.local"
+ISSUER = f"https://{HOST}"
 YEAR = 365 * 24 * 60 * 60
 
 
@@ -71,5 +73,13 @@ def test_the_tokens_of_a_deleted_pod_do_not_log_in(tmp_path: Path) -> None:
                     port.server.client("sts").assume_role_with_web_identity(
                         RoleArn=arn.decode().strip(), RoleSessionName="web", WebIdentityToken=jwt
                     )
+            on_audience = {"StringEquals": {f"{HOST}:aud": "sts.amazonaws.com"}}
+            trust = port.server.client("iam").get_role(RoleName="web")["Role"]["AssumeRolePolicyDocument"]
+            trust["Statement"][0]["Condition"] = on_audience
+            port.server.client("iam").create_role(RoleName="pinned", AssumeRolePolicyDocument=json.dumps(trust))
+            body = {"role": "pinned", "jwt": token(api, "web", audiences=[ISSUER, "sts.amazonaws.com"])}
+            assert send(port.client(""), "POST auth/kubernetes/login", body)[0] == 200
             cluster.close()
             assert log_in(living) == [403, 200]
+            status = port.server.attempt(port.server.program, "status", "--config", str(port.server.config))
+            assert "cannot review the tokens" in status.stdout + status.stderr

@@ -202,7 +202,14 @@ impl SavedKey {
             missing.len()
         ));
         if key.record.has_all_material() {
-            notes.push("They only decrypt; the current material is unchanged.".to_owned());
+            notes.push(String::from(match record.spec {
+                KeySpec::SymmetricDefault => "They only decrypt; the current material is unchanged.",
+                _ => {
+                    "They are versions on the Vault port; rotate the key there, or it uses an earlier \
+                     one. Versions from after the restore now have higher numbers, and their \
+                     signatures and HMACs verify only under those."
+                }
+            }));
         }
         Ok((changes, record))
     }

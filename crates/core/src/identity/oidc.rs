@@ -368,7 +368,12 @@ fn audience(
     };
     let meant = match (party, audiences.as_slice()) {
         ("", [only]) => Some(*only),
-        ("", several) if further.is_some() => several.iter().copied().find(is_known),
+        // Trust policies see one audience, so the order in the token must not choose it.
+        ("", several) if further.is_some() => {
+            let mut all = known.iter().chain(further.unwrap_or_default());
+            let found = all.find(|known| several.contains(&known.as_str()));
+            found.map(String::as_str)
+        }
         ("", _) | (_, []) => None,
         (party, _) => Some(party),
     };

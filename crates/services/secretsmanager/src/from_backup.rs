@@ -165,7 +165,7 @@ impl SavedSecret {
         } else if merged.versions.len() > VERSIONS_MAX || merged.to_bytes().len() > RECORD_BYTES_MAX
         {
             "the secret has no room for the backup's versions; read them from a restored copy"
-        } else if merged.versions.len() > VERSIONS_KEPT && !versions::keeps_versions(&merged) {
+        } else if merged.versions.len() > VERSIONS_KEPT && versions::deletes_deprecated(&merged) {
             "with so many versions, its next change would delete the oldest; give the secret the tag \
              strongroom:keep-versions first"
         } else if missing

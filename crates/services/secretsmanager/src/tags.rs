@@ -21,6 +21,7 @@ use super::policies::require_kept_permission;
 use super::rules::{invalid_parameter, invalid_request, require_manageable, targets};
 use super::vault_settings::{drops_oldest, max_versions};
 use super::version_deletion::require_destroyer;
+use super::versions::keeps_versions;
 
 /// The maximum number of tags of a secret.
 pub(super) const TAGS_MAX: usize = 50;
@@ -118,6 +119,13 @@ pub(super) async fn apply<O: Operation>(
     if limit.is_some() && limit != max_versions(&secret.record) {
         require_destroyer(request.call(), secret)?;
         require_unreplicated(request.kms(), secret)?;
+    }
+    let keeps_all = |record: &SecretRecord| keeps_versions(record) && !drops_oldest(record);
+    let stays_limited = limit.is_some() && limit == max_versions(&secret.record);
+    if stays_limited && keeps_all(&draft.record) && !keeps_all(&secret.record) {
+        return Err(invalid_request(
+            "The secret's limit would still destroy versions. Remove the tag strongroom:max-versions first.",
+        ));
     }
     if drops_oldest(&draft.record) && !drops_oldest(&secret.record) {
         require_destroyer(request.call(), secret)?;

@@ -86,6 +86,10 @@ pub(super) fn require_storable(records: &Repository) -> Result<(), Failure> {
 fn set_custom(call: &Call<'_>, record: &mut SecretRecord) -> Result<(), Failure> {
     let members = match member(call, CUSTOM_METADATA) {
         None => return Ok(()),
+        Some(Json::Null) => {
+            record.custom_metadata = None;
+            return Ok(());
+        }
         Some(Json::Object(members)) => members,
         Some(_) => return Err(invalid_parameter("custom_metadata must be an object")),
     };

@@ -136,7 +136,7 @@ pub(super) fn enforce_limits(record: &mut SecretRecord, now: UnixMillis) -> Resu
         return Err(limit_exceeded(text::too_many("staging labels", LABELS_MAX)));
     }
     // A replica follows its primary, which may keep more.
-    if record.primary.is_none() && !keeps_versions(record) {
+    if record.primary.is_none() && deletes_deprecated(record) {
         delete_deprecated(record, now);
     }
     if count(record) > VERSIONS_MAX {
@@ -224,6 +224,12 @@ pub(super) fn inherit_retention(record: &mut SecretRecord, primary: Option<&Secr
 /// Returns whether the secret keeps its versions without a label.
 pub fn keeps_versions(record: &SecretRecord) -> bool {
     record.tags.iter().any(|tag| tag.key == KEEP_VERSIONS_TAG)
+}
+
+/// Returns whether AWS's rule applies, which deletes old versions beyond [`VERSIONS_KEPT`]. A limit of
+/// Vault's replaces it.
+pub(super) fn deletes_deprecated(record: &SecretRecord) -> bool {
+    !keeps_versions(record) && vault_settings::max_versions(record).is_none()
 }
 
 fn delete_deprecated(record: &mut SecretRecord, now: UnixMillis) {

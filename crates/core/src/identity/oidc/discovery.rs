@@ -161,9 +161,11 @@ impl Discovery {
         });
     }
 
-    /// Returns the health condition, if the last round failed.
+    /// Returns the health condition, if the last round or review failed.
     pub fn finding(&self) -> Option<Finding> {
-        let fault = self.rounds.borrow().fault.clone()?;
+        let Some(fault) = self.rounds.borrow().fault.clone() else {
+            return self.review_finding();
+        };
         let (condition, effect) = match self.keys().is_empty() {
             true => (Condition::OidcKeysMissing, "its tokens are refused"),
             false => (Condition::OidcRefreshFailing, "its last keys stay trusted"),

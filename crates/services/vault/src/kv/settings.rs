@@ -56,7 +56,7 @@ impl Changes {
 
 /// Answers a write to `MOUNT/metadata/PATH`.
 pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Response, Error> {
-    let changes = parse(client, body)?;
+    let changes = parse(client, &parameters::parse(body)?)?;
     if peek(client, name)?.is_none() {
         let input = changes.clone().for_creation(name);
         match client.call_secrets("CreateSecret", None, input).await {
@@ -73,7 +73,20 @@ pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Resul
 /// Answers a PATCH of `MOUNT/metadata/PATH`.
 pub(super) async fn patch(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Response, Error> {
     let members = [("SecretId", text(name)), (IS_PATCH, Json::Bool(true))];
-    configure(client, parse(client, body)?.input(members)).await
+    let body = parameters::parse(body)?;
+    let mut changes = parse(client, &body)?;
+    // RFC 7386 §2: null removes a setting.
+    let is_null = |name: &str| body.get(name) == Some(&Json::Null);
+    for (name, key, default) in [
+        ("max_versions", MAX_VERSIONS_TAG, "0"),
+        ("cas_required", CAS_REQUIRED_TAG, "false"),
+    ] {
+        changes.tags.extend(is_null(name).then(|| tag(key, default.to_owned())));
+    }
+    if is_null("custom_metadata") {
+        changes.custom = Some(Json::Null);
+    }
+    configure(client, changes.input(members)).await
 }
 
 async fn configure(client: &Client<'_>, input: Members<'_>) -> Result<Response, Error> {
@@ -82,9 +95,8 @@ async fn configure(client: &Client<'_>, input: Members<'_>) -> Result<Response, 
     Ok(Response::empty())
 }
 
-fn parse(client: &Client<'_>, body: &[u8]) -> Result<Changes, Error> {
-    let body = parameters::parse(body)?;
-    let request = client.parameters(&body, SETTINGS, &["path"])?;
+fn parse(client: &Client<'_>, body: &Json<'_>) -> Result<Changes, Error> {
+    let request = client.parameters(body, SETTINGS, &["path"])?;
     // Ignoring the fields of a secret would report it as stored.
     let has_setting = SETTINGS.iter().any(|name| request.get(name).is_some());
     if request.is_foreign(if has_setting { &["path"] } else { &[] }) {

@@ -81,6 +81,20 @@ async fn a_path_that_keeps_its_versions_warns_and_drops_nothing_until_it_gets_a_
 }
 
 #[tokio::test]
+async fn a_limit_replaces_the_hundred_versions_of_secrets_manager() {
+    let client = Program::new("secretsmanager:*").await;
+    client.bench.create_secret("db/a", "{}").await;
+    let body = json!({"max_versions": 500});
+    client.post("db/metadata/a", body).await.unwrap();
+    fill(&client, 110).await;
+    client.bench.clock.run(2 * strongroom_workbench::DAY);
+    for version in [111, 112] {
+        assert_eq!(write(&client).await.1["data"]["version"], version);
+    }
+    assert!(client.get("db/data/a?version=1").await.is_ok());
+}
+
+#[tokio::test]
 async fn a_version_with_a_label_stays_and_does_not_stop_writes() {
     for settings in [json!({}), json!({"max_versions": 1000})] {
         let client = Program::new("secretsmanager:*").await;

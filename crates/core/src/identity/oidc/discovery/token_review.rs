@@ -3,13 +3,16 @@
 //!
 //! Only a provider with a `token_file` is asked, at the address that gets that token anyway.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use arc_swap::ArcSwapOption;
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use strongroom_base::Secret;
 use strongroom_client::exchange::{Exchange, secure_origin};
+use strongroom_health::{Condition, Finding};
 use tokio::sync::Semaphore;
 
 use super::{Discovery, ReadSecret};
@@ -35,15 +38,18 @@ pub enum Review {
 /// The state of the reviews at one API server.
 pub(super) struct Reviews {
     permits: Semaphore,
-    /// Limits the log to one warning for each outage.
-    is_failing: AtomicBool,
+    /// Why the last review failed.
+    fault: ArcSwapOption<String>,
+    /// Whether one has succeeded. Until then, the operator may not have wanted any.
+    has_worked: AtomicBool,
 }
 
 impl Default for Reviews {
     fn default() -> Self {
         Self {
             permits: Semaphore::new(REVIEWS_MAX),
-            is_failing: AtomicBool::new(false),
+            fault: ArcSwapOption::empty(),
+            has_worked: AtomicBool::new(false),
         }
     }
 }
@@ -85,8 +91,10 @@ impl Discovery {
             return Review::Busy;
         };
         let result = self.ask(own_token, token, audience).await;
-        let is_failing = &self.reviews.is_failing;
-        let was_failing = is_failing.swap(result.is_err(), Ordering::Relaxed);
+        let fault = result.as_ref().err().cloned().map(Arc::new);
+        let was_failing = self.reviews.fault.swap(fault).is_some();
+        let has_worked = &self.reviews.has_worked;
+        has_worked.fetch_or(result.is_ok(), Ordering::Relaxed);
         result.unwrap_or_else(|cause| {
             if !was_failing {
                 tracing::warn!(
@@ -97,6 +105,20 @@ impl Discovery {
                 );
             }
             Review::Unavailable
+        })
+    }
+
+    /// Returns the health condition, if reviews have stopped working.
+    pub(super) fn review_finding(&self) -> Option<Finding> {
+        let fault = self.reviews.fault.load_full()?;
+        let has_worked = self.reviews.has_worked.load(Ordering::Relaxed);
+        has_worked.then(|| {
+            Condition::OidcRefreshFailing.found(
+                format!("cannot review the tokens of {}: {fault}", self.options.issuer),
+                "check the API server and token_file; until a review succeeds, the Vault port \
+                 refuses long-lived tokens, and takes those of deleted pods"
+                    .to_owned(),
+            )
         })
     }
 
