@@ -105,7 +105,7 @@ pub(super) fn material_in_use<'k, O: Operation>(
     if let Some(version) = request.call().key_version
         && key.record.spec != KeySpec::SymmetricDefault
     {
-        let material = crate::transit::material_of(key, version)?;
+        let material = crate::versions::material_of(key, version)?;
         let number = version.to_string();
         request.call().note_additional("keyVersion", number.into());
         let absent = strongroom_core::failure::Cause::Inconsistent("a usable key has no token");

@@ -26,6 +26,7 @@ mod held_work;
 mod imports;
 pub(crate) mod key_stores;
 mod keys;
+mod later_versions;
 mod macs;
 mod multi_region;
 mod needs;
@@ -43,6 +44,7 @@ pub mod transit;
 mod turns;
 mod usage;
 pub mod uses;
+mod versions;
 
 pub use key_stores::{TokenSigner, key_metadata, token_public_key};
 

@@ -207,7 +207,7 @@ impl Operation for RotateTransit {
     async fn run(request: Authorized<'_, Self>) -> Result<RotateKeyOnDemandResponse, Failure> {
         let record = &request.key()?.record;
         if record.spec != KeySpec::SymmetricDefault {
-            return Box::pin(crate::transit::add_version(request)).await;
+            return Box::pin(crate::later_versions::add_version(request)).await;
         }
         let needs_pending = record.origin == KeyOrigin::External && !record.is_from_transit();
         rotate_now(&request, needs_pending).await

@@ -3,7 +3,6 @@
 
 mod ciphertext;
 mod encryption;
-mod later_versions;
 mod macs;
 mod signatures;
 
@@ -23,9 +22,9 @@ use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyState, MaterialRecord, TagRecord};
 
 pub use crate::rotation::RotateTransit;
+pub use crate::versions::versions;
 pub use ciphertext::{PLAINTEXT_BYTES_MAX, Parts};
 pub use encryption::{Decrypt, Encrypt, GenerateDataKey, Rewrap};
-pub(crate) use later_versions::{add_version, material_of};
 pub use macs::Mac;
 pub use macs::derives_macs;
 pub use signatures::{SALT_LENGTH, VerifyPss};
@@ -139,7 +138,7 @@ pub(crate) fn require_importer(
         joined.extend(key_versions::with_alias(records, key, named)?);
     }
     let hides = |other: &Arc<Key>| {
-        later_versions::is_rotated(other) && key_versions::first(other) < key_versions::first(key)
+        crate::versions::is_rotated(other) && key_versions::first(other) < key_versions::first(key)
     };
     let is_conflict = joined.iter().any(hides);
     for version in &joined {
@@ -156,14 +155,6 @@ pub(crate) fn require_importer(
         )),
         false => Ok(()),
     }
-}
-
-/// Returns the materials of a key in the order of their versions. That is the order of
-/// their rotations: `backup recover` stores later material before the current one.
-pub fn versions(key: &Key) -> Vec<&MaterialRecord> {
-    let mut materials: Vec<&MaterialRecord> = key.record.used_materials().collect();
-    materials.sort_by_key(|material| material.rotated.map(|mark| mark.date));
-    materials
 }
 
 fn value_of<'t>(tags: &'t [TagRecord], name: &str) -> Option<&'t str> {

@@ -81,7 +81,9 @@ pub(super) async fn patch(client: &Client<'_>, name: &str, body: &[u8]) -> Resul
         ("max_versions", MAX_VERSIONS_TAG, "0"),
         ("cas_required", CAS_REQUIRED_TAG, "false"),
     ] {
-        changes.tags.extend(is_null(name).then(|| tag(key, default.to_owned())));
+        changes
+            .tags
+            .extend(is_null(name).then(|| tag(key, default.to_owned())));
     }
     if is_null("custom_metadata") {
         changes.custom = Some(Json::Null);

@@ -25,8 +25,7 @@ use crate::route::SECRET;
 const UNREADABLE: Cause = Cause::Encoding("the current version of a Vault secret");
 /// Writes warn when a secret that drops no version has room for only so many.
 const WRITES_LEFT_WARNED: usize = 200;
-const MAKE_ROOM: &str =
-    "To make room, set max_versions in the secret's metadata, destroy versions, or \
+const MAKE_ROOM: &str = "To make room, set max_versions in the secret's metadata, destroy versions, or \
                          set its tag strongroom:keep-versions to newest, which also works with replicas.";
 
 /// Stores the `data` of `body` as the new current version.

@@ -114,7 +114,10 @@ impl Discovery {
         let has_worked = self.reviews.has_worked.load(Ordering::Relaxed);
         has_worked.then(|| {
             Condition::OidcRefreshFailing.found(
-                format!("cannot review the tokens of {}: {fault}", self.options.issuer),
+                format!(
+                    "cannot review the tokens of {}: {fault}",
+                    self.options.issuer
+                ),
                 "check the API server and token_file; until a review succeeds, the Vault port \
                  refuses long-lived tokens, and takes those of deleted pods"
                     .to_owned(),

@@ -12,10 +12,9 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::keys::material;
 use strongroom_core::keys::rotation::rotate;
 use strongroom_core::storage::key::{Key, USABLE};
-use strongroom_core::storage::records::{MaterialRecord, MaterialRole, Record, RotationKind};
+use strongroom_core::storage::records::{Record, RotationKind};
 use strongroom_store::StoreVersion;
 
-use super::{invalid, versions};
 use crate::{key_stores, turns};
 
 /// Leaves room in the store's largest record for another version, and for tags.
@@ -46,19 +45,6 @@ pub(crate) async fn add_version<O: Operation>(
     })
 }
 
-/// Returns the material of `version`. Errors: ValidationException.
-pub(crate) fn material_of(key: &Key, version: u32) -> Result<&MaterialRecord, Failure> {
-    let mut numbered = (key_versions::first(key)..).zip(versions(key));
-    let found = numbered.find_map(|(number, material)| (number == version).then_some(material));
-    found.ok_or_else(|| invalid(format!("the key has no version {version}")))
-}
-
-/// Returns whether a rotation has added a version to `key`.
-pub(super) fn is_rotated(key: &Key) -> bool {
-    let mut materials = key.record.materials.iter();
-    materials.any(|material| material.role == MaterialRole::TransitVersion)
-}
-
 fn require_rotatable(key: &Key) -> Result<(), Failure> {
     key_stores::require_none(key)?;
     key.require_state(USABLE)?;
@@ -79,9 +65,9 @@ fn require_rotatable(key: &Key) -> Result<(), Failure> {
                 .to_owned(),
         ));
     }
-    if super::Settings::of(key).latest_version >= VERSIONS_MAX
-        || record.to_bytes().len() > RECORD_BYTES_MAX
-    {
+    let added = u32::try_from(record.used_materials().skip(1).count()).unwrap_or(u32::MAX);
+    let latest = key_versions::first(key).saturating_add(added);
+    if latest >= VERSIONS_MAX || record.to_bytes().len() > RECORD_BYTES_MAX {
         return Err(refuse_with(
             KmsException::LimitExceeded,
             "the key has no room for another version; create a key with another name",
