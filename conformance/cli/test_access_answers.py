@@ -369,3 +369,11 @@ def test_removing_a_user_names_the_regions_that_it_searched_and_a_command_for_ot
     client(me, "ssm", AWAY).get_parameter(Name="host")
     [command] = re.findall("cover us-east-1, and .* `strongroom (.*)`", me.run("user remove dave --yes").decode())
     assert b"GetParameter" in me.run(command.replace("REGION", AWAY))
+
+
+def test_unused_lists_a_partly_used_permission_that_ends_without_a_lasting_replacement(me: Workstation) -> None:
+    me.run("secret put shop/db", b"a")
+    me.run("allow dave --secret shop/* --write --for 300d")
+    me.run("secret get shop/db", **settings(me))
+    [finding] = me.json("access dave --unused 90d")["Findings"]
+    assert (finding["Finding"].startswith("only partly used"), finding["Commands"]) == (True, [])

@@ -84,6 +84,24 @@ def test_shares_are_revoked_after_a_question_or_an_option(me: Workstation) -> No
         assert me.client("iam").list_user_policies(UserName="dave")["PolicyNames"] == []
 
 
+def test_a_deleted_secret_does_not_keep_an_owner_from_their_folder(me: Workstation) -> None:
+    lead = settings(me, "lead")
+    me.run("allow lead --secret billing/* --write --share")
+    me.client("secretsmanager").delete_secret(SecretId="billing/api-key")
+    me.run("allow dave --secret billing/*", **lead)
+    assert b"shared by user/lead" in me.run("access --secret billing/*", **lead)
+    me.run("revoke dave --secret billing/*", **lead)
+    assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
+
+
+def test_revoking_shares_succeeds_if_that_ends_the_owner_s_last_route(me: Workstation) -> None:
+    for command in ("group add staff", "group join staff lead", "allow lead --secret billing/* --read --share"):
+        me.run(command)
+    me.run("allow staff --secret billing/db", **settings(me, "lead"))
+    me.run("revoke lead --secret billing/* --revoke-shared")
+    assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "lead"))
+
+
 def test_lists_fall_back_to_ones_own_names(me: Workstation) -> None:
     for name in ("orders", "payroll"):
         me.run(f"key create --alias {name}")

@@ -139,8 +139,18 @@ pub(crate) fn revoke(
         is_dry_run: Some(Switch(selection.dry_run)),
     };
     let mut customer = selection.open()?;
-    let response = selection.send(&mut customer, "RevokeAccess", &input)?;
-    orphans.offer(&mut customer, response.orphaned.as_ref(), !selection.json)?;
+    let mut response = selection.send(&mut customer, "RevokeAccess", &input)?;
+    if orphans.offer(&mut customer, response.orphaned.as_ref(), !selection.json)?
+        && !response.problems.0.is_empty()
+    {
+        // What they had shared can have been their own remaining access.
+        response = call(&mut selection.open()?, "RevokeAccess", &input)?;
+        note(match response.problems.0.is_empty() {
+            true => "That has ended the remaining access.",
+            false => "This access still remains:",
+        });
+        texts(&response.problems).for_each(note);
+    }
     match response.problems.0.is_empty() || *keep_others {
         true => Ok(()),
         false => Err(

@@ -29,14 +29,15 @@ pub(super) struct Orphans {
 
 impl Orphans {
     /// Revokes them if the option or an answer at the terminal says so, and else prints the commands.
+    /// Returns whether it has revoked any.
     pub(super) fn offer(
         &self,
         customer: &mut Customer,
         orphaned: Option<&HeldPermissionList>,
         may_ask: bool,
-    ) -> Result<(), Failed> {
+    ) -> Result<bool, Failed> {
         let Some(HeldPermissionList(orphaned)) = orphaned else {
-            return Ok(());
+            return Ok(false);
         };
         note(
             "These permissions stay in force, although the owner who shared them no longer holds them:",
@@ -51,15 +52,14 @@ impl Orphans {
         if self.revoke_shared
             || may_ask && io::stdin().is_terminal() && CONFIRMATION.require().is_ok()
         {
-            return orphaned
-                .iter()
-                .try_for_each(|orphan| revoke(customer, orphan));
+            orphaned.iter().try_for_each(|orphan| revoke(customer, orphan))?;
+            return Ok(true);
         }
         note("To revoke them, run:");
         for orphan in orphaned {
             note(&format!("  {}", command(orphan)?));
         }
-        Ok(())
+        Ok(false)
     }
 }
 

@@ -127,7 +127,7 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
         HolderType::Role => say("Sessions of other roles that it has assumed stay valid."),
         HolderType::User => list_legacy(&mut customer, &removed),
     };
-    rest.and(shared)
+    rest.and(shared.map(drop))
 }
 
 /// Ends the sessions of a person who signs in through an identity provider.

@@ -33,6 +33,7 @@ pub(crate) enum Sight {
 pub(crate) struct Evaluator<'e> {
     pub call: &'e Call<'e>,
     sight: Sight,
+    ignores_deletions: bool,
     setting: Setting<'e>,
     policies: PolicyCache,
     rules: BTreeMap<String, Arc<Rules>>,
@@ -60,12 +61,19 @@ impl<'e> Evaluator<'e> {
             policies: PolicyCache::default(),
             rules: BTreeMap::new(),
             needs: BTreeMap::new(),
+            ignores_deletions: false,
         })
     }
 
     /// Considers only the requests from the first to the last second of `period`.
     pub(crate) fn during(mut self, period: [i64; 2]) -> Self {
         self.setting.period = period;
+        self
+    }
+
+    /// Judges only policies: a deleted secret or key then limits nobody.
+    pub(crate) fn ignoring_deletions(mut self) -> Self {
+        self.ignores_deletions = true;
         self
     }
 
@@ -83,7 +91,7 @@ impl<'e> Evaluator<'e> {
             return Ok(level);
         }
         let level = match resource {
-            Resource::Secret(secret) if secret.record.deletion.is_some() => {
+            Resource::Secret(secret) if secret.record.deletion.is_some() && !self.ignores_deletions => {
                 level.and(Level::depending_on("the restoration of the secret"))
             }
             _ => level,
@@ -257,6 +265,7 @@ impl<'e> Evaluator<'e> {
         let rules = match key {
             NeededKey::Known(rules) => rules,
             NeededKey::Unknown(_) => return Ok(unknown_key()),
+            NeededKey::Deleted if self.ignores_deletions => return Ok(Level::Always),
             NeededKey::Deleted => return Ok(Level::Never),
         };
         let catalog = self.call.kms.catalog;

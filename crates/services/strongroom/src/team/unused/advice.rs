@@ -216,6 +216,11 @@ impl Entry {
                 format!("not needed by the log's records, but {cause} was called and may need it"),
                 None,
             ),
+            // Its replacement would not end.
+            (Source::Generated(..), None, Some(_)) if !self.lasts() && !self.used.is_empty() => (
+                "only partly used; it ends by itself, or you can replace it with a narrower one".to_owned(),
+                None,
+            ),
             (source, None, Some(commands)) => (
                 source.verdict(self.used.is_empty()).to_owned(),
                 Some(commands),
@@ -302,11 +307,8 @@ impl Entry {
 
     /// Returns the narrower permissions that allow all its uses, if there are any.
     fn replacement(&self, call: &Call<'_>) -> Result<Option<Vec<(&'static Right, &str)>>, Failure> {
-        // Its replacement would not end, or would not list.
-        if self
-            .level()
-            .is_some_and(|level| !self.lasts() || level == PermissionLevel::List)
-        {
+        // Its replacement would not list.
+        if self.level() == Some(PermissionLevel::List) {
             return Ok(None);
         }
         let needs_prefix = self.used.iter().any(|(arn, actions)| {
