@@ -52,7 +52,9 @@ impl Orphans {
         if self.revoke_shared
             || may_ask && io::stdin().is_terminal() && CONFIRMATION.require().is_ok()
         {
-            orphaned.iter().try_for_each(|orphan| revoke(customer, orphan))?;
+            orphaned
+                .iter()
+                .try_for_each(|orphan| revoke(customer, orphan))?;
             return Ok(true);
         }
         note("To revoke them, run:");

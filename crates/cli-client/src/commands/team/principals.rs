@@ -199,7 +199,9 @@ pub(crate) fn group(Group { action }: &Group) -> Result<(), Failed> {
         GroupAction::Join(member) => member.change("AddGroupMember", "is in").map(drop),
         GroupAction::Leave { member, orphans } => {
             let (mut customer, response) = member.change("RemoveGroupMember", "has left")?;
-            orphans.offer(&mut customer, response.orphaned.as_ref(), true).map(drop)
+            orphans
+                .offer(&mut customer, response.orphaned.as_ref(), true)
+                .map(drop)
         }
         GroupAction::Remove(arguments) => removal::run(HolderType::Group, arguments),
     }

@@ -91,7 +91,9 @@ impl<'e> Evaluator<'e> {
             return Ok(level);
         }
         let level = match resource {
-            Resource::Secret(secret) if secret.record.deletion.is_some() && !self.ignores_deletions => {
+            Resource::Secret(secret)
+                if secret.record.deletion.is_some() && !self.ignores_deletions =>
+            {
                 level.and(Level::depending_on("the restoration of the secret"))
             }
             _ => level,

@@ -106,7 +106,9 @@ pub(super) async fn restriction(
     if let Some(action) = restricted(&keys, right.on_key, &through_service, false)? {
         return Ok(Some((action, None)));
     }
-    let mut evaluator = Evaluator::new(call, Sight::All)?.during(period).ignoring_deletions();
+    let mut evaluator = Evaluator::new(call, Sight::All)?
+        .during(period)
+        .ignoring_deletions();
     // The first resource is then a stand-in.
     for asset in scope.assets.iter().skip(is_open.into()) {
         aside().await;

@@ -218,7 +218,8 @@ impl Entry {
             ),
             // Its replacement would not end.
             (Source::Generated(..), None, Some(_)) if !self.lasts() && !self.used.is_empty() => (
-                "only partly used; it ends by itself, or you can replace it with a narrower one".to_owned(),
+                "only partly used; it ends by itself, or you can replace it with a narrower one"
+                    .to_owned(),
                 None,
             ),
             (source, None, Some(commands)) => (
