@@ -23,14 +23,24 @@ from release_checks import (
 )
 from release_site import Equipment
 from slots import Server
+from stored_access import (
+    HOURS,
+    OF_GROUP,
+    OWN,
+    check_revoking,
+    check_sharing,
+    check_sharing_waits,
+    check_transit_changes,
+    readable,
+)
 from stored_checks import Stored, check_audit_log, check_reads
 from stored_services import Api, site
 
 # The stored version that each commit wrote.
-VERSIONS = {"56d01280": 1, "e282cf23": 2, "c308656c": 2}
-# Every change opens all folders, and the other forms from the last commit of each stored version.
-LAST_COMMITS = {version: commit for commit, version in VERSIONS.items()}.values()
-COMMITS = [pytest.param(commit, marks=() if commit in LAST_COMMITS else pytest.mark.long) for commit in VERSIONS]
+VERSIONS = {"56d01280": 1, "e282cf23": 2, "c308656c": 2, "7b65f540": 3}
+# Every change opens all folders and journals, and the backups and snapshots of these commits.
+QUICK_COMMITS = {"56d01280", "c308656c"}
+COMMITS = [pytest.param(commit, marks=() if commit in QUICK_COMMITS else pytest.mark.long) for commit in VERSIONS]
 
 
 class StoredRelease(Stored):
@@ -96,6 +106,21 @@ def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: p
     check_audit_log(api.node, stored.known)
 
 
+@pytest.mark.parametrize("commit", [commit for commit, version in VERSIONS.items() if version > 2])
+def test_stored_permissions_can_be_revoked_and_shared_and_still_end(
+    nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str
+) -> None:
+    stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
+    api, transit = stored.open(), stored.known["transit"]
+    check_sharing_waits(api)
+    check_revoking(api)
+    finalize(api.node)
+    check_sharing(api)
+    check_transit_changes(api, transit)
+    stored.advance(HOURS * 3600)
+    assert readable(api, "dave") == {OWN, OF_GROUP}
+
+
 @pytest.mark.parametrize("commit", COMMITS)
 def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
     stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
@@ -123,9 +148,14 @@ def test_an_etcd_snapshot_works_before_and_after_finalizing(
     nodes.admit(joined := stored.add("b"))
     second = stored.connect(joined)
     check_reads(second, stored.known)
+    if "transit" in stored.known:
+        check_sharing_waits(second)
     finalize(joined)
     stored.check(first)
     check_changes(second, stored.known)
+    if "transit" in stored.known:
+        check_revoking(second)
+        check_sharing(second)
     check_journal(nodes.leader())
     if request := stored.known.get("copied_request"):
         until(lambda: joined.command("audit", "list", "--json", "--all-nodes"), lambda events: request in events)

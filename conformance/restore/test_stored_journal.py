@@ -13,19 +13,27 @@ from stored_journal import STAGES
 Stage = tuple[Node, dict[str, Any]]
 
 # Version 0.4.0 had no branches.
-ALL = [*(f"e282cf23-{name}" for name in STAGES[:2]), *(f"c308656c-{name}" for name in STAGES)]
-UNCONFIRMED = "c308656c-branched"
+COMMITS = {"e282cf23": STAGES[:2], "c308656c": STAGES, "7b65f540": STAGES}
+# Every change opens the last stage of 0.6.0, whose target has the histories of the earlier ones.
+LONG = {f"7b65f540-{name}" for name in STAGES[:-1]}
+NAMES = [f"{commit}-{name}" for commit, names in COMMITS.items() for name in names]
+ALL = [pytest.param(name, id=name, marks=pytest.mark.long if name in LONG else ()) for name in NAMES]
+UNCONFIRMED = [stage for stage in ALL if str(stage.id).endswith("-branched")]
 
 
 @pytest.fixture
 def stage(request: pytest.FixtureRequest, site: Site, monkeypatch: pytest.MonkeyPatch) -> Stage:
-    """A stopped server with the stored folder and target, and what is known about them."""
-    commit, name = request.param.split("-")
+    return unpack(request.param, site, monkeypatch)
+
+
+def unpack(stage: str, site: Site, monkeypatch: pytest.MonkeyPatch, *, keeps_identity: bool = False) -> Stage:
+    """Returns a stopped server with the stored folder and target, and what is known about them."""
+    commit, name = stage.split("-")
     stored = Stored(site, f"{commit}-journal")
     stored.clock.sign_requests(monkeypatch)
     node = site.single("a", folder="../backup-disk/target")
     node.program = stored.clock.program
-    install(site.folder / name / node.data.name, node)
+    install(site.folder / name / node.data.name, node, keeps_identity=keeps_identity)
     (site.folder / name / site.target.name).rename(site.target)
     return node, stored.known[name]
 
@@ -47,7 +55,7 @@ def check_continues(node: Node, known: dict[str, Any]) -> str:
     return name
 
 
-@pytest.mark.parametrize("stage", [name for name in ALL if name != UNCONFIRMED], indirect=True)
+@pytest.mark.parametrize("stage", [stage for stage in ALL if stage not in UNCONFIRMED], indirect=True)
 def test_an_upgraded_server_is_not_held_and_continues_its_journal(stage: Stage) -> None:
     node, known = stage
     node.start()
@@ -55,7 +63,14 @@ def test_an_upgraded_server_is_not_held_and_continues_its_journal(stage: Stage) 
     assert check_continues(node, known) == known["journal"]
 
 
-@pytest.mark.parametrize("stage", [UNCONFIRMED], indirect=True)
+@pytest.mark.long
+def test_a_stored_identity_reveals_a_move(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    node, known = unpack("7b65f540-original", site, monkeypatch, keeps_identity=True)
+    node.start()
+    assert check_continues(node, known) != known["journal"]
+
+
+@pytest.mark.parametrize("stage", UNCONFIRMED, indirect=True)
 def test_an_upgrade_does_not_confirm_a_branch(stage: Stage) -> None:
     node, known = stage
     node.start()

@@ -20,6 +20,7 @@ from parameter_clients import history, put, value
 from previous_release import NEWEST_STORE_VERSION
 from release_site import check_revoked, disk_command
 from slots import SHARES, Server
+from stored_access import check_access
 from stored_checks import check_authority, check_key_store, check_reads, check_secrets
 from stored_folder import MESSAGE
 from stored_release import use_hsm_keys
@@ -40,6 +41,8 @@ def check_content(api: Api, known: Json) -> None:
     assert shown["Clevis"]["thp"] == known["disks"]["enabled"]["thumbprint"]
     for credential in known["revoked_credentials"]:
         check_revoked(node, credential)
+    if transit := known.get("transit"):
+        check_access(api, transit)
     if objects := known.get("kmip"):
         with kmip_client(node) as client:
             live = {name: found["id"] for name, found in objects.items() if name != "destroyed"}

@@ -1,6 +1,6 @@
 """Servers with a token, a TPM, a disk listener, a trail destination and, in a cluster, a join port.
 
-From stored version 2 on, they also have a journal and a KMIP socket.
+From stored version 2 on, they also have a journal and a KMIP socket, and from version 3 on a Vault port.
 """
 
 import pathlib
@@ -38,7 +38,7 @@ class Equipment:
         write_private(nodes.folder / "credential", new_credential())
 
     def attach(self, node: Node) -> Node:
-        disks, join = (f"127.0.0.1:{port}" for port in free_ports(2))
+        disks, join, vault = (f"127.0.0.1:{port}" for port in free_ports(3))
         node.settings |= {
             "seal.tpm": {"device": str(self.tpm.socket)},
             "seal.pkcs11": {"socket": str(self.token.socket)},
@@ -49,6 +49,8 @@ class Equipment:
         if self.store_version > 1:
             node.settings["backup"] = {"folder": "../target", "journal": "required"}
             node.settings["[service]"] = {"principal": f"{ACCOUNT}.kmip.amazonaws.com", "socket": SOCKET}
+        if self.store_version > 2:
+            node.settings["vault"] = {"listen": vault}
         if node.settings["cluster"]:
             node.settings["cluster.join"] = {"listen": join, "nodes": [join], "credential_file": "../credential"}
         node.configure()

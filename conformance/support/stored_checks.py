@@ -61,8 +61,13 @@ class Stored:
         return api
 
 
-def install(data: pathlib.Path, node: Node) -> None:
-    """Gives a node an unpacked data folder as its own. Files that are older than their inodes would reveal a move."""
+def install(data: pathlib.Path, node: Node, *, keeps_identity: bool = False) -> None:
+    """Gives a node an unpacked data folder as its own.
+
+    Files that are older than their inodes would reveal a move, and so would the `identity` of 0.6.0 and later.
+    """
+    if not keeps_identity:
+        (data / "identity").unlink(missing_ok=True)
     for file in data.rename(node.data).iterdir():
         file.touch()
 

@@ -1,9 +1,10 @@
 """The data of `stored_services`, with slots, token keys, HSM keys, ACM certificates, disks, a trail and a pruned log.
 
-From stored version 2 on, it also has parameters, KMIP objects and a backup target with a journal.
+From stored version 2 on, it also has parameters, KMIP objects and a backup target with a journal. From version 3
+on, it has the data of `stored_access`.
 
 To add one, with the variables of a development server in the environment:
-STRONGROOM=BINARY python stored_release.py NAME
+STRONGROOM=BINARY python stored_release.py NAME STORED_VERSION
 
 A name that ends in `-etcd` selects a cluster of one node with a snapshot of its etcd, a revoked join credential and the
 audit log of a removed node, and any other a single server with its backup.
@@ -29,10 +30,10 @@ from kmip_service import SOCKET
 from kmip_wire import attributes, connect
 from managed import Managed, permit_renewal, private_pem
 from nodes import ACCOUNT, Node, Nodes
-from previous_release import PREVIOUS_RELEASE
 from release_site import TOKEN_CLUSTER, Equipment, disk_command, revoke_credential
 from slot_tokens import LABEL
 from slots import SHARES, Server
+from stored_access import write_permissions, write_transit_keys
 from stored_folder import AES, MESSAGE
 from stored_services import NAMESPACE, Json, Writer, add_node, pack, site, tags
 from tang import new_point, recovery_url, send
@@ -56,6 +57,9 @@ class ReleaseWriter(Writer):
         if "[service]" in self.node.settings:
             known["kmip"] = self.write_kmip_objects(key)
             known["parameter"] = self.write_parameters(key)
+        if "vault" in self.node.settings:
+            write_permissions(self.api)
+            known["transit"] = write_transit_keys(self.api)
         known["slots"] = self.write_slots()
         known["revoked_credentials"] = [revoke_credential(self.node)] if self.node.settings["cluster"] else []
         self.write_alarm()
@@ -220,11 +224,12 @@ def write_audit_copy(holder: Node, former: Node) -> str:
     return str(request)
 
 
-def write(name: str, nodes: Nodes) -> None:
+def write(name: str, store_version: int, nodes: Nodes) -> None:
     if name.endswith("-etcd"):
         nodes.etcd.start()
-    equipment = Equipment(nodes, PREVIOUS_RELEASE.store_version)
+    equipment = Equipment(nodes, store_version)
     nodes.admit(node := equipment.attach(add_node(nodes, "a")))
+    assert node.status()["upgrade"]["store_version"] == store_version
     writer = ReleaseWriter(node)
     known, files = writer.write_all(), ["secret-officers", "secret-passphrase", "devices", "target", "db"]
     equipment.save()
@@ -239,4 +244,4 @@ def write(name: str, nodes: Nodes) -> None:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as place, site(pathlib.Path(place)) as started:
-        write(sys.argv[1], started)
+        write(sys.argv[1], int(sys.argv[2]), started)
