@@ -53,9 +53,14 @@ def test_keys_change_only_for_the_same_provider_and_removal_ends_the_trust(me: W
     me.run(notes.rpartition("strongroom ")[2].replace("NAMESPACE/ACCOUNT", "shop/orders"))
     assert "already trusted" in me.attempt(add(issuer), keys(issuer, "a"))[2]
     assert "--service-account-issuer" in me.refused(add(issuer), keys(issuer, "c"))
-    assert "--replace-keys" in me.refused(fetching(issuer))
+    assert "--replace" in me.refused(fetching(issuer))
     assert accepted() == ["a"]
-    for options, names in [("", "ab"), ("", "b"), ("--replace-keys", "c")]:
+    me.run(add(issuer), keys(issuer, "a", "b"))
+    for clone in ["a", "ac"]:
+        assert "keys that this one lacks" in me.refused(add(issuer), keys(issuer, *clone))
+    assert "audience app" in me.refused(add(issuer).replace("audience app", "audience x"), keys(issuer, "a", "b"))
+    assert accepted() == ["a", "b"]
+    for options, names in [("--replace", "b"), ("--replace", "c")]:
         me.run(f"provider add --issuer https://{issuer.host} --keys - {options} --data data", keys(issuer, *names))
         assert accepted() == list(names)
     assert assume(me.endpoint, role, issuer.token("c", {"aud": "sts.amazonaws.com"})) == REFUSED
@@ -116,6 +121,7 @@ def test_fetched_keys_follow_the_provider_and_outlast_its_outage_and_a_restart(
         role = create_role(me.client("iam"), me.account, issuer.host)
         me.run(fetching(issuer))
         assert assume(endpoint, role, issuer.token("first")) == "OK"
+        assert "the server fetches" in me.refused(add(issuer), keys(issuer, "first"))
         issuer.keys = ["second"]
         eventually(lambda: assume(endpoint, role, issuer.token("second")) == "OK")
         eventually(lambda: (folder / "log").read_text().count("stored new keys") == 2)
@@ -140,7 +146,7 @@ def test_neither_the_command_nor_a_table_replaces_the_trust_that_the_other_gave(
         me = Workstation(folder, endpoint)
         role = create_role(me.client("iam"), me.account, issuer.host)
         me.run(add(issuer), keys(issuer, "configured"))
-        assert "the configuration has" in me.refused(add(issuer, "--keys - --replace-keys"), keys(issuer, "added"))
+        assert "the configuration has" in me.refused(add(issuer, "--keys - --replace"), keys(issuer, "added"))
         assert "remove its [[oidc]] table" in me.refused(f"provider remove {issuer.host} --data data")
         assert [one["is_configured"] for one in me.json("provider list --data data")] == [True]
         assert assume(endpoint, role, issuer.token("configured")) == "OK"

@@ -13,11 +13,11 @@ def test_a_change_on_one_node_applies_on_all_when_it_returns(tmp_path: Path) -> 
         first, second = cluster.followers()
         role = create_role(first.connect("iam"), nodes.ACCOUNT, issuer.host, fetched.host)
 
-        def add(node: nodes.Node, names: str, status: int = 0) -> None:
+        def add(node: nodes.Node, names: str, *more: str, status: int = 0) -> None:
             issuer.keys = list(names)
             (tmp_path / "keys").write_text(json.dumps(issuer.document("/keys")))
             options = ["--issuer", f"https://{issuer.host}", "--audience", "app", "--keys", str(tmp_path / "keys")]
-            node.command("provider", "add", *options, status=status)
+            node.command("provider", "add", *options, *more, status=status)
 
         def check(names: str) -> None:
             for node in cluster:
@@ -33,7 +33,7 @@ def test_a_change_on_one_node_applies_on_all_when_it_returns(tmp_path: Path) -> 
         add(second, "ab")
         check("ab")
         second.stop()
-        add(first, "b")
+        add(first, "b", "--replace")
         second.start()
         check("b")
         second.command("provider", "remove", issuer.host, "--yes")

@@ -140,7 +140,7 @@ def test_only_the_runner_gets_the_masks(job: Job) -> None:
     job.run("strongroom secret export shop/env --json > out")
     assert json.loads((job.shell.folder / "out").read_text()) == VALUES
     command = "strongroom run --secret shop/env {} -- true"
-    for redirection in ["2> notes; cat notes", "2>&1 | tee notes"]:
+    for redirection in ["2> notes; cat notes", "2>&1 | tee notes", "2>&1 > /dev/null | cat", "2> >(tee notes >&2)"]:
         noted = job.run(f"{command.format('')} {redirection}")
         assert "not masked" in noted and "add-mask" not in noted
     assert job.run(command.format("--no-mask")) == job.run(command.format(""), GITHUB_ENV="") == ""
@@ -155,6 +155,8 @@ def test_a_job_that_cannot_sign_in_learns_why(job: Job, github: GitHub, monkeypa
     ]:
         printed = job.run("! strongroom whoami", **changes)
         assert cause in printed and CREDENTIAL not in printed and "eyJ" not in printed, printed
+    (job.shell.folder / "config").write_text(f"[profile p]\nendpoint_url = {job.variables['AWS_ENDPOINT_URL']}\n")
+    assert "/deploy/" in job.run("strongroom --profile p whoami", AWS_ENDPOINT_URL="", AWS_CONFIG_FILE="config")
     before = github.requests
     assert "set AWS_ENDPOINT_URL" in job.run("! strongroom whoami", AWS_ENDPOINT_URL="")
     assert ":user/dave" in job.run(". ./dave.env; strongroom whoami")

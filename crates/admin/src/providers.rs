@@ -38,8 +38,8 @@ pub struct NewProvider {
     pub keys: Option<String>,
     /// Its metadata, if that is not below the issuer.
     pub discovery_url: Option<String>,
-    /// Whether the operator confirms that it is the trusted provider, despite other keys.
-    pub replaces_keys: bool,
+    /// Whether the operator confirms that it is the trusted provider, and may lose keys or audiences.
+    pub replaces: bool,
 }
 
 /// The effect of [`NewProvider`].
@@ -112,13 +112,8 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
         _ if before.as_ref() == Some(&record) => Effect::Unchanged,
         _ => {
             let known = added.iter().find(|it| it.issuer == *issuer);
-            let is_same = before.is_some_and(|before| before.keys == record.keys)
-                || known.is_some_and(|known| known.shares_key_with(&wanted));
-            if !is_same && !new.replaces_keys {
-                return Err(refuse(format!(
-                    "a provider with other keys already has the issuer {issuer}; nothing was changed\n  \
-                     {OWN_ISSUER}\n  if it is the same one with new keys, pass --replace-keys"
-                )));
+            if !new.replaces {
+                require_no_loss(before.as_ref(), known, &record, &wanted)?;
             }
             Effect::Renewed
         }
@@ -235,6 +230,37 @@ async fn examine(record: &AddedProviderRecord) -> Result<Summary, Unchanged> {
     summary.ok_or_else(|| refuse("the provider is invalid"))
 }
 
+/// A renewal may only add. A clone of the trusted cluster has some of its keys too, and must not lock
+/// it out. `before` and `known` are absent if the record is damaged.
+fn require_no_loss(
+    before: Option<&AddedProviderRecord>,
+    known: Option<&Summary>,
+    record: &AddedProviderRecord,
+    wanted: &Summary,
+) -> Result<(), Unchanged> {
+    let issuer = &record.issuer;
+    let keeps_keys = before.is_some_and(|before| before.keys == record.keys)
+        || known.is_some_and(|known| !known.is_fetched && wanted.has_keys_of(known));
+    if !keeps_keys {
+        let conflict = match known.is_some_and(|known| known.is_fetched) {
+            true => "whose keys the server fetches",
+            false => "with keys that this one lacks",
+        };
+        return Err(refuse(format!(
+            "a provider {conflict} already has the issuer {issuer}; nothing was changed\n  \
+             {OWN_ISSUER}\n  if it is the same one, pass --replace to end the trust in its former keys"
+        )));
+    }
+    let mut former = before.iter().flat_map(|before| &before.audiences);
+    match former.find(|audience| !record.audiences.contains(audience)) {
+        None => Ok(()),
+        Some(lost) => Err(refuse(format!(
+            "tokens for the audience {lost} would be refused; nothing was changed\n  \
+             name it with --audience too, or pass --replace"
+        ))),
+    }
+}
+
 /// The configuration belongs to the operator's own tools, so its providers are never changed here.
 fn compare_with_table(
     table: &Summary,
@@ -245,7 +271,7 @@ fn compare_with_table(
         .audiences
         .iter()
         .all(|it| table.audiences.contains(it));
-    if table.has_keys_of(wanted) && has_audiences {
+    if table.has_keys_of(wanted) && wanted.has_keys_of(table) && has_audiences {
         return Ok(Effect::Unchanged);
     }
     let remedy =

@@ -12,7 +12,7 @@ mod process;
 mod supervision;
 
 pub(crate) use files::{
-    copy_access, is_error_output_piped, is_same_file, link_count, revision,
+    copy_access, is_error_output_for_outsider, is_same_file, link_count, revision,
     wait_until_error_output_is_read,
 };
 pub use process::forbid_dumps;

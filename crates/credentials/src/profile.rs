@@ -216,7 +216,7 @@ impl Profile {
         let line = self.get("credential_process").ok_or_else(|| {
             format!(
                 "no credentials found in the profile {name}; set aws_access_key_id and \
-             aws_secret_access_key, credential_process or role_arn"
+             aws_secret_access_key, credential_process or role_arn, or run `strongroom login --profile {name}`"
             )
         })?;
         run_process(&line, other_endpoint, context.process_time_max).map_err(|reason| {

@@ -77,7 +77,7 @@ impl Selection {
         Ok(selection)
     }
 
-    /// A profile that only names a server uses the login to that server.
+    /// A profile that only names a server uses a workload's token, or the login to that server.
     fn source_of_option(&mut self, profile: Profile, context: &Context<'_>) -> Source {
         let Some(url) = self
             .endpoint
@@ -86,6 +86,9 @@ impl Selection {
         else {
             return Source::Profile(profile);
         };
+        if let Some(source) = workload(context) {
+            return source;
+        }
         match (context.load_login)(Some(url)) {
             Ok(Some(login)) if login.is_for(url) => {
                 self.add_login(&login);
@@ -136,8 +139,7 @@ impl Selection {
             self.add_profile(profile, context);
         }
         // Without an endpoint, the token is for AWS itself, as in a pod of EKS.
-        let job = || variable(ROLE_ARN).and(Job::find(variable)).map(Source::Job);
-        if let Some(source) = variable(TOKEN_FILE).map(Source::Token).or_else(job)
+        if let Some(source) = workload(context)
             && self.endpoint.is_some()
             && !loaded.is_some_and(Profile::has_credentials)
         {
@@ -221,4 +223,11 @@ impl Selection {
         self.region = self.region.take().or(region);
         self.ca = self.ca.take().or(ca);
     }
+}
+
+/// Returns the token of a pod or of a job of GitHub Actions.
+fn workload(context: &Context<'_>) -> Option<Source> {
+    let variable = context.variable;
+    let job = || variable(ROLE_ARN).and(Job::find(variable)).map(Source::Job);
+    variable(TOKEN_FILE).map(Source::Token).or_else(job)
 }

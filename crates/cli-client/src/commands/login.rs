@@ -130,6 +130,9 @@ pub(crate) fn logout(arguments: &LogoutArguments) -> Result<(), Failed> {
         .transpose()?
         .or_else(|| arguments.endpoint_url.clone());
     let text = match Login::delete(endpoint.as_deref())? {
+        true if endpoint.is_none() => {
+            "Signed out of all servers. Copies of the credentials stay valid until they expire.\n"
+        }
         true => "Signed out. Copies of the credentials stay valid until they expire.\n",
         false => "You are not signed in.\n",
     };

@@ -10,6 +10,9 @@ use strongroom_base::Secret;
 use crate::customer::variable;
 use crate::{Failed, output, platform};
 
+/// The processes of a step have this variable, but the runner does not.
+const STEP_VARIABLE: &str = "GITHUB_ENV";
+
 /// The option that turns masks off.
 #[derive(clap::Args)]
 pub(crate) struct Masking {
@@ -24,14 +27,14 @@ impl Masking {
     pub(crate) fn hide<'v>(&self, values: impl Iterator<Item = &'v str>) -> Result<(), Failed> {
         // A service container also has GITHUB_ACTIONS, but the runner does not filter its log.
         let is_step = variable("GITHUB_ACTIONS").is_some_and(|text| text == "true")
-            && variable("GITHUB_ENV").is_some();
+            && variable(STEP_VARIABLE).is_some();
         if self.no_mask || !is_step {
             return Ok(());
         }
-        if !platform::is_error_output_piped() {
+        if !platform::is_error_output_for_outsider(STEP_VARIABLE) {
             output::note(
                 "strongroom: warning: the values are not masked in the job's log, because standard \
-                 error is redirected; to accept that, pass --no-mask",
+                 error may not lead to the runner; to accept that, pass --no-mask",
             );
             return Ok(());
         }

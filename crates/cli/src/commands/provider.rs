@@ -14,6 +14,8 @@ use crate::table::{printable, table};
 use crate::{Failed, files, input, json, output};
 
 const GITHUB: &str = "https://token.actions.githubusercontent.com";
+const CLONE: &str = "If this is another cluster, such as a clone, each can assume the other's roles: \
+                     give it an issuer and signing keys of its own, and add both with --replace.";
 const REMOVAL: Confirmation = Confirmation {
     warning: "No pod or job of this provider can sign in afterwards, in any account.",
     question: "Remove it?",
@@ -67,9 +69,9 @@ struct Add {
     /// An audience of its tokens; may be repeated [default: the former ones, or sts.amazonaws.com]
     #[arg(long, value_name = "NAME", value_parser = input::identifier)]
     audience: Vec<String>,
-    /// Confirm that this is the trusted provider, although it has none of its former keys
+    /// Confirm that this is the trusted provider, although it lacks former keys or audiences
     #[arg(long)]
-    replace_keys: bool,
+    replace: bool,
     #[command(flatten)]
     server: Server,
 }
@@ -121,7 +123,7 @@ fn add(arguments: &Add) -> Result<(), Failed> {
         audiences: arguments.audience.clone(),
         keys,
         discovery_url: arguments.discovery_url.clone(),
-        replaces_keys: arguments.replace_keys,
+        replaces: arguments.replace,
     });
     let Answer::ProviderAdded(trusted) = arguments.server.ask(&question)? else {
         return Err(unexpected());
@@ -130,17 +132,14 @@ fn add(arguments: &Add) -> Result<(), Failed> {
         output::note(&format!(
             "strongroom: warning: these keys are also trusted for {other}, so each can assume the \
              other's roles\n  if that is another cluster, give each its own signing keys, and run \
-             this command for both with --replace-keys"
+             this command for both with --replace"
         ));
     }
     output::note(&match trusted.effect {
         Effect::Added => format!("Added the provider. {next}"),
-        Effect::Renewed => "Renewed the provider's keys and audiences.".to_owned(),
+        Effect::Renewed => format!("Renewed the provider's keys and audiences. {CLONE}"),
         Effect::Unchanged => {
-            "A provider with this issuer and these keys is already trusted. If this is another \
-             cluster, such as a clone, each can assume the other's roles: give it an issuer and \
-             signing keys of its own."
-                .to_owned()
+            format!("A provider with this issuer and these keys is already trusted. {CLONE}")
         }
     });
     Ok(output::print(&format!("{issuer}\n"))?)

@@ -70,9 +70,9 @@ impl Summary {
         keys.any(|key| other.keys.iter().any(|it| it.spki == key.spki))
     }
 
-    /// Returns whether both have the same keys.
+    /// Returns whether it has every key of `other`.
     pub fn has_keys_of(&self, other: &Self) -> bool {
-        self.keys.len() == other.keys.len() && self.keys.iter().all(|key| other.keys.contains(key))
+        other.keys.iter().all(|key| self.keys.contains(key))
     }
 }
 

@@ -1,13 +1,14 @@
 //! Files on Linux and macOS.
 
-use std::fs::{File, Metadata};
-use std::io;
-use std::os::unix::fs::{MetadataExt, fchown};
-use std::path::Path;
+use std::fs::{self, File, Metadata};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, fchown};
+use std::path::{Path, PathBuf};
+use std::{env, io};
 
 use rustix::event::{Timespec, poll};
-use rustix::fs::{FileType, fstat};
 use strongroom_base::durable::Draft;
+
+use crate::terminal::duplicate;
 
 /// How often, and how long each time, the reader of standard error is waited for: two seconds in all.
 const LOOKS_MAX: usize = 400;
@@ -16,17 +17,41 @@ const LOOK_PAUSE: Timespec = Timespec {
     tv_nsec: 5_000_000,
 };
 
-/// Returns whether standard error is a pipe of its own. After `2>&1 |`, another program reads it.
-pub(crate) fn is_error_output_piped() -> bool {
-    let Ok(errors) = fstat(io::stderr()) else {
+/// Returns whether standard error is a pipe of its own, which no process with this process's value
+/// of `variable` reads. Only Linux shows the readers.
+pub(crate) fn is_error_output_for_outsider(variable: &str) -> bool {
+    let Ok(errors) = duplicate(io::stderr()).and_then(|file| file.metadata()) else {
         return false;
     };
-    let is_merged = fstat(io::stdout())
-        .is_ok_and(|output| (output.st_dev, output.st_ino) == (errors.st_dev, errors.st_ino));
-    matches!(
-        FileType::from_raw_mode(errors.st_mode),
-        FileType::Fifo | FileType::Socket
-    ) && !is_merged
+    let is_same = |other: Metadata| (other.dev(), other.ino()) == (errors.dev(), errors.ino());
+    let is_merged = duplicate(io::stdout())
+        .and_then(|file| file.metadata())
+        .is_ok_and(is_same);
+    let value = env::var_os(variable).unwrap_or_default();
+    let entry = [variable.as_bytes(), b"=", value.as_encoded_bytes()].concat();
+    let list = |folder: &Path| {
+        fs::read_dir(folder)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|it| it.path())
+    };
+    let is_insider = |process: &PathBuf| {
+        fs::read(process.join("environ"))
+            .is_ok_and(|all| all.split(|byte| *byte == 0).any(|it| it == entry))
+    };
+    // proc_pid_fd(5): the mode of a link shows how its file was opened.
+    let is_reader = |link: PathBuf| {
+        link.symlink_metadata()
+            .is_ok_and(|it| it.mode() & 0o400 != 0)
+            && link.metadata().is_ok_and(is_same)
+    };
+    errors.file_type().is_fifo()
+        && !is_merged
+        && !list(Path::new("/proc"))
+            .filter(is_insider)
+            .flat_map(|process| list(&process.join("fd")))
+            .any(is_reader)
 }
 
 /// Waits briefly until the pipe of standard error is empty.

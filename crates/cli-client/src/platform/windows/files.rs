@@ -12,16 +12,15 @@ use windows_sys::Win32::Security::{
     DACL_SECURITY_INFORMATION, GetFileSecurityW, OWNER_SECURITY_INFORMATION, SetFileSecurityW,
 };
 use windows_sys::Win32::Storage::FileSystem::{
-    BY_HANDLE_FILE_INFORMATION, FILE_TYPE_PIPE, GetFileInformationByHandle, GetFileType,
+    BY_HANDLE_FILE_INFORMATION, GetFileInformationByHandle,
 };
 
 /// Twice the longest ACL.
 const DESCRIPTOR_BYTES_MAX: u32 = 128 << 10;
 
-/// Returns whether another program reads standard error.
-pub(crate) fn is_error_output_piped() -> bool {
-    // SAFETY: the call fails for a handle that is not open.
-    unsafe { GetFileType(io::stderr().as_raw_handle()) == FILE_TYPE_PIPE }
+/// Returns false: PowerShell reads a redirected output through a pipe like any other.
+pub(crate) fn is_error_output_for_outsider(_variable: &str) -> bool {
+    false
 }
 
 /// Returns at once: Windows can wait for the reader of a pipe only without a limit.

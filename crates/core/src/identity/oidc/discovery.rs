@@ -172,7 +172,7 @@ impl Discovery {
         };
         Some(condition.found(
             format!("cannot fetch the keys of {}: {fault}", self.options.issuer),
-            format!("check the provider, its [[oidc]] table and [proxy]; until a retry succeeds, {effect}"),
+            format!("check the provider, [proxy], and its [[oidc]] table if it has one; until a retry succeeds, {effect}"),
         ))
     }
 
