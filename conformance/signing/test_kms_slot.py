@@ -353,6 +353,21 @@ def test_a_stuck_credential_process_does_not_hang_the_program(account: Account) 
     assert "did not end within 15 seconds" in account.log.read_text()
 
 
+def test_a_program_that_ignores_its_children_can_use_a_credential_process(account: Account) -> None:
+    account.key("release")
+    output = {"Version": 1, "AccessKeyId": account.id, "SecretAccessKey": "test"}
+    (account.folder / "output").write_text(json.dumps(output))
+    (account.folder / "config").write_text("[profile process]\ncredential_process = cat output\n")
+    printed = account.shell.run(
+        "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY",
+        f"env --ignore-signal=CHLD ssh-keygen -D {MODULE}",
+        AWS_CONFIG_FILE="config",
+        AWS_PROFILE="process",
+        **ONLY_KMS,
+    )
+    assert printed.endswith(" release\n")
+
+
 @pytest.mark.filterwarnings("ignore:.*fork")
 def test_parent_and_child_sign_after_fork(account: Account) -> None:
     program, key = signer(account)

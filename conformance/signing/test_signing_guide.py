@@ -25,7 +25,8 @@ openssl x509 -req -in release.csr -CA issuer.pem -CAkey issuer.key -out release.
   -extfile <(printf '%s\n' keyUsage=digitalSignature extendedKeyUsage=codeSigning,emailProtection)
 mkdir former; (cd former; new issuer -x509 -out issuer.pem)
 cat release.crt issuer.pem root.pem > chain.pem
-cat release.crt former/issuer.pem issuer.pem root.pem > unsorted.pem
+openssl x509 -req -in release.csr -CA issuer.pem -CAkey issuer.key -days -1 -out expired.crt
+cat expired.crt release.crt former/issuer.pem issuer.pem root.pem > unsorted.pem
 """
 VERIFIERS = {
     "jarsigner": "keytool -importcert -noprompt -file root.pem -keystore trusted -storepass trusted\n"
@@ -86,7 +87,7 @@ def test_each_program_signs_and_the_audit_log_names_its_user(account: Account, s
     account.shell.run("openssl dgst -sha256 -verify release.pem -signature SHA256SUMS.sig SHA256SUMS", ISSUE)
     assert [line.split()[0] for line in signers] == list(VERIFIERS)
     for line, (name, verify) in zip(signers, VERIFIERS.items(), strict=True):
-        # The slot finds the issuer among namesakes, and the other programs read the file themselves.
+        # The slot finds the valid certificate and its issuer, and the other programs read the file themselves.
         signs(name, export.replace("chain.pem", "unsorted.pem"), configure_java, line)
         account.shell.run(verify)
     printed = account.shell.run(audit)

@@ -256,8 +256,11 @@ fn run_process(
         end_within(&mut child, &reader, time_max)?;
     }
     let printed = reader.join().map_err(|_| "its output cannot be read")?;
-    let status = child.wait()?;
-    if !status.success() {
+    // The program that has loaded the PKCS#11 library may reap children itself. The output then
+    // decides alone.
+    if let Ok(status) = child.wait()
+        && !status.success()
+    {
         return Err(format!("it ended with {status}").into());
     }
     let output = serde_json::from_slice::<ProcessOutput>(printed?.expose())
@@ -289,10 +292,12 @@ fn end_within<T>(
 ) -> Result<(), Failed> {
     let clock = Env::system().clock;
     let start = clock.monotonic();
-    while !reader.is_finished() || child.try_wait()?.is_none() {
+    while !reader.is_finished() || matches!(child.try_wait(), Ok(None)) {
         if clock.monotonic().since(start) >= time_max {
-            child.kill()?;
-            child.wait()?;
+            // The ID of a child that was reaped elsewhere may belong to another process by now.
+            if matches!(child.try_wait(), Ok(None)) {
+                let _ended = child.kill().and_then(|()| child.wait());
+            }
             return Err(format!("it did not end within {} seconds", time_max.as_secs()).into());
         }
         #[allow(

@@ -5,7 +5,8 @@ use std::fmt::Display;
 use std::path::Path;
 
 use cryptoki_sys::CKR_DEVICE_ERROR;
-use strongroom_base::hex;
+use strongroom_base::env::SystemClock;
+use strongroom_base::{Clock as _, hex};
 use strongroom_crypto::certificate::Certificate as Signed;
 use strongroom_crypto::der::{self, NotDer, Reader};
 use strongroom_crypto::digest::sha256;
@@ -26,7 +27,7 @@ const X_509: u64 = 0;
 const TOKEN_USER: u64 = 1;
 const AUTHORITY: u64 = 2;
 
-/// The certificates of the file, in its order.
+/// The certificates of the file in its order, but the valid ones first.
 pub(super) struct Certificates(Vec<Certificate>);
 
 /// A certificate and some of its fields, all in DER.
@@ -46,12 +47,14 @@ impl Certificates {
     pub(super) fn read(path: &Path) -> Result<Self> {
         let all = strongroom_client::certificates(path).map_err(unusable)?;
         let all = all.iter().map(|value| Certificate::parse(value));
-        let all = all.collect::<Result<_, _>>().map_err(|NotDer| {
+        let mut all = all.collect::<Result<Vec<_>, _>>().map_err(|NotDer| {
             unusable(format_args!(
                 "{} has an invalid certificate",
                 path.display()
             ))
         })?;
+        let now = SystemClock.now();
+        all.sort_by_cached_key(|it| !Signed::read(&it.value).is_ok_and(|it| it.is_good_at(now)));
         Ok(Self(all))
     }
 

@@ -36,6 +36,9 @@ const SPECS: [&str; 8] = [
 
 /// Returns the keys with these names. A key appears under each of its aliases that is named.
 pub(super) fn named(api: &Api, names: &[String]) -> Result<Vec<Arc<Key>>> {
+    if names.is_empty() {
+        log::write(format_args!("{KEYS_VARIABLE} names no key"));
+    }
     let mut keys = Vec::new();
     for name in names {
         keys.extend(Key::fetch(api, &key::reference(name), label(name))?);
