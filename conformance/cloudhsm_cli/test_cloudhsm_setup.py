@@ -64,6 +64,8 @@ def test_one_command_makes_a_ready_cluster(site: Site) -> None:
     assert "8 to 32" in site.setup(typed="short\n", status=1)
     assert "do not match" in site.setup(typed="one password\nanother password\n", status=1)
     site.setup("--name", "kms", status=2)
+    (site.folder / "null").symlink_to(os.devnull)
+    assert "not a regular file" in site.setup(status=1, STRONGROOM_PKCS11=str(site.folder / "null"))
     assert site.clusters() == []
     umask = os.umask(0o077)
     try:
@@ -71,6 +73,7 @@ def test_one_command_makes_a_ready_cluster(site: Site) -> None:
     finally:
         os.umask(umask)
     assert {path.stat().st_mode & 0o777 for path in site.file.parent.iterdir()} == {0o644}
+    assert site.file.parent.stat().st_mode & 0o777 == 0o755
     assert sorted(path.name for path in site.file.parent.iterdir()) == [f"{ready['cluster-id']}.crt", "pkcs11.toml"]
     assert "choose another --name" in site.setup(status=1)
     assert site.clusters() == [("ACTIVE", 2)]

@@ -137,6 +137,20 @@ pub(super) struct NewCluster<'c> {
 }
 
 impl NewCluster<'_> {
+    /// Adds this cluster to the file at `path`.
+    pub(super) fn save_in(&self, path: &Path) -> Result<(), CommandError> {
+        // The setups of two clusters can end at once. The file itself is replaced, so it cannot
+        // carry the lock.
+        let folder = folder_of(path);
+        let locked = fs::File::open(folder).and_then(|file| file.lock().map(|()| file));
+        let _lock = locked.map_err(|error| files::io_error(folder, &error))?;
+        let text = self.added_to(path)?;
+        match path.exists() {
+            true => replace(path, &text),
+            false => files::write_public(path, text.as_bytes()),
+        }
+    }
+
     /// Returns the text of the file at `path` with this cluster, which it may have already.
     pub(super) fn added_to(&self, path: &Path) -> Result<String, CommandError> {
         let text = read(path)?;
@@ -167,6 +181,13 @@ pub(super) fn holder_of(path: &Path, name: &str) -> Result<Option<String>, Comma
 
 /// Reads the file. A missing one has no clusters.
 fn read(path: &Path) -> Result<String, CommandError> {
+    // Users of the KMS slot set the variable to /dev/null, which would swallow the change.
+    if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
+        return Err(CommandError::new(format!(
+            "{} is not a regular file: unset STRONGROOM_PKCS11, or name another file",
+            path.display()
+        )));
+    }
     match fs::File::open(path).and_then(|file| saved::read_text(file, FILE_BYTES_MAX)) {
         Ok(text) => Ok(text.expose().clone()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
@@ -241,7 +262,7 @@ fn validate(path: &Path, text: &str) -> Result<(), CommandError> {
 
 /// Replaces the file and keeps its owner, mode and symbolic links, so that applications can still
 /// read it.
-pub(super) fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
+fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
     let fault = |error: io::Error| files::io_error(path, &error);
     let Ok(previous) = fs::metadata(path) else {
         fs::create_dir_all(folder_of(path)).map_err(fault)?;

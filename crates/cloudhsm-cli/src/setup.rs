@@ -25,7 +25,7 @@ use super::backup::BackupServer;
 use super::configure::{self, NewCluster};
 use super::connection::Connection;
 use super::response::{CommandError, CommandResult, Response};
-use crate::{files, input, terminal};
+use crate::{input, terminal};
 
 const ADMIN: &str = "admin";
 
@@ -143,11 +143,7 @@ impl<S: BackupServer> Arguments<S> {
         })?;
         let current = log_in(&connection, pending, &passwords.admin)?;
         set_user(&connection, &self.username, &passwords.user)?;
-        let text = new.added_to(path)?;
-        match path.exists() {
-            true => configure::replace(path, &text)?,
-            false => files::write_public(path, text.as_bytes())?,
-        }
+        new.save_in(path)?;
         // Last, because a repetition tries the random password first, and a wrong one counts
         // toward the lockout.
         connection.call(&api::ChangePassword {

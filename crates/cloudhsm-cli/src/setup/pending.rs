@@ -1,9 +1,9 @@
 //! The one secret of an unfinished `setup`: the random first password of the admin. It is saved
 //! beside the client's file before the cluster is created, and deleted when the cluster is ready.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use strongroom_base::durable::{PRIVATE_MODE, folder_of};
@@ -60,7 +60,7 @@ impl Pending {
     }
 
     fn open_at(path: PathBuf) -> io::Result<Self> {
-        fs::create_dir_all(folder_of(&path))?;
+        create_public_folder(folder_of(&path))?;
         let mut file = OpenOptions::new()
             .read(true)
             .append(true)
@@ -96,6 +96,17 @@ impl Pending {
             password,
         })
     }
+}
+
+/// Creates the missing folders so that the programs of other users reach the client's file,
+/// whatever the umask.
+fn create_public_folder(folder: &Path) -> io::Result<()> {
+    let is_missing = |folder: &&Path| !folder.as_os_str().is_empty() && !folder.exists();
+    let missing = Vec::from_iter(folder.ancestors().take_while(is_missing));
+    fs::create_dir_all(folder)?;
+    missing
+        .into_iter()
+        .try_for_each(|folder| fs::set_permissions(folder, Permissions::from_mode(0o755)))
 }
 
 fn path(configuration: &Path, name: &str) -> PathBuf {
