@@ -102,6 +102,25 @@ def test_revoking_shares_succeeds_if_that_ends_the_owner_s_last_route(me: Workst
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "lead"))
 
 
+def test_a_folder_s_access_has_subfolders_and_future_names(me: Workstation) -> None:
+    lead = settings(me, "lead")
+    me.run("allow lead --secret billing/* --write --delete --share")
+    me.run("allow dave --secret billing/new --secret billing/sub/* --secret billing/db --future", **lead)
+    for variables in (lead, {}):
+        rows = me.json("access --secret billing/*", **variables)["Access"]
+        names = sorted(row["Name"] for row in rows if row["Principal"] == "user/dave")
+        assert names == ["billing/db", "billing/new", "billing/sub/*"]
+    assert b"also delete" in me.run("access --secret billing/db")
+
+
+def test_unused_replaces_no_share_with_an_administrator_s_permission(me: Workstation) -> None:
+    me.run("allow lead --secret billing/* --write --share")
+    me.run("allow dave --secret billing/* --write", **settings(me, "lead"))
+    me.run("secret get billing/db", **settings(me, "dave"))
+    [finding] = me.json("access dave --unused 90d")["Findings"]
+    assert ("ask the owner" in finding["Finding"], finding["Commands"]) == (True, [])
+
+
 def test_lists_fall_back_to_ones_own_names(me: Workstation) -> None:
     for name in ("orders", "payroll"):
         me.run(f"key create --alias {name}")

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strongroom_aws::strongroom::{
     AssetReference, AssetType, EffectiveAccess, EffectiveAccessList, HeldPermission,
     HeldPermissionList, HolderType, ListEffectiveAccessRequest, ListEffectiveAccessResponse,
-    Marker, Switch,
+    Marker, PermissionLevel, Switch,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
@@ -215,6 +215,7 @@ impl Page<'_> {
                 self.note_omission();
             } else if let Some(actor) = Actor::of(call, holder)? {
                 self.add(&actor, &scope.assets).await?;
+                self.add(&actor, &future_parts(scope, &actor)?).await?;
             }
             if self.rows.len() > known && holder.kind() == HolderType::Role {
                 self.add_assumers(holder, known).await?;
@@ -332,6 +333,23 @@ impl Page<'_> {
     }
 }
 
+/// Returns a stand-in for each subfolder or future name in the folder `scope` that a policy of `actor` names.
+fn future_parts(scope: &Scope, actor: &Actor<'_>) -> Result<Vec<Asset>, Failure> {
+    if !scope.is_prefix() {
+        return Ok(Vec::new());
+    }
+    let is_listed = |pattern: &str| {
+        let mut arns = scope.assets.iter().map(|asset| asset.resource.arn());
+        matches_pattern(pattern, &scope.pattern)
+            || !pattern.ends_with("/*") && arns.any(|arn| matches_pattern(pattern, arn))
+    };
+    let folder = scope.pattern.splitn(6, ':').last().unwrap_or_default().trim_end_matches('*');
+    let mut patterns = actor.patterns()?;
+    patterns.retain(|pattern| pattern.splitn(6, ':').nth(5).is_some_and(|name| name.starts_with(folder)));
+    let parts = patterns.iter().filter_map(|pattern| scope.stand_in(pattern).filter(|_| !is_listed(pattern)));
+    Ok(parts.collect())
+}
+
 /// Describes the part of `broad` that `actor` has, by the narrowest level that covers it.
 async fn row(
     evaluator: &mut Evaluator<'_>,
@@ -378,6 +396,14 @@ async fn row(
         .any(|action| asset.is_meant_for(action) && !actions.contains(action))
     {
         reason = format!("only {}: {reason}", actions.join(", "));
+    }
+    // The level `write` deletes nothing.
+    if right.level == PermissionLevel::Write
+        && let Ok(delete) = Right::find(right.kind, Some(PermissionLevel::Delete))
+        && is_given(delete)
+        && delete.main.iter().any(|action| actions.contains(action))
+    {
+        reason = format!("also delete: {reason}");
     }
     Ok(Some(EffectiveAccess {
         principal: actor.label.as_str().into(),
