@@ -343,10 +343,22 @@ fn future_parts(scope: &Scope, actor: &Actor<'_>) -> Result<Vec<Asset>, Failure>
         matches_pattern(pattern, &scope.pattern)
             || !pattern.ends_with("/*") && arns.any(|arn| matches_pattern(pattern, arn))
     };
-    let folder = scope.pattern.splitn(6, ':').last().unwrap_or_default().trim_end_matches('*');
+    let folder = scope
+        .pattern
+        .splitn(6, ':')
+        .last()
+        .unwrap_or_default()
+        .trim_end_matches('*');
     let mut patterns = actor.patterns()?;
-    patterns.retain(|pattern| pattern.splitn(6, ':').nth(5).is_some_and(|name| name.starts_with(folder)));
-    let parts = patterns.iter().filter_map(|pattern| scope.stand_in(pattern).filter(|_| !is_listed(pattern)));
+    patterns.retain(|pattern| {
+        pattern
+            .splitn(6, ':')
+            .nth(5)
+            .is_some_and(|name| name.starts_with(folder))
+    });
+    let parts = patterns
+        .iter()
+        .filter_map(|pattern| scope.stand_in(pattern).filter(|_| !is_listed(pattern)));
     Ok(parts.collect())
 }
 

@@ -217,10 +217,14 @@ impl Entry {
                 None,
             ),
             // Its replacement would be an administrator's, and would not leave with the owner.
-            (Source::Generated(_, held), None, Some(_)) if held.shared_by.is_some() && !self.used.is_empty() => (
-                "only partly used; ask the owner who shared it for a narrower one".to_owned(),
-                None,
-            ),
+            (Source::Generated(_, held), None, Some(_))
+                if held.shared_by.is_some() && !self.used.is_empty() =>
+            {
+                (
+                    "only partly used; ask the owner who shared it for a narrower one".to_owned(),
+                    None,
+                )
+            }
             // Its replacement would not end.
             (Source::Generated(..), None, Some(_)) if !self.lasts() && !self.used.is_empty() => (
                 "only partly used; it ends by itself, or you can replace it with a narrower one"
