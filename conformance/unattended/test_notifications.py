@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import shlex
+import socket
 import time
 from collections.abc import Callable, Iterator
 
@@ -185,6 +186,7 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
         ("key_rotation_disabled", key),
         ("trail_changed", "event selectors of the trail main"),
         ("trail_changed", "settings of the trail main"),
+        ("reachable", "alice, who administers the account, has a new access key"),
     ]
     found = [wait_for(webhook, containing=text, Name=name) for name, text in expected]
     assert [message for message in accepted(webhook, Type="Event") if message not in found] == []
@@ -357,8 +359,8 @@ def test_unusual_watches_that_can_match_are_accepted(server: Node, webhook: Webh
     ("status", "retry_after", "pauses"),
     [
         (429, lambda: "6", [6]),
-        (503, lambda: email.utils.formatdate(time.time() + 7, usegmt=True), [5]),
-        (410, None, [5, 10]),
+        pytest.param(503, lambda: email.utils.formatdate(time.time() + 7, usegmt=True), [5], marks=pytest.mark.long),
+        pytest.param(410, None, [5, 10], marks=pytest.mark.long),
     ],
     ids=["seconds", "date", "gone"],
 )
@@ -384,6 +386,45 @@ def test_events_conditions_and_alarms_pause_for_a_receiver_that_refuses(
         wait_for(webhook, name)
         for (earlier, later), pause in zip(itertools.pairwise(times(name)), pauses, strict=False):
             assert later - earlier > pause - 0.1, name
+
+
+def test_a_receiver_that_hangs_loses_no_event(server: Node, webhook: Webhook) -> None:
+    events = 'events = ["destroyed", "Encrypt"]'
+    # The kernel completes its connections, and nothing reads them.
+    with socket.create_server(("127.0.0.1", 0)) as hanging:
+        port = hanging.getsockname()[1]
+        configure(server, table(webhook, "operators", events).replace(webhook.url, f"http://127.0.0.1:{port}"))
+        server.start()
+        kms, ssm = server.connect("kms"), server.connect("ssm")
+        key = kms.create_key()["KeyMetadata"]["Arn"]
+        for number in range(9):
+            ssm.put_parameter(Name=f"/p{number}", Value="a", Type="String")
+            ssm.delete_parameter(Name=f"/p{number}")
+            kms.encrypt(KeyId=key, Plaintext=b"a")
+        server.stop()
+    configure(server, table(webhook, "operators", events))
+    server.start()
+    eventually(lambda: [len(accepted(webhook, Name=name)) for name in ("destroyed", "Encrypt")] == [9, 9])
+
+
+def test_a_single_refusal_is_no_condition(server: Node, webhook: Webhook) -> None:
+    kinds = {"events": 'events = ["key_disabled"]', "alarms": ""}
+    with alarms.webhook() as watcher:
+        configure(
+            server, table(watcher, "operators", "conditions = true"), *(table(webhook, *kind) for kind in kinds.items())
+        )
+        webhook.status = 404
+        server.start()
+        kms, cloudwatch = server.connect("kms"), server.connect("cloudwatch")
+        kms.disable_key(KeyId=kms.create_key()["KeyMetadata"]["Arn"])
+        actions = [topic(ACCOUNT, "alarms")]
+        cloudwatch.put_metric_alarm(**alarms.alarm("a", TreatMissingData="ignore", AlarmActions=actions))
+        cloudwatch.set_alarm_state(AlarmName="a", StateValue="ALARM", StateReason="test")
+        eventually(lambda: len(webhook.posts) == len(kinds))
+        webhook.status = 200
+        for name in kinds:
+            wait_for(webhook, name)
+        assert accepted(watcher, Name="webhook_delivery_failing") == []
 
 
 def test_messages_name_aliases_and_their_server(server: Node, webhook: Webhook) -> None:
@@ -523,7 +564,7 @@ def test_names_stay_text_in_slack_messages(server: Node, webhook: Webhook) -> No
         ('events = ["ScheduleKeyDeletoin"]', "did you mean ScheduleKeyDeletion?"),
         ('events = ["kms:DisableKey"]', "did you mean DisableKey?"),
         ('events = ["GetObject"]', "select data events in a trail"),
-        ('events = ["everything"]', "one of default, key_deletion_scheduled"),
+        ('events = ["everything"]', "one of default, administrator_added"),
         ('events = [{ name = "Decrypt", resource = "orders" }]', "by its ID or ARN"),
         ('events = [{ name = "value_read", resource = "prod*" }]', "or a folder such as"),
         ('events = [{ name = "value_read", resource = "prod/*.key" }]', "can never match"),

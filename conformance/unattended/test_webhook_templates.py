@@ -1,4 +1,7 @@
-"""Body templates. The ready ones are compared with the documentation of their services, which are not run."""
+"""Body templates. The ready ones are compared with the documentation of their services.
+
+Of those, only ntfy and Alertmanager run, in test_receivers.py.
+"""
 
 import datetime
 import json

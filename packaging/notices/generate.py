@@ -98,7 +98,8 @@ def linked_crates(target: str, parts: list[str]) -> list[Component]:
 
 def add_license_files(crate: Component, declared: Json) -> None:
     files = sorted(path for path in crate.folder.rglob("*") if path.is_file())
-    crate.license_files = [path for path in files if LICENSE_FILE.match(path.name)]
+    # The REUSE specification names each text after its licence, in a folder.
+    crate.license_files = [path for path in files if LICENSE_FILE.match(path.name) or path.parent.name == "LICENSES"]
     if not crate.license or not crate.license_files:
         sys.exit(f"{crate.ref} has no licence expression or no licence file; use a release that has both")
     bundles_c = crate.name.endswith("-sys") and any(path.suffix == ".c" for path in files)

@@ -13,7 +13,7 @@ use self::needs::Need::{Programs, Value};
 use self::needs::{
     BOOT_IMAGE, COMPOSE, CONSOLE_PACKAGES, COSIGN, CRATE_SOURCES, EARLIER_RELEASES, HELM,
     JAVASCRIPT_SDK, KUBE_APISERVER, KUBECTL, MOTO_SERVER, MOTO_SOURCES, NEWER_CEPH, NEWEST_JAVA,
-    NODE, OPENTOFU, PIPELINES, PKCS11_PROVIDER, PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE,
+    NODE, NTFY, OPENTOFU, PIPELINES, PKCS11_PROVIDER, PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE,
     SEAWEEDFS, SECOND_ETCD, SLOW_CLIENTS, SYSTEMD_IMAGE, VAULT_CLIENTS,
 };
 use crate::Outcome;
@@ -56,7 +56,7 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("hardware", "hardware", "slots and keys in swtpm and SoftHSM")
         .needs(&[Programs(FOR_HARDWARE)]),
     ci("unattended", "unattended", "setup, schedules, health conditions and alert rules")
-        .needs(&[Programs(FOR_HARDWARE), Programs(FOR_UNATTENDED)]).shards(2),
+        .needs(&[Programs(FOR_HARDWARE), Programs(FOR_UNATTENDED), NTFY]).shards(2),
     ci("hsm", "hsm", "PKCS#11 applications")
         .needs(&[Programs(PKCS11_CLIENTS), CRATE_SOURCES, PKCS11_SUITES]),
     ci("java", "java", "the Java provider")

@@ -43,6 +43,7 @@ const fn precondition(probe: &'static [&'static str], named: &'static str) -> To
 
 const SEAWEEDFS_VERSION: &str = "4.18";
 const COMPOSE_VERSION: &str = "5.5.1";
+const NTFY_VERSION: &str = "2.21.0";
 const CONDA_ETCD_VERSION: &str = "3.4.16";
 const KUBERNETES_VERSION: &str = "1.34.3";
 const COREDNS_VERSION: &str = "1.8.4";
@@ -148,6 +149,11 @@ pub(crate) const FOR_UNATTENDED: &[Tool] = &[
     HAPROXY,
     PROMTOOL,
     PROMETHEUS,
+    tool(
+        &["prometheus-alertmanager", "--version"],
+        "prometheus-alertmanager",
+        "Alertmanager",
+    ),
 ];
 /// The database servers whose passwords and keys the `secrets` suite manages, and the modules of the rotation runner.
 pub(crate) const DATABASES: &[Tool] = &[
@@ -500,6 +506,11 @@ pub(crate) fn install_seaweedfs() -> Outcome<PathBuf> {
 pub(crate) fn install_compose() -> Outcome<PathBuf> {
     let probe = ["docker-compose", "version"];
     install_from_conda_forge(&[("docker-compose", COMPOSE_VERSION)], probe)
+}
+
+/// Installs ntfy, and returns its directory.
+pub(crate) fn install_ntfy() -> Outcome<PathBuf> {
+    install_from_conda_forge(&[("ntfy", NTFY_VERSION)], ["ntfy", "--help"])
 }
 
 /// Installs conda-forge's newest etcd, and returns the directory of `etcd` and `etcdctl`.

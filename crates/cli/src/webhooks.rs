@@ -10,10 +10,13 @@ use http::uri::PathAndQuery;
 use serde::Deserialize;
 use strongroom_base::{Env, Secret};
 use strongroom_client::{Endpoint, roots};
-use strongroom_core::kms::{BodyTemplate, Heartbeat, WebhookFormat, WebhookOptions, Webhooks};
+use strongroom_core::kms::{
+    BodyTemplate, Heartbeat, Receiver, WebhookFormat, WebhookOptions, Webhooks,
+};
 use strongroom_server::services::CATALOG;
+use strongroom_service_notifications::mail::{MailUrl, Relay};
 use strongroom_service_notifications::template::{Template, ready_for, ready_names};
-use strongroom_service_notifications::{Rule, Scope, Subscription, check_limits};
+use strongroom_service_notifications::{Automation, Rule, Scope, Subscription, check_limits};
 
 use crate::Failed;
 use crate::config_paths::place_file;
@@ -38,7 +41,7 @@ pub(crate) struct Webhook {
     format: Option<WebhookFormat>,
     /// The name of a ready template, or a body with placeholders.
     template: Option<String>,
-    /// A file with the bearer token that the server presents.
+    /// A file with the bearer token that the server presents, or its password for a mail server.
     token_file: Option<PathBuf>,
     /// PEM certificates to trust instead of the system's.
     pub(crate) ca: Option<PathBuf>,
@@ -48,6 +51,9 @@ pub(crate) struct Webhook {
     conditions: bool,
     #[serde(default)]
     events: Vec<Event>,
+    /// The ARNs of the users and roles whose routine changes are left out.
+    #[serde(default)]
+    automation: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -110,10 +116,12 @@ impl Webhook {
             scope,
             conditions,
             events,
+            automation,
             ..
         } = self;
         match *conditions || !events.is_empty() {
-            true => format!("{topic} {scope:?} {conditions} {events:?}"),
+            true if automation.is_empty() => format!("{topic} {scope:?} {conditions} {events:?}"),
+            true => format!("{topic} {scope:?} {conditions} {events:?} {automation:?}"),
             // As in earlier versions.
             false => topic.clone(),
         }
@@ -121,11 +129,12 @@ impl Webhook {
 
     /// Returns the remedy for a receiver that has rejected the body of a request.
     pub(crate) fn body_remedy(&self) -> Result<String, Failed> {
-        let WebhookOptions {
-            endpoint, target, ..
-        } = self.options()?;
+        let ready = match self.options()?.receiver {
+            Receiver::Http(endpoint, target) => template_for(&endpoint, &target),
+            Receiver::Mail(_) => None,
+        };
         let instead = self.format.map_or("", |_| " in place of `format`");
-        Ok(match template_for(&endpoint, &target) {
+        Ok(match ready {
             Some(name) if self.template.as_deref() == Some(name) => {
                 format!(
                     "The URL looks like one for the template {name}; check the URL and the token."
@@ -140,14 +149,15 @@ impl Webhook {
     }
 
     fn options(&self) -> Result<WebhookOptions, Failed> {
-        let (endpoint, target) = destination(
-            self.url.as_deref(),
-            self.url_file.as_deref(),
-            self.ca.as_deref(),
-        )?;
+        let url = read_url(self.url.as_deref(), self.url_file.as_deref())?;
         let token = self.token_file.as_deref();
         let token = token.map(|file| read_secret(file, "the token file"));
         let mut token = token.transpose()?;
+        if self.format.is_some() && MailUrl::is_meant(url.expose()) {
+            return Err("a mail has no format; to change its text, set template".into());
+        }
+        // A relay takes the token first, so that no template can put its password into a mail.
+        let receiver = receiver(url.expose(), self.ca.as_deref(), &mut token)?;
         if self.format.is_some() && self.template.is_some() {
             return Err("set either format or template".into());
         }
@@ -157,8 +167,7 @@ impl Webhook {
         };
         Ok(WebhookOptions {
             topic: self.topic.clone(),
-            endpoint,
-            target,
+            receiver,
             token: token.map(|it| Secret::new(it.expose().as_bytes().to_vec())),
             format: self.format.unwrap_or_default(),
             template,
@@ -183,7 +192,9 @@ impl Webhook {
                 }
             });
         }
+        let automation = self.automation.iter().map(|arn| Automation::parse(arn));
         Ok(Subscription {
+            automation: automation.collect::<Result<_, _>>()?,
             topic: self.topic.clone(),
             scope,
             conditions: self.conditions,
@@ -217,12 +228,9 @@ impl HeartbeatTable {
             )
             .into());
         }
-        let (endpoint, target) = destination(
-            self.url.as_deref(),
-            self.url_file.as_deref(),
-            self.ca.as_deref(),
-        )
-        .map_err(|error| format!("[heartbeat]: {error}"))?;
+        let (endpoint, target) = read_url(self.url.as_deref(), self.url_file.as_deref())
+            .and_then(|url| parse_url(url.expose(), self.ca.as_deref()))
+            .map_err(|error| format!("[heartbeat]: {error}"))?;
         Ok(Heartbeat {
             endpoint,
             target,
@@ -267,6 +275,26 @@ pub(crate) fn host_name() -> String {
         .into_owned()
 }
 
+/// Parses the URL of a webhook. A mail server takes the `token` as its password.
+pub(crate) fn receiver(
+    url: &str,
+    ca: Option<&Path>,
+    token: &mut Option<Secret<String>>,
+) -> Result<Receiver, Failed> {
+    if !MailUrl::is_meant(url) {
+        return parse_url(url, ca).map(|(endpoint, target)| Receiver::Http(endpoint, target));
+    }
+    let (url, password) = (url.parse::<MailUrl>()?, token.take());
+    if url.user.is_some() != password.is_some() {
+        return Err("the login at a mail server needs both &user=NAME in the URL and the password in a token file".into());
+    }
+    let relay = match url.is_implicit_tls || ca.is_some() || !is_here(&url.host) {
+        true => Relay::secure(url, password, ca.map(roots).transpose()?)?,
+        false => Relay::local(url, password),
+    };
+    Ok(Receiver::Mail(Box::new(relay)))
+}
+
 /// Splits a URL into the receiver and the target of its requests.
 pub(crate) fn parse_url(url: &str, ca: Option<&Path>) -> Result<(Endpoint, PathAndQuery), Failed> {
     let uri: Uri = url.trim().parse().map_err(|_| INVALID_URL)?;
@@ -295,14 +323,10 @@ pub(crate) fn template_for(endpoint: &Endpoint, target: &PathAndQuery) -> Option
     ready_for(endpoint.uri().host()?, target.path())
 }
 
-fn destination(
-    url: Option<&str>,
-    file: Option<&Path>,
-    ca: Option<&Path>,
-) -> Result<(Endpoint, PathAndQuery), Failed> {
+fn read_url(url: Option<&str>, file: Option<&Path>) -> Result<Secret<String>, Failed> {
     match (url, file) {
-        (Some(url), None) => parse_url(url, ca),
-        (None, Some(file)) => parse_url(read_secret(file, "the URL file")?.expose(), ca),
+        (Some(url), None) => Ok(Secret::new(url.to_owned())),
+        (None, Some(file)) => Ok(read_secret(file, "the URL file")?),
         _ => Err("set either url or url_file".into()),
     }
 }

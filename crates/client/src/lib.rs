@@ -18,4 +18,6 @@ pub use kms::{
 pub use proxy::{Exemption, InvalidProxy, Proxy, set_proxy};
 pub use retry::{Backoff, is_transient};
 pub use s3::{S3Client, S3Options};
-pub use tls::{TlsFault, Trusted, certificates, private_key, read_pem, roots, roots_with_system};
+pub use tls::{
+    TlsFault, Trusted, certificates, connector, private_key, read_pem, roots, roots_with_system,
+};

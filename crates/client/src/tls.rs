@@ -125,7 +125,10 @@ fn pem_fault(path: &Path, error: &PemError) -> FileFault {
 }
 
 /// Makes TLS connections to whom `roots` vouch for, or the system's without them.
-pub(crate) fn connector(trusted: Option<Trusted>) -> io::Result<TlsConnector> {
+///
+/// # Errors
+/// If there are no certificates to trust.
+pub fn connector(trusted: Option<Trusted>) -> io::Result<TlsConnector> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()

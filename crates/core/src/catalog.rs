@@ -11,6 +11,7 @@ use strongroom_store::Table;
 use crate::access::needs::Needs;
 use crate::dependents;
 use crate::failure::Failure;
+use crate::harm::{Declaration, Events};
 use crate::held_work::HeldWork;
 use crate::kms::Kms;
 use crate::operation::{Op, Service};
@@ -58,6 +59,8 @@ pub struct Definition {
     pub condition_keys: &'static [&'static str],
     /// What the access to its resources needs and implies.
     pub needs: Needs,
+    /// The harm behind those of its audit records that have no row.
+    pub events: Events,
 }
 
 /// Compares the two forms of a row, either of which can be absent.
@@ -91,6 +94,7 @@ impl Definition {
             long_reads: &[],
             condition_keys: &[],
             needs: Needs::NONE,
+            events: &[],
         }
     }
 
@@ -191,6 +195,17 @@ pub struct Row {
     pub op: Op,
     /// Decodes, authorizes and runs it.
     pub run: Run,
+    /// The harm that it can do. A test requires this of every operation that changes something.
+    pub harms: Option<&'static [Declaration]>,
+}
+
+/// A declaration with the audit records that it inspects.
+#[derive(Clone, Copy)]
+pub struct Declared {
+    /// The signing name of their service.
+    pub service: &'static str,
+    pub operation: &'static str,
+    pub declaration: &'static Declaration,
 }
 
 /// The services of a server. An operation that is not in the catalog does not exist.
@@ -241,6 +256,23 @@ impl Catalog {
             .find(|definition| definition.service.name == name)
     }
 
+    /// Returns all declarations of harm. Those of one operation keep their order.
+    pub fn declarations(&self) -> Vec<Declared> {
+        let mut all = Vec::new();
+        for definition in self.definitions() {
+            let rows = definition.rows();
+            let rows = rows.map(|row| (row.op.name, row.harms.unwrap_or_default()));
+            for (operation, declarations) in rows.chain(definition.events.iter().copied()) {
+                all.extend(declarations.iter().map(|declaration| Declared {
+                    service: definition.service.name,
+                    operation,
+                    declaration,
+                }));
+            }
+        }
+        all
+    }
+
     /// Returns every table of the store.
     pub fn store_tables(&self) -> Vec<Table> {
         let declared = self
@@ -276,13 +308,18 @@ fn address(service: &Service) -> usize {
 /// Writes a table of operations of the `SERVICE` in scope. A row has the operation's name, what carries it out, on what it needs permission for which
 /// actions, its [`AuditClass`](crate::operation::AuditClass), what the audit records of its answer, if anything, and how many calls a
 /// second AWS lets an account make, if that is counted for this operation alone.
+///
+/// An operation that changes something ends with `=> [...]`: a [`Declaration`] for each harm that it can do, the most urgent first.
+/// An empty list declares it harmless.
 #[macro_export]
 macro_rules! table {
     (@answer) => { $crate::operation::Answer::Unrecorded };
     (@answer $answer:ident) => { $crate::operation::Answer::$answer };
     (@calls) => { None };
     (@calls $calls:literal) => { Some($calls) };
-    ($($name:literal $run:expr, $resource:ident $(($description:expr))? [$($action:literal),*], $audit:ident $(, $answer:ident)? $(, $calls:literal)?;)*) => {
+    (@harms) => { None };
+    (@harms [$($harm:expr),*]) => { Some(&[$($harm),*]) };
+    ($($name:literal $run:expr, $resource:ident $(($description:expr))? [$($action:literal),*], $audit:ident $(, $answer:ident)? $(, $calls:literal)? $(=> [$($harm:expr),*])?;)*) => {
         /// The operations that this module serves, by name.
         pub const OPERATIONS: &[$crate::catalog::Row] = &[$($crate::catalog::Row {
             op: $crate::operation::Op {
@@ -298,6 +335,7 @@ macro_rules! table {
                 number: 0,
             },
             run: $run,
+            harms: $crate::table!(@harms $([$($harm),*])?),
         }),*];
     };
 }

@@ -54,7 +54,8 @@ pub use rotation_functions::{FunctionOptions, RotationFunctions};
 pub use watcher::{AuditWatcher, Flush};
 pub use webhooks::DeliveryError;
 pub use webhooks::{
-    BodyTemplate, Heartbeat, Notification, WebhookFormat, WebhookOptions, Webhooks,
+    BodyTemplate, Heartbeat, Mailer, Notification, Receiver, Refusal, WebhookFormat,
+    WebhookOptions, Webhooks,
 };
 pub use xks_endpoints::XksEndpoint;
 pub use xks_endpoints::XksEndpoints;

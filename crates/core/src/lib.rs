@@ -11,6 +11,7 @@ pub mod dependents;
 pub mod domain;
 pub mod failure;
 pub mod gathering;
+pub mod harm;
 pub mod held_work;
 pub mod identity;
 pub mod key_process;

@@ -536,7 +536,7 @@ async fn answer_open(
     // Before the caller is read, and reported only to a caller who is known.
     let lead = row.map_or(Ok(None), |row| forwarding::lead_for(kms, &row.op));
     let (caller, region) = sent.caller(kms).await?;
-    let Some(Row { op, run }) = row else {
+    let Some(Row { op, run, .. }) = row else {
         return Err(parsed.into_unknown());
     };
     let input = match parsed {

@@ -10,6 +10,7 @@ mod grant_index;
 mod grant_people;
 mod grants;
 mod guardrails;
+mod harms;
 mod imports;
 mod key_process;
 mod last_use;

@@ -85,6 +85,14 @@ pub(super) const COMPOSE: Need = Need::Step(|tests| {
     Ok(())
 });
 
+/// Without micromamba, the test with ntfy counts as skipped.
+pub(super) const NTFY: Need = Need::Step(|tests| {
+    if tools::has_micromamba() {
+        tests.env("NTFY", tools::install_ntfy()?.join("ntfy"));
+    }
+    Ok(())
+});
+
 /// Without micromamba, the tests with a bucket count as skipped.
 pub(super) const SEAWEEDFS: Need = Need::Step(|tests| {
     if tools::has_micromamba() {

@@ -50,6 +50,7 @@ const CORE: &[&str] = &[
     "call",
     "access",
     "dependents",
+    "harm",
     "request",
     "gathering",
     "domain",

@@ -16,10 +16,11 @@ use http::uri::PathAndQuery;
 use http::{HeaderValue, Request, StatusCode};
 use http_body_util::{BodyExt, Full};
 use strongroom_base::id::{AccountId, Region};
-use strongroom_base::{Env, Secret};
+use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_client::{Endpoint, Flowing};
 
 use super::rotation_functions::bearer;
+use crate::catalog::Task;
 use crate::threads::sharded::locked;
 use pause::Pause;
 
@@ -37,16 +38,33 @@ const NAME_LENGTH_MAX: usize = 256;
 pub struct WebhookOptions {
     /// The SNS topic ARN by which alarms name the webhook.
     pub topic: String,
-    /// The scheme, host and port.
-    pub endpoint: Endpoint,
-    /// The path and query. They can contain a secret, and are never logged.
-    pub target: PathAndQuery,
+    /// Where its notifications go.
+    pub receiver: Receiver,
     /// The bearer token that authenticates the server to the webhook.
     pub token: Option<Secret<Vec<u8>>>,
     /// The form of the request body.
     pub format: WebhookFormat,
     /// Takes the place of `format`.
     pub template: Option<Box<dyn BodyTemplate>>,
+}
+
+/// The destination of a webhook.
+pub enum Receiver {
+    /// The scheme, host and port, and the path and query. Those can contain a secret, and are never
+    /// logged.
+    Http(Endpoint, PathAndQuery),
+    /// A mail server.
+    Mail(Box<dyn Mailer>),
+}
+
+/// Sends notifications as e-mail.
+pub trait Mailer: Send + Sync {
+    /// Makes one attempt, of limited duration, to send a message whose text is `body`.
+    fn send<'m>(
+        &'m self,
+        notification: &'m Notification,
+        body: &'m str,
+    ) -> Task<'m, Result<(), Refusal>>;
 }
 
 /// The configured webhooks, by topic ARN.
@@ -56,8 +74,7 @@ pub struct Webhooks(BTreeMap<String, Webhook>);
 struct Webhook {
     account: AccountId,
     region: Region,
-    endpoint: Endpoint,
-    target: PathAndQuery,
+    receiver: Receiver,
     authorization: Option<HeaderValue>,
     format: WebhookFormat,
     template: Option<Box<dyn BodyTemplate>>,
@@ -66,12 +83,13 @@ struct Webhook {
     pause: Mutex<Pause>,
 }
 
-/// A failed request.
-struct Refusal {
-    error: DeliveryError,
+/// A failed attempt.
+pub struct Refusal {
+    pub error: DeliveryError,
     /// Only the log may show it.
-    cause: String,
-    retry_after: Option<HeaderValue>,
+    pub cause: String,
+    /// The receiver's `Retry-After`.
+    pub retry_after: Option<String>,
 }
 
 /// Why a notification was not delivered. Accounts see this, so it reveals nothing of the address.
@@ -81,6 +99,13 @@ pub enum DeliveryError {
     NotConfigured,
     NoResponse,
     Status(StatusCode),
+    /// A mail server has no TLS, or none with a trusted certificate.
+    MailInsecure,
+    /// A mail server refused the login, the sender or the recipient with this code, or asked for a
+    /// later attempt.
+    MailRefused(u16),
+    /// A mail server rejected the content with this code.
+    MailRejected(u16),
 }
 
 impl DeliveryError {
@@ -88,6 +113,7 @@ impl DeliveryError {
     /// the following ones.
     pub fn is_final(self) -> bool {
         matches!(self, Self::Status(status) if [400, 413, 422].contains(&status.as_u16()))
+            || matches!(self, Self::MailRejected(_))
     }
 }
 
@@ -99,6 +125,10 @@ impl fmt::Display for DeliveryError {
             Self::NoResponse => out.write_str("The webhook did not respond."),
             Self::Status(code) => {
                 write!(out, "The webhook returned HTTP status {}.", code.as_u16())
+            }
+            Self::MailInsecure => out.write_str("The mail server offers no trusted TLS."),
+            Self::MailRefused(code) | Self::MailRejected(code) => {
+                write!(out, "The mail server returned SMTP code {code}.")
             }
         }
     }
@@ -123,8 +153,7 @@ impl Webhooks {
         let webhook = Webhook {
             account,
             region,
-            endpoint: options.endpoint,
-            target: options.target,
+            receiver: options.receiver,
             authorization: options.token.as_ref().map(bearer).transpose()?,
             format: options.format,
             template: options.template,
@@ -151,19 +180,22 @@ impl Webhooks {
         self.0.get(topic).map(|webhook| webhook.account)
     }
 
+    /// Returns whether the receiver's pause has just begun. An attempt would then send nothing, and
+    /// count one failure twice. A pause that lasts is a failure of its own.
+    pub fn is_pausing(&self, topic: &str) -> bool {
+        self.0
+            .get(topic)
+            .is_some_and(|webhook| locked(&webhook.pause).is_recent(webhook.env.clock.monotonic()))
+    }
+
     /// Posts a notification once. Any 2xx status is a success. While the receiver needs a pause,
     /// nothing is sent, and its last error is returned again.
     pub async fn post(&self, notification: &Notification) -> Result<(), DeliveryError> {
-        let (topic, id) = (notification.topic.as_str(), notification.id.as_str());
+        let topic = notification.topic.as_str();
         let webhook = self.0.get(topic).ok_or(DeliveryError::NotConfigured)?;
         let clock = &webhook.env.clock;
         locked(&webhook.pause).check(clock.monotonic())?;
-        let body = match &webhook.template {
-            Some(template) => template.render(notification, clock.now()),
-            None => webhook.format.render(notification),
-        };
-        let request = webhook.request(topic, id, &body);
-        let Err(refusal) = exchange(&webhook.endpoint, request).await else {
+        let Err(refusal) = webhook.send(notification, clock.now()).await else {
             locked(&webhook.pause).count_success();
             return Ok(());
         };
@@ -173,18 +205,37 @@ impl Webhooks {
             retry_after,
         } = refusal;
         tracing::warn!(topic, cause, "a webhook did not accept a notification");
-        let requested =
-            retry_after.and_then(|value| pause::requested(value.to_str().ok()?, clock.now()));
+        let requested = retry_after.and_then(|value| pause::requested(&value, clock.now()));
         locked(&webhook.pause).count_failure(clock.monotonic(), error, requested);
         Err(error)
     }
 }
 
 impl Webhook {
+    async fn send(&self, notification: &Notification, now: UnixMillis) -> Result<(), Refusal> {
+        let body = match (&self.template, &self.receiver) {
+            (Some(template), _) => template.render(notification, now),
+            (None, Receiver::Http(..)) => self.format.render(notification),
+            (None, Receiver::Mail(_)) => notification.text.clone(),
+        };
+        match &self.receiver {
+            Receiver::Http(endpoint, target) => {
+                let request = self.request((endpoint, target), notification, &body);
+                exchange(endpoint, request).await
+            }
+            Receiver::Mail(mailer) => mailer.send(notification, &body).await,
+        }
+    }
+
     /// The headers are those of SNS in every format.
-    fn request(&self, topic: &str, id: &str, body: &str) -> http::Result<Request<Full<Bytes>>> {
-        let mut request = Request::post(self.target.as_str())
-            .header(HOST, self.endpoint.authority())
+    fn request(
+        &self,
+        (endpoint, target): (&Endpoint, &PathAndQuery),
+        Notification { id, topic, .. }: &Notification,
+        body: &str,
+    ) -> http::Result<Request<Full<Bytes>>> {
+        let mut request = Request::post(target.as_str())
+            .header(HOST, endpoint.authority())
             .header(USER_AGENT, AGENT)
             .header("x-amz-sns-message-type", "Notification")
             .header("x-amz-sns-message-id", id)
@@ -231,7 +282,10 @@ async fn exchange(
         status => Err(Refusal {
             error: DeliveryError::Status(status),
             cause: format!("HTTP status {status}"),
-            retry_after: response.headers().get(RETRY_AFTER).cloned(),
+            retry_after: response
+                .headers()
+                .get(RETRY_AFTER)
+                .and_then(|value| Some(value.to_str().ok()?.to_owned())),
         }),
     }
 }

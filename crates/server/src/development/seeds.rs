@@ -388,7 +388,7 @@ impl<'k> Root<'k> {
         input: Input<'_>,
         chosen: Option<Chosen>,
     ) -> Result<(), Failure> {
-        let Row { op, run } = services::find(service, operation)
+        let Row { op, run, .. } = services::find(service, operation)
             .ok_or(Cause::Invariant("a seed calls an unknown operation"))?;
         let request_id = uuid(&*self.kms.env.random);
         let source = Source {

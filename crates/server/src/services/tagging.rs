@@ -53,8 +53,8 @@ table! {
     "GetResources" each_protocol::<resources::GetResources>, Account ["tag:GetResources"], Read;
     "GetTagKeys" each_protocol::<names::GetTagKeys>, Account ["tag:GetTagKeys"], Read;
     "GetTagValues" each_protocol::<names::GetTagValues>, Account ["tag:GetTagValues"], Read;
-    "TagResources" each_protocol::<changes::TagResources>, Account ["tag:TagResources"], Mutation, Noted;
-    "UntagResources" each_protocol::<changes::UntagResources>, Account ["tag:UntagResources"], Mutation, Noted;
+    "TagResources" each_protocol::<changes::TagResources>, Account ["tag:TagResources"], Mutation, Noted => [];
+    "UntagResources" each_protocol::<changes::UntagResources>, Account ["tag:UntagResources"], Mutation, Noted => [];
 }
 
 /// The known differences from AWS, by operation.

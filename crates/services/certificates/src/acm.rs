@@ -12,6 +12,7 @@ use strongroom_base::id::AccountId;
 use strongroom_core::access::needs::Needs;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::Failure;
+use strongroom_core::harm;
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
@@ -21,6 +22,7 @@ use strongroom_pki::acme::payload;
 
 use super::acm_pca::records::ResourceName;
 use super::acm_pca::{sweep, tags::TAGS_MAX};
+use crate::harms;
 use certificates::records::ManagedRecord;
 use records::{
     AccountKeyRecord, AcmeAccountRecord, BindingRecord, DomainRecord, EndpointRecord, OrderRecord,
@@ -96,23 +98,23 @@ pub(crate) static SERVICE: Service = Service {
 };
 
 table! {
-    "AddTagsToCertificate" json::<certificates::tagging::AddTagsToCertificate>, Named(CERTIFICATE) ["acm:AddTagsToCertificate"], Mutation;
-    "CreateAcmeDomainValidation" json::<domains::CreateAcmeDomainValidation>, Named("the endpoint, its CA, and the new domain validation") ["acm:CreateAcmeDomainValidation", "acm-pca:IssueCertificate", "acm:TagResource"], Mutation, Arn;
-    "CreateAcmeEndpoint" json::<endpoints::CreateAcmeEndpoint>, Named("the new endpoint, and its CA") ["acm:CreateAcmeEndpoint", "acm-pca:IssueCertificate", "acm:TagResource"], Mutation, Arn;
-    "CreateAcmeExternalAccountBinding" json::<bindings::CreateAcmeExternalAccountBinding>, Named("the endpoint, the role, and the new binding") ["acm:CreateAcmeExternalAccountBinding", "iam:PassRole", "acm:TagResource"], Mutation, Arn;
-    "DeleteAcmeDomainValidation" json::<domains::DeleteAcmeDomainValidation>, Named(VALIDATION) ["acm:DeleteAcmeDomainValidation"], Mutation;
-    "DeleteAcmeEndpoint" json::<endpoints::DeleteAcmeEndpoint>, Named(ENDPOINT) ["acm:DeleteAcmeEndpoint"], Mutation;
-    "DeleteAcmeExternalAccountBinding" json::<bindings::DeleteAcmeExternalAccountBinding>, Named(BINDING) ["acm:DeleteAcmeExternalAccountBinding"], Mutation;
-    "DeleteCertificate" json::<certificates::retirement::DeleteCertificate>, Named(CERTIFICATE) ["acm:DeleteCertificate"], Mutation;
+    "AddTagsToCertificate" json::<certificates::tagging::AddTagsToCertificate>, Named(CERTIFICATE) ["acm:AddTagsToCertificate"], Mutation => [harm::ROUTINE_REACH];
+    "CreateAcmeDomainValidation" json::<domains::CreateAcmeDomainValidation>, Named("the endpoint, its CA, and the new domain validation") ["acm:CreateAcmeDomainValidation", "acm-pca:IssueCertificate", "acm:TagResource"], Mutation, Arn => [harm::ROUTINE_REACH];
+    "CreateAcmeEndpoint" json::<endpoints::CreateAcmeEndpoint>, Named("the new endpoint, and its CA") ["acm:CreateAcmeEndpoint", "acm-pca:IssueCertificate", "acm:TagResource"], Mutation, Arn => [harm::ROUTINE_REACH];
+    "CreateAcmeExternalAccountBinding" json::<bindings::CreateAcmeExternalAccountBinding>, Named("the endpoint, the role, and the new binding") ["acm:CreateAcmeExternalAccountBinding", "iam:PassRole", "acm:TagResource"], Mutation, Arn => [harm::ROUTINE_REACH];
+    "DeleteAcmeDomainValidation" json::<domains::DeleteAcmeDomainValidation>, Named(VALIDATION) ["acm:DeleteAcmeDomainValidation"], Mutation => [harm::ROUTINE_LOSS];
+    "DeleteAcmeEndpoint" json::<endpoints::DeleteAcmeEndpoint>, Named(ENDPOINT) ["acm:DeleteAcmeEndpoint"], Mutation => [harms::ENDPOINT_DELETED];
+    "DeleteAcmeExternalAccountBinding" json::<bindings::DeleteAcmeExternalAccountBinding>, Named(BINDING) ["acm:DeleteAcmeExternalAccountBinding"], Mutation => [harm::ROUTINE_LOSS];
+    "DeleteCertificate" json::<certificates::retirement::DeleteCertificate>, Named(CERTIFICATE) ["acm:DeleteCertificate"], Mutation => [harms::CERTIFICATE_DELETED];
     "DescribeAcmeAccount" json::<accounts::DescribeAcmeAccount>, Named(ENDPOINT) ["acm:DescribeAcmeAccount"], Read;
     "DescribeAcmeDomainValidation" json::<domains::DescribeAcmeDomainValidation>, Named(VALIDATION) ["acm:DescribeAcmeDomainValidation"], Read;
     "DescribeAcmeEndpoint" json::<endpoints::DescribeAcmeEndpoint>, Named(ENDPOINT) ["acm:DescribeAcmeEndpoint"], Read;
     "DescribeAcmeExternalAccountBinding" json::<bindings::DescribeAcmeExternalAccountBinding>, Named(BINDING) ["acm:DescribeAcmeExternalAccountBinding"], Read;
     "DescribeCertificate" json::<certificates::description::DescribeCertificate>, Named(CERTIFICATE) ["acm:DescribeCertificate"], Read;
-    "ExportCertificate" json::<certificates::export::ExportCertificate>, Named(CERTIFICATE) ["acm:ExportCertificate"], Mutation;
+    "ExportCertificate" json::<certificates::export::ExportCertificate>, Named(CERTIFICATE) ["acm:ExportCertificate"], Mutation => [harm::ROUTINE_REACH];
     "GetAcmeExternalAccountBindingCredentials" json::<bindings::GetAcmeExternalAccountBindingCredentials>, Named("the binding, and its role") ["acm:GetAcmeExternalAccountBindingCredentials", "iam:PassRole"], Read;
     "GetCertificate" json::<certificates::description::GetCertificate>, Named(CERTIFICATE) ["acm:GetCertificate"], Read;
-    "ImportCertificate" json::<certificates::import::ImportCertificate>, Named(CERTIFICATE) ["acm:ImportCertificate", "acm:AddTagsToCertificate"], Mutation, Noted;
+    "ImportCertificate" json::<certificates::import::ImportCertificate>, Named(CERTIFICATE) ["acm:ImportCertificate", "acm:AddTagsToCertificate"], Mutation, Noted => [harm::ROUTINE_LOSS];
     "ListAcmeAccounts" json::<accounts::ListAcmeAccounts>, Named(ENDPOINT) ["acm:ListAcmeAccounts"], Read;
     "ListAcmeDomainValidations" json::<domains::ListAcmeDomainValidations>, Named(ENDPOINT) ["acm:ListAcmeDomainValidations"], Read;
     "ListAcmeEndpoints" json::<endpoints::ListAcmeEndpoints>, Account ["acm:ListAcmeEndpoints"], Read;
@@ -120,17 +122,17 @@ table! {
     "ListCertificates" json::<certificates::listing::ListCertificates>, Account ["acm:ListCertificates"], Read;
     "ListTagsForCertificate" json::<certificates::tagging::ListTagsForCertificate>, Named(CERTIFICATE) ["acm:ListTagsForCertificate"], Read;
     "ListTagsForResource" json::<tags::ListTagsForResource>, Named(TAGGED) ["acm:ListTagsForResource"], Read;
-    "RemoveTagsFromCertificate" json::<certificates::tagging::RemoveTagsFromCertificate>, Named(CERTIFICATE) ["acm:RemoveTagsFromCertificate"], Mutation;
-    "RenewCertificate" json::<certificates::renewal::RenewCertificate>, Named(CERTIFICATE) ["acm:RenewCertificate"], Mutation;
-    "RequestCertificate" json::<certificates::request::RequestCertificate>, Named("the new certificate, and its CA") ["acm:RequestCertificate", "acm-pca:IssueCertificate", "acm:AddTagsToCertificate"], Mutation, Noted;
-    "RevokeAcmeAccount" json::<accounts::RevokeAcmeAccount>, Named(ENDPOINT) ["acm:RevokeAcmeAccount"], Mutation;
-    "RevokeAcmeExternalAccountBinding" json::<bindings::RevokeAcmeExternalAccountBinding>, Named(BINDING) ["acm:RevokeAcmeExternalAccountBinding"], Mutation;
-    "RevokeCertificate" json::<certificates::retirement::RevokeCertificate>, Named(CERTIFICATE) ["acm:RevokeCertificate"], Mutation, Noted;
+    "RemoveTagsFromCertificate" json::<certificates::tagging::RemoveTagsFromCertificate>, Named(CERTIFICATE) ["acm:RemoveTagsFromCertificate"], Mutation => [harm::ROUTINE_REACH];
+    "RenewCertificate" json::<certificates::renewal::RenewCertificate>, Named(CERTIFICATE) ["acm:RenewCertificate"], Mutation => [];
+    "RequestCertificate" json::<certificates::request::RequestCertificate>, Named("the new certificate, and its CA") ["acm:RequestCertificate", "acm-pca:IssueCertificate", "acm:AddTagsToCertificate"], Mutation, Noted => [];
+    "RevokeAcmeAccount" json::<accounts::RevokeAcmeAccount>, Named(ENDPOINT) ["acm:RevokeAcmeAccount"], Mutation => [harm::ROUTINE_LOSS];
+    "RevokeAcmeExternalAccountBinding" json::<bindings::RevokeAcmeExternalAccountBinding>, Named(BINDING) ["acm:RevokeAcmeExternalAccountBinding"], Mutation => [harm::ROUTINE_LOSS];
+    "RevokeCertificate" json::<certificates::retirement::RevokeCertificate>, Named(CERTIFICATE) ["acm:RevokeCertificate"], Mutation, Noted => [harms::REVOKED];
     "SearchCertificates" json::<certificates::listing::SearchCertificates>, Account ["acm:SearchCertificates"], Read;
-    "TagResource" json::<tagging::TagResource>, Named("the endpoint, domain validation or binding; for a reserved tag also the endpoint's CA") ["acm:TagResource", "acm:UpdateAcmeEndpoint", "acm-pca:IssueCertificate"], Mutation;
-    "UntagResource" json::<tags::UntagResource>, Named(TAGGED) ["acm:UntagResource"], Mutation;
-    "UpdateAcmeDomainValidation" json::<domains::UpdateAcmeDomainValidation>, Named("the domain validation, and the endpoint's CA") ["acm:UpdateAcmeDomainValidation", "acm-pca:IssueCertificate"], Mutation;
-    "UpdateAcmeEndpoint" json::<endpoints::UpdateAcmeEndpoint>, Named(ENDPOINT) ["acm:UpdateAcmeEndpoint"], Mutation;
+    "TagResource" json::<tagging::TagResource>, Named("the endpoint, domain validation or binding; for a reserved tag also the endpoint's CA") ["acm:TagResource", "acm:UpdateAcmeEndpoint", "acm-pca:IssueCertificate"], Mutation => [harm::ROUTINE_REACH];
+    "UntagResource" json::<tags::UntagResource>, Named(TAGGED) ["acm:UntagResource"], Mutation => [harm::ROUTINE_REACH];
+    "UpdateAcmeDomainValidation" json::<domains::UpdateAcmeDomainValidation>, Named("the domain validation, and the endpoint's CA") ["acm:UpdateAcmeDomainValidation", "acm-pca:IssueCertificate"], Mutation => [harm::ROUTINE_REACH];
+    "UpdateAcmeEndpoint" json::<endpoints::UpdateAcmeEndpoint>, Named(ENDPOINT) ["acm:UpdateAcmeEndpoint"], Mutation => [harm::ROUTINE_REACH];
 }
 
 /// The known differences from AWS, by operation.

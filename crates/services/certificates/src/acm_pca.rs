@@ -11,10 +11,13 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::needs::{Needs, Unrecorded};
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::harm;
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::each_protocol;
 use strongroom_core::table;
+
+use crate::harms;
 use strongroom_pki as pki;
 
 mod authorities;
@@ -89,24 +92,24 @@ pub(crate) static SERVICE: Service = Service {
 };
 
 table! {
-    "CreateCertificateAuthority" each_protocol::<creation::CreateCertificateAuthority>, Named("the account, the new CA, and a key that it adopts") ["acm-pca:CreateCertificateAuthority", "acm-pca:TagCertificateAuthority", "kms:PutKeyPolicy", "kms:ScheduleKeyDeletion"], Mutation, Noted;
-    "CreatePermission" each_protocol::<permissions::CreatePermission>, Named(CA) ["acm-pca:CreatePermission"], Mutation;
-    "DeleteCertificateAuthority" each_protocol::<authorities::DeleteCertificateAuthority>, Named(CA) ["acm-pca:DeleteCertificateAuthority"], Mutation;
-    "DeletePermission" each_protocol::<permissions::DeletePermission>, Named(CA) ["acm-pca:DeletePermission"], Mutation;
+    "CreateCertificateAuthority" each_protocol::<creation::CreateCertificateAuthority>, Named("the account, the new CA, and a key that it adopts") ["acm-pca:CreateCertificateAuthority", "acm-pca:TagCertificateAuthority", "kms:PutKeyPolicy", "kms:ScheduleKeyDeletion"], Mutation, Noted => [];
+    "CreatePermission" each_protocol::<permissions::CreatePermission>, Named(CA) ["acm-pca:CreatePermission"], Mutation => [harm::ROUTINE_REACH];
+    "DeleteCertificateAuthority" each_protocol::<authorities::DeleteCertificateAuthority>, Named(CA) ["acm-pca:DeleteCertificateAuthority"], Mutation => [harms::AUTHORITY_DELETED];
+    "DeletePermission" each_protocol::<permissions::DeletePermission>, Named(CA) ["acm-pca:DeletePermission"], Mutation => [harm::ROUTINE_LOSS];
     "DescribeCertificateAuthority" each_protocol::<authorities::DescribeCertificateAuthority>, Named(CA) ["acm-pca:DescribeCertificateAuthority"], Read;
     "GetCertificate" each_protocol::<issuance::GetCertificate>, Named(CA) ["acm-pca:GetCertificate"], Read;
     "GetCertificateAuthorityCertificate" each_protocol::<own_certificate::GetCertificateAuthorityCertificate>, Named(CA) ["acm-pca:GetCertificateAuthorityCertificate"], Read;
     "GetCertificateAuthorityCsr" each_protocol::<own_certificate::GetCertificateAuthorityCsr>, Named(CA) ["acm-pca:GetCertificateAuthorityCsr"], Read;
-    "ImportCertificateAuthorityCertificate" each_protocol::<own_certificate::ImportCertificateAuthorityCertificate>, Named(CA) ["acm-pca:ImportCertificateAuthorityCertificate"], Mutation;
-    "IssueCertificate" each_protocol::<issuance::IssueCertificate>, Named(CA) ["acm-pca:IssueCertificate", "acm-pca:GetCertificate"], Mutation, Noted;
+    "ImportCertificateAuthorityCertificate" each_protocol::<own_certificate::ImportCertificateAuthorityCertificate>, Named(CA) ["acm-pca:ImportCertificateAuthorityCertificate"], Mutation => [];
+    "IssueCertificate" each_protocol::<issuance::IssueCertificate>, Named(CA) ["acm-pca:IssueCertificate", "acm-pca:GetCertificate"], Mutation, Noted => [harms::ISSUER_ADDED];
     "ListCertificateAuthorities" each_protocol::<authorities::ListCertificateAuthorities>, Account ["acm-pca:ListCertificateAuthorities"], Read;
     "ListPermissions" each_protocol::<permissions::ListPermissions>, Named(CA) ["acm-pca:ListPermissions"], Read;
     "ListTags" each_protocol::<tags::ListTags>, Named(CA) ["acm-pca:ListTags"], Read;
-    "RestoreCertificateAuthority" each_protocol::<authorities::RestoreCertificateAuthority>, Named(CA) ["acm-pca:RestoreCertificateAuthority"], Mutation;
-    "RevokeCertificate" each_protocol::<revocation::RevokeCertificate>, Named(CA) ["acm-pca:RevokeCertificate"], Mutation;
-    "TagCertificateAuthority" each_protocol::<tags::TagCertificateAuthority>, Named(CA) ["acm-pca:TagCertificateAuthority"], Mutation;
-    "UntagCertificateAuthority" each_protocol::<tags::UntagCertificateAuthority>, Named(CA) ["acm-pca:UntagCertificateAuthority"], Mutation;
-    "UpdateCertificateAuthority" each_protocol::<authorities::UpdateCertificateAuthority>, Named(CA) ["acm-pca:UpdateCertificateAuthority"], Mutation;
+    "RestoreCertificateAuthority" each_protocol::<authorities::RestoreCertificateAuthority>, Named(CA) ["acm-pca:RestoreCertificateAuthority"], Mutation => [];
+    "RevokeCertificate" each_protocol::<revocation::RevokeCertificate>, Named(CA) ["acm-pca:RevokeCertificate"], Mutation => [harms::REVOKED];
+    "TagCertificateAuthority" each_protocol::<tags::TagCertificateAuthority>, Named(CA) ["acm-pca:TagCertificateAuthority"], Mutation => [harm::ROUTINE_REACH];
+    "UntagCertificateAuthority" each_protocol::<tags::UntagCertificateAuthority>, Named(CA) ["acm-pca:UntagCertificateAuthority"], Mutation => [harm::ROUTINE_REACH];
+    "UpdateCertificateAuthority" each_protocol::<authorities::UpdateCertificateAuthority>, Named(CA) ["acm-pca:UpdateCertificateAuthority"], Mutation => [harms::AUTHORITY_DISABLED, harm::ROUTINE_LOSS];
 }
 
 /// The known differences from AWS, by operation.

@@ -5,5 +5,6 @@
 pub mod acm;
 pub mod acm_pca;
 
+mod harms;
 #[cfg(test)]
 mod workbench;

@@ -14,6 +14,7 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::harm;
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::{self, each_protocol};
@@ -27,6 +28,7 @@ pub(crate) mod backups;
 pub mod certificates;
 pub(crate) mod clusters;
 pub mod crypto_user;
+mod harms;
 pub mod health;
 pub mod hsm_hosting;
 pub(crate) mod hsms;
@@ -81,6 +83,7 @@ pub static DEFINITION: Definition = Definition {
     ],
     health: |kms, _| hsm_hosting::conditions::findings(kms),
     held_work: |kms, work| Box::pin(hsm_hosting::review_held_work(kms, work)),
+    events: harms::EVENTS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 
@@ -106,24 +109,24 @@ pub static SERVICE: Service = Service {
 };
 
 table! {
-    "CopyBackupToRegion" each_protocol::<backups::CopyBackupToRegion>, Named(RESOURCE) ["cloudhsm:CopyBackupToRegion", "cloudhsm:TagResource"], Mutation, Noted;
-    "CreateCluster" each_protocol::<clusters::CreateCluster>, Named(RESOURCE) ["cloudhsm:CreateCluster", "cloudhsm:TagResource"], Mutation, Noted;
-    "CreateHsm" each_protocol::<hsms::CreateHsm>, Named(RESOURCE) ["cloudhsm:CreateHsm"], Mutation, Noted;
-    "DeleteBackup" each_protocol::<backups::DeleteBackup>, Named(RESOURCE) ["cloudhsm:DeleteBackup"], Mutation, Noted;
-    "DeleteCluster" each_protocol::<clusters::DeleteCluster>, Named(RESOURCE) ["cloudhsm:DeleteCluster"], Mutation, Noted;
-    "DeleteHsm" each_protocol::<hsms::DeleteHsm>, Named(RESOURCE) ["cloudhsm:DeleteHsm"], Mutation, Noted;
-    "DeleteResourcePolicy" each_protocol::<policies::DeleteResourcePolicy>, Named(RESOURCE) ["cloudhsm:DeleteResourcePolicy"], Mutation;
+    "CopyBackupToRegion" each_protocol::<backups::CopyBackupToRegion>, Named(RESOURCE) ["cloudhsm:CopyBackupToRegion", "cloudhsm:TagResource"], Mutation, Noted => [harm::ROUTINE_REACH];
+    "CreateCluster" each_protocol::<clusters::CreateCluster>, Named(RESOURCE) ["cloudhsm:CreateCluster", "cloudhsm:TagResource"], Mutation, Noted => [harm::ROUTINE_REACH];
+    "CreateHsm" each_protocol::<hsms::CreateHsm>, Named(RESOURCE) ["cloudhsm:CreateHsm"], Mutation, Noted => [];
+    "DeleteBackup" each_protocol::<backups::DeleteBackup>, Named(RESOURCE) ["cloudhsm:DeleteBackup"], Mutation, Noted => [harms::BACKUP_DELETED];
+    "DeleteCluster" each_protocol::<clusters::DeleteCluster>, Named(RESOURCE) ["cloudhsm:DeleteCluster"], Mutation, Noted => [harms::CLUSTER_DELETED];
+    "DeleteHsm" each_protocol::<hsms::DeleteHsm>, Named(RESOURCE) ["cloudhsm:DeleteHsm"], Mutation, Noted => [harms::HSM_DELETED];
+    "DeleteResourcePolicy" each_protocol::<policies::DeleteResourcePolicy>, Named(RESOURCE) ["cloudhsm:DeleteResourcePolicy"], Mutation => [harm::ROUTINE_LOSS];
     "DescribeBackups" each_protocol::<backups::DescribeBackups>, Account ["cloudhsm:DescribeBackups"], Read;
     "DescribeClusters" each_protocol::<clusters::DescribeClusters>, Account ["cloudhsm:DescribeClusters"], Read;
     "GetResourcePolicy" each_protocol::<policies::GetResourcePolicy>, Named(RESOURCE) ["cloudhsm:GetResourcePolicy"], Read;
-    "InitializeCluster" each_protocol::<clusters::InitializeCluster>, Named(RESOURCE) ["cloudhsm:InitializeCluster"], Mutation, Noted;
+    "InitializeCluster" each_protocol::<clusters::InitializeCluster>, Named(RESOURCE) ["cloudhsm:InitializeCluster"], Mutation, Noted => [];
     "ListTags" each_protocol::<tags::ListTags>, Named(RESOURCE) ["cloudhsm:ListTags"], Read;
-    "ModifyBackupAttributes" each_protocol::<backups::ModifyBackupAttributes>, Named(RESOURCE) ["cloudhsm:ModifyBackupAttributes"], Mutation, Noted;
-    "ModifyCluster" each_protocol::<clusters::ModifyCluster>, Named(RESOURCE) ["cloudhsm:ModifyCluster"], Mutation, Noted;
-    "PutResourcePolicy" each_protocol::<policies::PutResourcePolicy>, Named(RESOURCE) ["cloudhsm:PutResourcePolicy"], Mutation;
-    "RestoreBackup" each_protocol::<backups::RestoreBackup>, Named(RESOURCE) ["cloudhsm:RestoreBackup"], Mutation, Noted;
-    "TagResource" each_protocol::<tags::TagResource>, Named(RESOURCE) ["cloudhsm:TagResource"], Mutation;
-    "UntagResource" each_protocol::<tags::UntagResource>, Named(RESOURCE) ["cloudhsm:UntagResource"], Mutation;
+    "ModifyBackupAttributes" each_protocol::<backups::ModifyBackupAttributes>, Named(RESOURCE) ["cloudhsm:ModifyBackupAttributes"], Mutation, Noted => [harm::ROUTINE_DELETION];
+    "ModifyCluster" each_protocol::<clusters::ModifyCluster>, Named(RESOURCE) ["cloudhsm:ModifyCluster"], Mutation, Noted => [harm::ROUTINE_DELETION];
+    "PutResourcePolicy" each_protocol::<policies::PutResourcePolicy>, Named(RESOURCE) ["cloudhsm:PutResourcePolicy"], Mutation => [harms::OPENED, harm::ROUTINE_REACH];
+    "RestoreBackup" each_protocol::<backups::RestoreBackup>, Named(RESOURCE) ["cloudhsm:RestoreBackup"], Mutation, Noted => [];
+    "TagResource" each_protocol::<tags::TagResource>, Named(RESOURCE) ["cloudhsm:TagResource"], Mutation => [harm::ROUTINE_REACH];
+    "UntagResource" each_protocol::<tags::UntagResource>, Named(RESOURCE) ["cloudhsm:UntagResource"], Mutation => [harm::ROUTINE_REACH];
 }
 
 /// The known differences from AWS, by operation.

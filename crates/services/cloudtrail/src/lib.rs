@@ -13,6 +13,7 @@ use strongroom_core::access::trails::is_arn;
 use strongroom_core::call::Call;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::harm;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::{self, json};
 use strongroom_core::storage::records::{Stored, TrailRecord};
@@ -32,6 +33,7 @@ mod dependents;
 pub(crate) mod encryption;
 pub mod events;
 pub mod gathering;
+mod harms;
 pub mod history;
 mod inputs;
 pub(crate) mod lists;
@@ -97,9 +99,9 @@ pub static SERVICE: Service = Service {
 };
 
 table! {
-    "AddTags" json::<tags::AddTags>, Trail ["cloudtrail:AddTags"], Mutation;
-    "CreateTrail" json::<trails::CreateTrail>, Trail ["cloudtrail:CreateTrail", "cloudtrail:AddTags"], Mutation, Noted;
-    "DeleteTrail" json::<trails::DeleteTrail>, Trail ["cloudtrail:DeleteTrail"], Mutation;
+    "AddTags" json::<tags::AddTags>, Trail ["cloudtrail:AddTags"], Mutation => [harm::ROUTINE_REACH];
+    "CreateTrail" json::<trails::CreateTrail>, Trail ["cloudtrail:CreateTrail", "cloudtrail:AddTags"], Mutation, Noted => [harm::ROUTINE_REACH];
+    "DeleteTrail" json::<trails::DeleteTrail>, Trail ["cloudtrail:DeleteTrail"], Mutation => [harms::DELETED];
     "DescribeTrails" json::<lists::DescribeTrails>, Account ["cloudtrail:DescribeTrails"], Read;
     "GetEventSelectors" json::<selectors::GetEventSelectors>, Trail ["cloudtrail:GetEventSelectors"], Read;
     "GetTrail" json::<lists::GetTrail>, Trail ["cloudtrail:GetTrail"], Read;
@@ -108,11 +110,11 @@ table! {
     "ListTags" json::<tags::ListTags>, Trail ["cloudtrail:ListTags"], Read;
     "ListTrails" json::<lists::ListTrails>, Account ["cloudtrail:ListTrails"], Read;
     "LookupEvents" events::lookup_events, Account ["cloudtrail:LookupEvents"], Read;
-    "PutEventSelectors" json::<selectors::PutEventSelectors>, Trail ["cloudtrail:PutEventSelectors"], Mutation, Noted;
-    "RemoveTags" json::<tags::RemoveTags>, Trail ["cloudtrail:RemoveTags"], Mutation;
-    "StartLogging" json::<logging::StartLogging>, Trail ["cloudtrail:StartLogging"], Mutation;
-    "StopLogging" json::<logging::StopLogging>, Trail ["cloudtrail:StopLogging"], Mutation;
-    "UpdateTrail" json::<trails::UpdateTrail>, Trail ["cloudtrail:UpdateTrail"], Mutation, Noted;
+    "PutEventSelectors" json::<selectors::PutEventSelectors>, Trail ["cloudtrail:PutEventSelectors"], Mutation, Noted => [harms::CHANGED];
+    "RemoveTags" json::<tags::RemoveTags>, Trail ["cloudtrail:RemoveTags"], Mutation => [harm::ROUTINE_REACH];
+    "StartLogging" json::<logging::StartLogging>, Trail ["cloudtrail:StartLogging"], Mutation => [];
+    "StopLogging" json::<logging::StopLogging>, Trail ["cloudtrail:StopLogging"], Mutation => [harms::STOPPED];
+    "UpdateTrail" json::<trails::UpdateTrail>, Trail ["cloudtrail:UpdateTrail"], Mutation, Noted => [harms::CHANGED];
 }
 
 /// What users of AWS would notice, by operation. An empty list is the goal.

@@ -5,6 +5,7 @@
 
 use strongroom_aws::cloudwatch as wire;
 use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::harm;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::each_protocol;
 use strongroom_core::table;
@@ -14,6 +15,7 @@ mod catalog;
 mod custom;
 mod dashboards;
 mod data;
+mod harms;
 mod health;
 mod leadership;
 mod metrics;
@@ -79,25 +81,25 @@ const DASHBOARD: &str = "the dashboard";
 const TAGGED: &str = "the alarm or dashboard";
 
 table! {
-    "DeleteAlarms" each_protocol::<DeleteAlarms>, Named(ALARM) ["cloudwatch:DeleteAlarms"], Mutation;
-    "DeleteDashboards" each_protocol::<DeleteDashboards>, Named(DASHBOARD) ["cloudwatch:DeleteDashboards"], Mutation;
+    "DeleteAlarms" each_protocol::<DeleteAlarms>, Named(ALARM) ["cloudwatch:DeleteAlarms"], Mutation => [harms::DELETED];
+    "DeleteDashboards" each_protocol::<DeleteDashboards>, Named(DASHBOARD) ["cloudwatch:DeleteDashboards"], Mutation => [harm::ROUTINE_DELETION];
     "DescribeAlarmHistory" each_protocol::<DescribeAlarmHistory>, Named(ALARM) ["cloudwatch:DescribeAlarmHistory"], Read;
     "DescribeAlarms" each_protocol::<DescribeAlarms>, Named(ALARM) ["cloudwatch:DescribeAlarms"], Read;
     "DescribeAlarmsForMetric" each_protocol::<DescribeAlarmsForMetric>, Account ["cloudwatch:DescribeAlarmsForMetric"], Read;
-    "DisableAlarmActions" each_protocol::<DisableAlarmActions>, Named(ALARM) ["cloudwatch:DisableAlarmActions"], Mutation;
-    "EnableAlarmActions" each_protocol::<EnableAlarmActions>, Named(ALARM) ["cloudwatch:EnableAlarmActions"], Mutation;
+    "DisableAlarmActions" each_protocol::<DisableAlarmActions>, Named(ALARM) ["cloudwatch:DisableAlarmActions"], Mutation => [harms::DISABLED];
+    "EnableAlarmActions" each_protocol::<EnableAlarmActions>, Named(ALARM) ["cloudwatch:EnableAlarmActions"], Mutation => [];
     "GetDashboard" each_protocol::<GetDashboard>, Named(DASHBOARD) ["cloudwatch:GetDashboard"], Read;
     "GetMetricData" each_protocol::<GetMetricData>, Account ["cloudwatch:GetMetricData"], Read;
     "GetMetricStatistics" each_protocol::<GetMetricStatistics>, Account ["cloudwatch:GetMetricStatistics"], Read;
     "ListDashboards" each_protocol::<ListDashboards>, Account ["cloudwatch:ListDashboards"], Read;
     "ListMetrics" each_protocol::<ListMetrics>, Account ["cloudwatch:ListMetrics"], Read;
     "ListTagsForResource" each_protocol::<ListTagsForResource>, Named(TAGGED) ["cloudwatch:ListTagsForResource"], Read;
-    "PutDashboard" each_protocol::<PutDashboard>, Named(DASHBOARD) ["cloudwatch:PutDashboard", "cloudwatch:TagResource"], Mutation;
-    "PutMetricAlarm" each_protocol::<PutMetricAlarm>, Named(ALARM) ["cloudwatch:PutMetricAlarm", "cloudwatch:TagResource"], Mutation;
-    "PutMetricData" each_protocol::<PutMetricData>, Account ["cloudwatch:PutMetricData"], Mutation;
-    "SetAlarmState" each_protocol::<SetAlarmState>, Named(ALARM) ["cloudwatch:SetAlarmState"], Mutation;
-    "TagResource" each_protocol::<TagResource>, Named(TAGGED) ["cloudwatch:TagResource"], Mutation;
-    "UntagResource" each_protocol::<UntagResource>, Named(TAGGED) ["cloudwatch:UntagResource"], Mutation;
+    "PutDashboard" each_protocol::<PutDashboard>, Named(DASHBOARD) ["cloudwatch:PutDashboard", "cloudwatch:TagResource"], Mutation => [];
+    "PutMetricAlarm" each_protocol::<PutMetricAlarm>, Named(ALARM) ["cloudwatch:PutMetricAlarm", "cloudwatch:TagResource"], Mutation => [harms::SILENCED, harm::ROUTINE_LOSS];
+    "PutMetricData" each_protocol::<PutMetricData>, Account ["cloudwatch:PutMetricData"], Mutation => [];
+    "SetAlarmState" each_protocol::<SetAlarmState>, Named(ALARM) ["cloudwatch:SetAlarmState"], Mutation => [harm::ROUTINE_LOSS];
+    "TagResource" each_protocol::<TagResource>, Named(TAGGED) ["cloudwatch:TagResource"], Mutation => [harm::ROUTINE_REACH];
+    "UntagResource" each_protocol::<UntagResource>, Named(TAGGED) ["cloudwatch:UntagResource"], Mutation => [harm::ROUTINE_REACH];
 }
 
 /// What users of AWS would notice, by operation. An empty list is the goal.

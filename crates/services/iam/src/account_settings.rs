@@ -13,6 +13,7 @@ use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, Unreadable, refuse_with};
+use strongroom_core::harm;
 use strongroom_core::request::query;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::table;
@@ -26,12 +27,12 @@ use super::{SERVICE, in_turn};
 const LENGTH_MIN_DEFAULT: u32 = 6;
 
 table! {
-    "CreateAccountAlias" query::<CreateAccountAlias>, Account ["iam:CreateAccountAlias"], Mutation;
-    "DeleteAccountAlias" query::<DeleteAccountAlias>, Account ["iam:DeleteAccountAlias"], Mutation;
-    "DeleteAccountPasswordPolicy" query::<DeleteAccountPasswordPolicy>, Account ["iam:DeleteAccountPasswordPolicy"], Mutation;
+    "CreateAccountAlias" query::<CreateAccountAlias>, Account ["iam:CreateAccountAlias"], Mutation => [];
+    "DeleteAccountAlias" query::<DeleteAccountAlias>, Account ["iam:DeleteAccountAlias"], Mutation => [];
+    "DeleteAccountPasswordPolicy" query::<DeleteAccountPasswordPolicy>, Account ["iam:DeleteAccountPasswordPolicy"], Mutation => [harm::ROUTINE_REACH];
     "GetAccountPasswordPolicy" query::<GetAccountPasswordPolicy>, Account ["iam:GetAccountPasswordPolicy"], Read;
     "ListAccountAliases" query::<ListAccountAliases>, Account ["iam:ListAccountAliases"], Read;
-    "UpdateAccountPasswordPolicy" query::<UpdateAccountPasswordPolicy>, Account ["iam:UpdateAccountPasswordPolicy"], Mutation;
+    "UpdateAccountPasswordPolicy" query::<UpdateAccountPasswordPolicy>, Account ["iam:UpdateAccountPasswordPolicy"], Mutation => [harm::ROUTINE_REACH];
 }
 
 /// What the caller's account has set, and what a change of it relies on.

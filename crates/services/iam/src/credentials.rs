@@ -10,12 +10,14 @@ use strongroom_aws::text::iam::{self, credentials as text};
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::harm;
 use strongroom_core::request::query;
 use strongroom_core::storage::records::UserRecord;
 use strongroom_core::table;
 
 use super::SERVICE;
 use super::users::{named, named_or_caller};
+use crate::harms;
 
 use login_profiles::{
     ChangePassword, CreateLoginProfile, DeleteLoginProfile, GetLoginProfile, UpdateLoginProfile,
@@ -38,21 +40,21 @@ pub(super) use signing_certificates::{CERTIFICATES_MAX, root_has_any as root_has
 pub(super) use ssh_public_keys::KEYS_MAX as SSH_KEYS_MAX;
 
 table! {
-    "ChangePassword" query::<ChangePassword>, Entity ["iam:ChangePassword"], Mutation;
-    "CreateLoginProfile" query::<CreateLoginProfile>, Entity ["iam:CreateLoginProfile"], Mutation, Noted;
-    "DeleteLoginProfile" query::<DeleteLoginProfile>, Entity ["iam:DeleteLoginProfile"], Mutation;
-    "DeleteSSHPublicKey" query::<DeleteSshPublicKey>, Entity ["iam:DeleteSSHPublicKey"], Mutation;
-    "DeleteSigningCertificate" query::<DeleteSigningCertificate>, Entity ["iam:DeleteSigningCertificate"], Mutation;
+    "ChangePassword" query::<ChangePassword>, Entity ["iam:ChangePassword"], Mutation => [];
+    "CreateLoginProfile" query::<CreateLoginProfile>, Entity ["iam:CreateLoginProfile"], Mutation, Noted => [harms::CREDENTIAL_ADDED, harm::ROUTINE_REACH];
+    "DeleteLoginProfile" query::<DeleteLoginProfile>, Entity ["iam:DeleteLoginProfile"], Mutation => [harm::ROUTINE_LOSS];
+    "DeleteSSHPublicKey" query::<DeleteSshPublicKey>, Entity ["iam:DeleteSSHPublicKey"], Mutation => [harm::ROUTINE_LOSS];
+    "DeleteSigningCertificate" query::<DeleteSigningCertificate>, Entity ["iam:DeleteSigningCertificate"], Mutation => [harm::ROUTINE_LOSS];
     "GetLoginProfile" query::<GetLoginProfile>, Entity ["iam:GetLoginProfile"], Read;
     "GetSSHPublicKey" query::<GetSshPublicKey>, Entity ["iam:GetSSHPublicKey"], Read;
     "ListSSHPublicKeys" query::<ListSshPublicKeys>, Entity ["iam:ListSSHPublicKeys"], Read;
     "ListServiceSpecificCredentials" query::<ListServiceSpecificCredentials>, Entity ["iam:ListServiceSpecificCredentials"], Read;
     "ListSigningCertificates" query::<ListSigningCertificates>, Entity ["iam:ListSigningCertificates"], Read;
-    "UpdateLoginProfile" query::<UpdateLoginProfile>, Entity ["iam:UpdateLoginProfile"], Mutation;
-    "UpdateSSHPublicKey" query::<UpdateSshPublicKey>, Entity ["iam:UpdateSSHPublicKey"], Mutation;
-    "UpdateSigningCertificate" query::<UpdateSigningCertificate>, Entity ["iam:UpdateSigningCertificate"], Mutation;
-    "UploadSSHPublicKey" query::<UploadSshPublicKey>, Entity ["iam:UploadSSHPublicKey"], Mutation, Noted;
-    "UploadSigningCertificate" query::<UploadSigningCertificate>, Entity ["iam:UploadSigningCertificate"], Mutation, Noted;
+    "UpdateLoginProfile" query::<UpdateLoginProfile>, Entity ["iam:UpdateLoginProfile"], Mutation => [harms::CREDENTIAL_ADDED, harm::ROUTINE_REACH];
+    "UpdateSSHPublicKey" query::<UpdateSshPublicKey>, Entity ["iam:UpdateSSHPublicKey"], Mutation => [harm::ROUTINE_REACH];
+    "UpdateSigningCertificate" query::<UpdateSigningCertificate>, Entity ["iam:UpdateSigningCertificate"], Mutation => [harm::ROUTINE_REACH];
+    "UploadSSHPublicKey" query::<UploadSshPublicKey>, Entity ["iam:UploadSSHPublicKey"], Mutation, Noted => [harm::ROUTINE_REACH];
+    "UploadSigningCertificate" query::<UploadSigningCertificate>, Entity ["iam:UploadSigningCertificate"], Mutation, Noted => [harms::CREDENTIAL_ADDED, harm::ROUTINE_REACH];
 }
 
 fn target(name: Option<&UserNameType>) -> Vec<Target<'_>> {

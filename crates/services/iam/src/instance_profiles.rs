@@ -40,16 +40,16 @@ const ROLES_MAX: usize = 1;
 const MACHINES: &str = "ec2.amazonaws.com";
 
 table! {
-    "AddRoleToInstanceProfile" query::<AddRole>, Entity ["iam:AddRoleToInstanceProfile", "iam:PassRole"], Mutation;
-    "CreateInstanceProfile" query::<CreateInstanceProfile>, Entity ["iam:CreateInstanceProfile", "iam:TagInstanceProfile"], Mutation, Noted;
-    "DeleteInstanceProfile" query::<DeleteInstanceProfile>, Entity ["iam:DeleteInstanceProfile"], Mutation;
+    "AddRoleToInstanceProfile" query::<AddRole>, Entity ["iam:AddRoleToInstanceProfile", "iam:PassRole"], Mutation => [];
+    "CreateInstanceProfile" query::<CreateInstanceProfile>, Entity ["iam:CreateInstanceProfile", "iam:TagInstanceProfile"], Mutation, Noted => [];
+    "DeleteInstanceProfile" query::<DeleteInstanceProfile>, Entity ["iam:DeleteInstanceProfile"], Mutation => [];
     "GetInstanceProfile" query::<GetInstanceProfile>, Entity ["iam:GetInstanceProfile"], Read;
     "ListInstanceProfileTags" query::<tags::ListTags<wire::ListInstanceProfileTagsRequest>>, Entity ["iam:ListInstanceProfileTags"], Read;
     "ListInstanceProfiles" query::<ListInstanceProfiles>, Entity ["iam:ListInstanceProfiles"], Read;
     "ListInstanceProfilesForRole" query::<ListInstanceProfilesForRole>, Entity ["iam:ListInstanceProfilesForRole"], Read;
-    "RemoveRoleFromInstanceProfile" query::<RemoveRole>, Entity ["iam:RemoveRoleFromInstanceProfile"], Mutation;
-    "TagInstanceProfile" query::<tags::AddTags<wire::TagInstanceProfileRequest>>, Entity ["iam:TagInstanceProfile"], Mutation;
-    "UntagInstanceProfile" query::<tags::RemoveTags<wire::UntagInstanceProfileRequest>>, Entity ["iam:UntagInstanceProfile"], Mutation;
+    "RemoveRoleFromInstanceProfile" query::<RemoveRole>, Entity ["iam:RemoveRoleFromInstanceProfile"], Mutation => [];
+    "TagInstanceProfile" query::<tags::AddTags<wire::TagInstanceProfileRequest>>, Entity ["iam:TagInstanceProfile"], Mutation => [];
+    "UntagInstanceProfile" query::<tags::RemoveTags<wire::UntagInstanceProfileRequest>>, Entity ["iam:UntagInstanceProfile"], Mutation => [];
 }
 
 impl Subject for InstanceProfileRecord {

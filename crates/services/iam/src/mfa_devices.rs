@@ -5,6 +5,7 @@ use strongroom_aws::error::QueryException;
 use strongroom_aws::text::iam::mfa_devices as text;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::harm;
 use strongroom_core::identity::second_factors;
 use strongroom_core::request::query;
 use strongroom_core::storage::records::{MfaDeviceRecord, Stored, UserRecord};
@@ -12,6 +13,7 @@ use strongroom_core::storage::repository::DeviceName;
 use strongroom_core::table;
 
 use super::SERVICE;
+use crate::harms;
 
 mod assignment;
 mod lists;
@@ -23,17 +25,17 @@ mod virtual_devices;
 pub(super) const DEVICES_PER_USER_MAX: usize = 8;
 
 table! {
-    "CreateVirtualMFADevice" query::<virtual_devices::CreateVirtualMFADevice>, Entity ["iam:CreateVirtualMFADevice", "iam:TagMFADevice"], Mutation, Noted;
-    "DeactivateMFADevice" query::<assignment::DeactivateMFADevice>, Entity ["iam:DeactivateMFADevice"], Mutation;
-    "DeleteVirtualMFADevice" query::<virtual_devices::DeleteVirtualMFADevice>, Entity ["iam:DeleteVirtualMFADevice"], Mutation;
-    "EnableMFADevice" query::<assignment::EnableMFADevice>, Entity ["iam:EnableMFADevice"], Mutation;
+    "CreateVirtualMFADevice" query::<virtual_devices::CreateVirtualMFADevice>, Entity ["iam:CreateVirtualMFADevice", "iam:TagMFADevice"], Mutation, Noted => [];
+    "DeactivateMFADevice" query::<assignment::DeactivateMFADevice>, Entity ["iam:DeactivateMFADevice"], Mutation => [harm::ROUTINE_LOSS];
+    "DeleteVirtualMFADevice" query::<virtual_devices::DeleteVirtualMFADevice>, Entity ["iam:DeleteVirtualMFADevice"], Mutation => [];
+    "EnableMFADevice" query::<assignment::EnableMFADevice>, Entity ["iam:EnableMFADevice"], Mutation => [harms::CREDENTIAL_ADDED, harm::ROUTINE_REACH];
     "GetMFADevice" query::<lists::GetMFADevice>, Entity ["iam:GetMFADevice"], Read;
     "ListMFADeviceTags" query::<tags::ListMFADeviceTags>, Entity ["iam:ListMFADeviceTags"], Read;
     "ListMFADevices" query::<lists::ListMFADevices>, Entity ["iam:ListMFADevices"], Read;
     "ListVirtualMFADevices" query::<lists::ListVirtualMFADevices>, Account ["iam:ListVirtualMFADevices"], Read;
-    "ResyncMFADevice" query::<assignment::ResyncMFADevice>, Entity ["iam:ResyncMFADevice"], Mutation;
-    "TagMFADevice" query::<tags::TagMFADevice>, Entity ["iam:TagMFADevice"], Mutation;
-    "UntagMFADevice" query::<tags::UntagMFADevice>, Entity ["iam:UntagMFADevice"], Mutation;
+    "ResyncMFADevice" query::<assignment::ResyncMFADevice>, Entity ["iam:ResyncMFADevice"], Mutation => [];
+    "TagMFADevice" query::<tags::TagMFADevice>, Entity ["iam:TagMFADevice"], Mutation => [];
+    "UntagMFADevice" query::<tags::UntagMFADevice>, Entity ["iam:UntagMFADevice"], Mutation => [];
 }
 
 /// The devices of a user of the caller's account.

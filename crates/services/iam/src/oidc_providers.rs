@@ -16,21 +16,22 @@ use strongroom_core::table;
 use strongroom_policy::Arn;
 
 use super::{SERVICE, tags};
+use crate::harms;
 
 use changes::{Change, ListTags};
 use lifecycle::{CreateProvider, DeleteProvider, GetProvider, ListProviders};
 
 table! {
-    "AddClientIDToOpenIDConnectProvider" query::<Change<wire::AddClientIDToOpenIDConnectProviderRequest>>, Entity ["iam:AddClientIDToOpenIDConnectProvider"], Mutation;
-    "CreateOpenIDConnectProvider" query::<CreateProvider>, Entity ["iam:CreateOpenIDConnectProvider", "iam:TagOpenIDConnectProvider"], Mutation, Noted;
-    "DeleteOpenIDConnectProvider" query::<DeleteProvider>, Entity ["iam:DeleteOpenIDConnectProvider"], Mutation;
+    "AddClientIDToOpenIDConnectProvider" query::<Change<wire::AddClientIDToOpenIDConnectProviderRequest>>, Entity ["iam:AddClientIDToOpenIDConnectProvider"], Mutation => [harms::PROVIDER_TRUSTED];
+    "CreateOpenIDConnectProvider" query::<CreateProvider>, Entity ["iam:CreateOpenIDConnectProvider", "iam:TagOpenIDConnectProvider"], Mutation, Noted => [harms::PROVIDER_TRUSTED];
+    "DeleteOpenIDConnectProvider" query::<DeleteProvider>, Entity ["iam:DeleteOpenIDConnectProvider"], Mutation => [harms::PROVIDER_REMOVED];
     "GetOpenIDConnectProvider" query::<GetProvider>, Entity ["iam:GetOpenIDConnectProvider"], Read;
     "ListOpenIDConnectProviderTags" query::<ListTags>, Entity ["iam:ListOpenIDConnectProviderTags"], Read;
     "ListOpenIDConnectProviders" query::<ListProviders>, Account ["iam:ListOpenIDConnectProviders"], Read;
-    "RemoveClientIDFromOpenIDConnectProvider" query::<Change<wire::RemoveClientIDFromOpenIDConnectProviderRequest>>, Entity ["iam:RemoveClientIDFromOpenIDConnectProvider"], Mutation;
-    "TagOpenIDConnectProvider" query::<Change<wire::TagOpenIDConnectProviderRequest>>, Entity ["iam:TagOpenIDConnectProvider"], Mutation;
-    "UntagOpenIDConnectProvider" query::<Change<wire::UntagOpenIDConnectProviderRequest>>, Entity ["iam:UntagOpenIDConnectProvider"], Mutation;
-    "UpdateOpenIDConnectProviderThumbprint" query::<Change<wire::UpdateOpenIDConnectProviderThumbprintRequest>>, Entity ["iam:UpdateOpenIDConnectProviderThumbprint"], Mutation;
+    "RemoveClientIDFromOpenIDConnectProvider" query::<Change<wire::RemoveClientIDFromOpenIDConnectProviderRequest>>, Entity ["iam:RemoveClientIDFromOpenIDConnectProvider"], Mutation => [harms::PROVIDER_REMOVED];
+    "TagOpenIDConnectProvider" query::<Change<wire::TagOpenIDConnectProviderRequest>>, Entity ["iam:TagOpenIDConnectProvider"], Mutation => [];
+    "UntagOpenIDConnectProvider" query::<Change<wire::UntagOpenIDConnectProviderRequest>>, Entity ["iam:UntagOpenIDConnectProvider"], Mutation => [];
+    "UpdateOpenIDConnectProviderThumbprint" query::<Change<wire::UpdateOpenIDConnectProviderThumbprintRequest>>, Entity ["iam:UpdateOpenIDConnectProviderThumbprint"], Mutation => [harms::PROVIDER_TRUSTED];
 }
 
 /// IAM API, CreateOpenIDConnectProvider: thumbprints of one provider.

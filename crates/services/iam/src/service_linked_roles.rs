@@ -14,6 +14,7 @@ use strongroom_core::access::authorize::{Authorized, Entity, Keys, Operation, Ta
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::harm;
 use strongroom_core::identity::service_linked_roles::{
     PATH_PREFIX, name_of, path_of, service_of, takes_suffix,
 };
@@ -45,8 +46,8 @@ const OPEN: &[&str] = &[
 ];
 
 table! {
-    "CreateServiceLinkedRole" query::<CreateServiceLinkedRole>, Entity ["iam:CreateServiceLinkedRole"], Mutation, Noted;
-    "DeleteServiceLinkedRole" query::<DeleteServiceLinkedRole>, Entity ["iam:DeleteServiceLinkedRole"], Mutation, Noted;
+    "CreateServiceLinkedRole" query::<CreateServiceLinkedRole>, Entity ["iam:CreateServiceLinkedRole"], Mutation, Noted => [];
+    "DeleteServiceLinkedRole" query::<DeleteServiceLinkedRole>, Entity ["iam:DeleteServiceLinkedRole"], Mutation, Noted => [harm::ROUTINE_DELETION];
     "GetServiceLinkedRoleDeletionStatus" query::<GetDeletionStatus>, Entity ["iam:GetServiceLinkedRoleDeletionStatus"], Read;
 }
 

@@ -65,8 +65,8 @@ table! {
     "DecodeAuthorizationMessage" query::<DecodeAuthorizationMessage>, Account ["sts:DecodeAuthorizationMessage"], Read;
     "GetAccessKeyInfo" query::<GetAccessKeyInfo>, Account ["sts:GetAccessKeyInfo"], Read;
     "GetCallerIdentity" query::<GetCallerIdentity>, Nothing [], Read;
-    "GetFederationToken" query::<GetFederationToken>, Entity ["sts:GetFederationToken", "sts:TagSession"], Issue, Noted;
-    "GetSessionToken" query::<GetSessionToken>, Nothing [], Issue, Noted;
+    "GetFederationToken" query::<GetFederationToken>, Entity ["sts:GetFederationToken", "sts:TagSession"], Issue, Noted => [];
+    "GetSessionToken" query::<GetSessionToken>, Nothing [], Issue, Noted => [];
 }
 
 /// What users of AWS would notice, by operation. An empty list is the goal.

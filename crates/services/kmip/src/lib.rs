@@ -12,6 +12,7 @@ mod deletion;
 mod dependents;
 mod digest;
 mod encodings;
+mod harms;
 mod index;
 pub mod inventory;
 mod key_index;
@@ -37,6 +38,7 @@ use strongroom_aws::kmip::KmipException;
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_core::access::needs::Needs;
 use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::harm;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Op, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::storage_priority::StoragePriority::{Cancellation, Ordinary, Withdrawal};
@@ -91,6 +93,7 @@ pub static DEFINITION: Definition = Definition {
         ]),
         ..Needs::NONE
     },
+    events: &[("DeleteObject", &[harm::ROUTINE_DELETION])],
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 
@@ -145,16 +148,16 @@ const OBJECT: &str = "the object";
 const SPACE: &str = "all objects of the space";
 
 table! {
-    "Activate" json::<lifecycle::Activate>, Named(OBJECT) ["kmip:Activate"], Mutation;
-    "AddAttribute" json::<attribute_operations::AddAttribute>, Named(OBJECT) ["kmip:AddAttribute", "kmip:Activate", "kmip:Revoke"], Mutation;
+    "Activate" json::<lifecycle::Activate>, Named(OBJECT) ["kmip:Activate"], Mutation => [];
+    "AddAttribute" json::<attribute_operations::AddAttribute>, Named(OBJECT) ["kmip:AddAttribute", "kmip:Activate", "kmip:Revoke"], Mutation => [harms::REVOKED, harms::LOCKED, harms::RENAMED];
     "CheckClient" json::<spaces::CheckClient>, Named(SPACE) ["kmip:CheckClient"], Read;
-    "Create" json::<creation::Create>, Named(SPACE) ["kmip:Create"], Mutation, Arn;
-    "CreateKeyPair" json::<key_pairs::CreateKeyPair>, Named(SPACE) ["kmip:CreateKeyPair"], Mutation, Arn;
+    "Create" json::<creation::Create>, Named(SPACE) ["kmip:Create"], Mutation, Arn => [];
+    "CreateKeyPair" json::<key_pairs::CreateKeyPair>, Named(SPACE) ["kmip:CreateKeyPair"], Mutation, Arn => [];
     "Decrypt" json::<cipher::Decrypt>, Named(OBJECT) ["kmip:Decrypt"], Cryptographic;
-    "DeleteAttribute" json::<attribute_operations::DeleteAttribute>, Named(OBJECT) ["kmip:DeleteAttribute"], Mutation;
+    "DeleteAttribute" json::<attribute_operations::DeleteAttribute>, Named(OBJECT) ["kmip:DeleteAttribute"], Mutation => [harms::RENAMED];
     "DescribeSpace" json::<spaces::DescribeSpace>, Named(SPACE) ["kmip:DescribeSpace"], Read;
-    "Destroy" json::<lifecycle::Destroy>, Named(OBJECT) ["kmip:Destroy"], Mutation;
-    "DestroyObject" json::<administration::DestroyObject>, Named(OBJECT) ["kmip:DestroyObject"], Mutation;
+    "Destroy" json::<lifecycle::Destroy>, Named(OBJECT) ["kmip:Destroy"], Mutation => [harms::DESTROYED];
+    "DestroyObject" json::<administration::DestroyObject>, Named(OBJECT) ["kmip:DestroyObject"], Mutation => [harms::DESTROYED];
     "Encrypt" json::<cipher::Encrypt>, Named(OBJECT) ["kmip:Encrypt"], Cryptographic;
     "Get" json::<retrieval::Get>, Named(OBJECT) ["kmip:Get"], Cryptographic;
     "GetAttributeList" json::<attribute_operations::GetAttributeList>, Named(OBJECT) ["kmip:GetAttributeList"], Read;
@@ -162,14 +165,14 @@ table! {
     "ListObjects" json::<administration::ListObjects>, Account ["kmip:ListObjects"], Read;
     "ListSpaces" json::<spaces::ListSpaces>, Account ["kmip:ListObjects"], Read;
     "Locate" json::<locate::Locate>, Named(SPACE) ["kmip:Locate"], Read;
-    "ModifyAttribute" json::<attribute_operations::ModifyAttribute>, Named(OBJECT) ["kmip:ModifyAttribute", "kmip:Activate", "kmip:Revoke"], Mutation;
-    "MoveObject" json::<administration::MoveObject>, Named(OBJECT) ["kmip:MoveObject"], Mutation;
-    "Register" json::<creation::Register>, Named(SPACE) ["kmip:Register"], Mutation, Arn;
-    "RenameObject" json::<administration::RenameObject>, Named(OBJECT) ["kmip:RenameObject"], Mutation;
-    "RestoreObject" json::<administration::RestoreObject>, Named(OBJECT) ["kmip:RestoreObject", "kmip:UnlockObject"], Mutation;
-    "Revoke" json::<lifecycle::Revoke>, Named(OBJECT) ["kmip:Revoke"], Mutation;
-    "RevokeObject" json::<administration::RevokeObject>, Named(OBJECT) ["kmip:RevokeObject"], Mutation;
-    "UpdateSpace" json::<spaces::UpdateSpace>, Named(SPACE) ["kmip:UpdateSpace"], Mutation;
+    "ModifyAttribute" json::<attribute_operations::ModifyAttribute>, Named(OBJECT) ["kmip:ModifyAttribute", "kmip:Activate", "kmip:Revoke"], Mutation => [harms::REVOKED, harms::LOCKED, harms::RENAMED];
+    "MoveObject" json::<administration::MoveObject>, Named(OBJECT) ["kmip:MoveObject"], Mutation => [harm::ROUTINE_REACH];
+    "Register" json::<creation::Register>, Named(SPACE) ["kmip:Register"], Mutation, Arn => [];
+    "RenameObject" json::<administration::RenameObject>, Named(OBJECT) ["kmip:RenameObject"], Mutation => [harms::RENAMED];
+    "RestoreObject" json::<administration::RestoreObject>, Named(OBJECT) ["kmip:RestoreObject", "kmip:UnlockObject"], Mutation => [harms::UNLOCKED, harm::ROUTINE_REACH];
+    "Revoke" json::<lifecycle::Revoke>, Named(OBJECT) ["kmip:Revoke"], Mutation => [harms::REVOKED];
+    "RevokeObject" json::<administration::RevokeObject>, Named(OBJECT) ["kmip:RevokeObject"], Mutation => [harms::REVOKED];
+    "UpdateSpace" json::<spaces::UpdateSpace>, Named(SPACE) ["kmip:UpdateSpace"], Mutation => [harm::ROUTINE_REACH];
 }
 
 const DIFFERENCES: &[(&str, &str)] = &[

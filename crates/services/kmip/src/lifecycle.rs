@@ -15,6 +15,7 @@ use strongroom_core::storage::records::Stored;
 
 use crate::attributes::enumeration;
 use crate::authorization::{find, note_names, object_target};
+use crate::harms;
 use crate::queries::{self, OBJECT_LOCK};
 use crate::records::{ObjectRecord, State};
 use crate::standard::{REASON_CA_COMPROMISE, REASON_KEY_COMPROMISE, name, tag};
@@ -44,6 +45,7 @@ pub(crate) async fn commit<O: Operation, T>(
     object.state = object.state_at(now);
     let result = edit(&mut object, now).inspect_err(|_| note_names(call, old.record.names()))?;
     note_names(call, old.record.names().chain(object.names()));
+    harms::note_losses(call, &old.record, &object, now);
     stamp(&mut object, now);
     request
         .commit(queries::put(&call.kms.records, Some(old), &object)?)

@@ -5,6 +5,7 @@
 use strongroom_aws::kms as wire;
 use strongroom_aws::shape::NotShape;
 use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::harm;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::table;
@@ -21,6 +22,7 @@ mod deletion;
 mod dependents;
 mod encryption;
 mod grants;
+mod harms;
 mod health;
 mod held_work;
 mod imports;
@@ -66,6 +68,7 @@ pub static DEFINITION: Definition = Definition {
     held_work: |kms, work| Box::pin(held_work::review(kms, work)),
     dependents: &[dependents::GRANTS, dependents::REPLICAS],
     needs: needs::NEEDS,
+    events: harms::EVENTS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 
@@ -91,25 +94,25 @@ pub static SERVICE: Service = Service {
 };
 
 table! {
-    "CancelKeyDeletion" json::<deletion::CancelKeyDeletion>, OwnKey ["kms:CancelKeyDeletion"], Mutation, FirstKey, 5;
-    "ConnectCustomKeyStore" json::<key_stores::ConnectCustomKeyStore>, Account ["kms:ConnectCustomKeyStore"], Mutation, 5;
-    "CreateAlias" json::<aliases::CreateAlias>, AliasAndKeys ["kms:CreateAlias"], Mutation, FirstKey, 5;
-    "CreateCustomKeyStore" json::<key_stores::CreateCustomKeyStore>, Account ["kms:CreateCustomKeyStore"], Mutation, Noted, 5;
-    "CreateGrant" json::<grants::CreateGrant>, Key ["kms:CreateGrant"], Mutation, Noted, 50;
-    "CreateKey" keys::create_key, Account ["kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5;
+    "CancelKeyDeletion" json::<deletion::CancelKeyDeletion>, OwnKey ["kms:CancelKeyDeletion"], Mutation, FirstKey, 5 => [];
+    "ConnectCustomKeyStore" json::<key_stores::ConnectCustomKeyStore>, Account ["kms:ConnectCustomKeyStore"], Mutation, 5 => [];
+    "CreateAlias" json::<aliases::CreateAlias>, AliasAndKeys ["kms:CreateAlias"], Mutation, FirstKey, 5 => [harm::ROUTINE_REACH];
+    "CreateCustomKeyStore" json::<key_stores::CreateCustomKeyStore>, Account ["kms:CreateCustomKeyStore"], Mutation, Noted, 5 => [];
+    "CreateGrant" json::<grants::CreateGrant>, Key ["kms:CreateGrant"], Mutation, Noted, 50 => [harms::GRANTED, harm::ROUTINE_REACH];
+    "CreateKey" keys::create_key, Account ["kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5 => [harms::CREATED_OPEN];
     "Decapsulate" json::<agreement::Decapsulate>, Key ["kms:Decapsulate"], Cryptographic;
     "Decrypt" json::<encryption::Decrypt>, CiphertextKey ["kms:Decrypt"], Cryptographic;
-    "DeleteAlias" json::<aliases::DeleteAlias>, AliasAndKeys ["kms:DeleteAlias"], Mutation, FirstKey, 15;
-    "DeleteCustomKeyStore" json::<key_stores::DeleteCustomKeyStore>, Account ["kms:DeleteCustomKeyStore"], Mutation, 5;
-    "DeleteImportedKeyMaterial" json::<imports::DeleteImportedKeyMaterial>, OwnKey ["kms:DeleteImportedKeyMaterial"], Mutation, FirstKey, 15;
+    "DeleteAlias" json::<aliases::DeleteAlias>, AliasAndKeys ["kms:DeleteAlias"], Mutation, FirstKey, 15 => [harms::ALIAS_CHANGED];
+    "DeleteCustomKeyStore" json::<key_stores::DeleteCustomKeyStore>, Account ["kms:DeleteCustomKeyStore"], Mutation, 5 => [harm::ROUTINE_DELETION];
+    "DeleteImportedKeyMaterial" json::<imports::DeleteImportedKeyMaterial>, OwnKey ["kms:DeleteImportedKeyMaterial"], Mutation, FirstKey, 15 => [harms::MATERIAL_DELETED];
     "DeriveSharedSecret" json::<agreement::DeriveSharedSecret>, Key ["kms:DeriveSharedSecret"], Cryptographic;
     "DescribeCustomKeyStores" json::<key_stores::DescribeCustomKeyStores>, Account ["kms:DescribeCustomKeyStores"], Read, 5;
     "DescribeKey" json::<keys::DescribeKey>, Key ["kms:DescribeKey"], Read, 2000;
-    "DisableKey" json::<state::DisableKey>, OwnKey ["kms:DisableKey"], Mutation, FirstKey, 5;
-    "DisableKeyRotation" json::<rotation::DisableKeyRotation>, OwnKey ["kms:DisableKeyRotation"], Mutation, 5;
-    "DisconnectCustomKeyStore" json::<key_stores::DisconnectCustomKeyStore>, Account ["kms:DisconnectCustomKeyStore"], Mutation, 5;
-    "EnableKey" json::<state::EnableKey>, OwnKey ["kms:EnableKey"], Mutation, FirstKey, 5;
-    "EnableKeyRotation" json::<rotation::EnableKeyRotation>, OwnKey ["kms:EnableKeyRotation"], Mutation, FirstKey, 15;
+    "DisableKey" json::<state::DisableKey>, OwnKey ["kms:DisableKey"], Mutation, FirstKey, 5 => [harms::DISABLED];
+    "DisableKeyRotation" json::<rotation::DisableKeyRotation>, OwnKey ["kms:DisableKeyRotation"], Mutation, 5 => [harms::ROTATION_DISABLED];
+    "DisconnectCustomKeyStore" json::<key_stores::DisconnectCustomKeyStore>, Account ["kms:DisconnectCustomKeyStore"], Mutation, 5 => [harms::STORE_CHANGED];
+    "EnableKey" json::<state::EnableKey>, OwnKey ["kms:EnableKey"], Mutation, FirstKey, 5 => [];
+    "EnableKeyRotation" json::<rotation::EnableKeyRotation>, OwnKey ["kms:EnableKeyRotation"], Mutation, FirstKey, 15 => [];
     "Encapsulate" json::<agreement::Encapsulate>, Key ["kms:Encapsulate"], Cryptographic;
     "Encrypt" json::<encryption::Encrypt>, Key ["kms:Encrypt"], Cryptographic;
     "GenerateDataKey" json::<data_keys::GenerateDataKey>, Key ["kms:GenerateDataKey"], Cryptographic;
@@ -123,7 +126,7 @@ table! {
     "GetKeyRotationStatus" json::<rotation::GetKeyRotationStatus>, Key ["kms:GetKeyRotationStatus"], Read, 1000;
     "GetParametersForImport" json::<imports::GetParametersForImport>, OwnKey ["kms:GetParametersForImport"], Read, 1;
     "GetPublicKey" json::<public_keys::GetPublicKey>, Key ["kms:GetPublicKey"], Read, 2000;
-    "ImportKeyMaterial" json::<imports::ImportKeyMaterial>, OwnKey ["kms:ImportKeyMaterial"], Mutation, Noted, 15;
+    "ImportKeyMaterial" json::<imports::ImportKeyMaterial>, OwnKey ["kms:ImportKeyMaterial"], Mutation, Noted, 15 => [];
     "ListAliases" json::<aliases::ListAliases>, Account ["kms:ListAliases"], Read, 500;
     "ListGrants" json::<grants::ListGrants>, Key ["kms:ListGrants"], Read, 100;
     "ListKeyPolicies" json::<policies::ListKeyPolicies>, OwnKey ["kms:ListKeyPolicies"], Read, 100;
@@ -131,20 +134,20 @@ table! {
     "ListKeys" json::<keys::ListKeys>, Account ["kms:ListKeys"], Read, 500;
     "ListResourceTags" json::<tags::ListResourceTags>, OwnKey ["kms:ListResourceTags"], Read, 2000;
     "ListRetirableGrants" json::<grants::ListRetirableGrants>, Account ["kms:ListRetirableGrants"], Read, 100;
-    "PutKeyPolicy" json::<policies::PutKeyPolicy>, OwnKey ["kms:PutKeyPolicy"], Mutation, 15;
+    "PutKeyPolicy" json::<policies::PutKeyPolicy>, OwnKey ["kms:PutKeyPolicy"], Mutation, 15 => [harms::OPENED, harms::LOCKED, harm::ROUTINE_REACH];
     "ReEncrypt" json::<encryption::ReEncrypt>, TwoKeys ["kms:ReEncryptFrom", "kms:ReEncryptTo"], Cryptographic;
-    "ReplicateKey" json::<multi_region::ReplicateKey>, KeyAndAccount ["kms:ReplicateKey", "kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5;
-    "RetireGrant" json::<grants::RetireGrant>, Grant ["kms:RetireGrant"], Mutation, 50;
-    "RevokeGrant" json::<grants::RevokeGrant>, Key ["kms:RevokeGrant"], Mutation, FirstKey, 50;
-    "RotateKeyOnDemand" json::<rotation::RotateKeyOnDemand>, OwnKey ["kms:RotateKeyOnDemand"], Mutation, KeyAsTyped, 5;
-    "ScheduleKeyDeletion" json::<deletion::ScheduleKeyDeletion>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation, Noted, 15;
+    "ReplicateKey" json::<multi_region::ReplicateKey>, KeyAndAccount ["kms:ReplicateKey", "kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5 => [harms::CREATED_OPEN, harm::ROUTINE_REACH];
+    "RetireGrant" json::<grants::RetireGrant>, Grant ["kms:RetireGrant"], Mutation, 50 => [harm::ROUTINE_LOSS];
+    "RevokeGrant" json::<grants::RevokeGrant>, Key ["kms:RevokeGrant"], Mutation, FirstKey, 50 => [harm::ROUTINE_LOSS];
+    "RotateKeyOnDemand" json::<rotation::RotateKeyOnDemand>, OwnKey ["kms:RotateKeyOnDemand"], Mutation, KeyAsTyped, 5 => [];
+    "ScheduleKeyDeletion" json::<deletion::ScheduleKeyDeletion>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation, Noted, 15 => [harms::DELETION_SCHEDULED];
     "Sign" json::<signing::Sign>, Key ["kms:Sign"], Cryptographic;
-    "TagResource" json::<tags::TagResource>, OwnKey ["kms:TagResource"], Mutation, FirstKey, 10;
-    "UntagResource" json::<tags::UntagResource>, OwnKey ["kms:UntagResource"], Mutation, FirstKey, 5;
-    "UpdateAlias" json::<aliases::UpdateAlias>, AliasAndKeys ["kms:UpdateAlias"], Mutation, LastKey, 5;
-    "UpdateCustomKeyStore" json::<key_stores::UpdateCustomKeyStore>, Account ["kms:UpdateCustomKeyStore"], Mutation, 5;
-    "UpdateKeyDescription" json::<keys::UpdateKeyDescription>, OwnKey ["kms:UpdateKeyDescription"], Mutation, 5;
-    "UpdatePrimaryRegion" json::<multi_region::UpdatePrimaryRegion>, TwoOwnKeys ["kms:UpdatePrimaryRegion"], Mutation, FirstKey, 5;
+    "TagResource" json::<tags::TagResource>, OwnKey ["kms:TagResource"], Mutation, FirstKey, 10 => [harms::VERSIONS_RETIRED, harm::ROUTINE_REACH];
+    "UntagResource" json::<tags::UntagResource>, OwnKey ["kms:UntagResource"], Mutation, FirstKey, 5 => [harm::ROUTINE_REACH];
+    "UpdateAlias" json::<aliases::UpdateAlias>, AliasAndKeys ["kms:UpdateAlias"], Mutation, LastKey, 5 => [harms::ALIAS_CHANGED];
+    "UpdateCustomKeyStore" json::<key_stores::UpdateCustomKeyStore>, Account ["kms:UpdateCustomKeyStore"], Mutation, 5 => [harms::STORE_CHANGED];
+    "UpdateKeyDescription" json::<keys::UpdateKeyDescription>, OwnKey ["kms:UpdateKeyDescription"], Mutation, 5 => [];
+    "UpdatePrimaryRegion" json::<multi_region::UpdatePrimaryRegion>, TwoOwnKeys ["kms:UpdatePrimaryRegion"], Mutation, FirstKey, 5 => [];
     "Verify" json::<signing::Verify>, Key ["kms:Verify"], Cryptographic;
     "VerifyMac" json::<macs::VerifyMac>, Key ["kms:VerifyMac"], Cryptographic;
 }

@@ -38,7 +38,11 @@ impl Courier {
         self.attempt.is_none() && self.retry_at.is_none_or(|time| time <= now)
     }
 
+    /// Does nothing while the receiver pauses: the caller offers the notification again.
     pub(crate) fn send(&mut self, webhooks: &Arc<Webhooks>, notification: Notification) {
+        if webhooks.is_pausing(&notification.topic) {
+            return;
+        }
         let (id, webhooks) = (notification.id.clone(), Arc::clone(webhooks));
         let post = tokio::spawn(async move { webhooks.post(&notification).await });
         self.attempt = Some((id, post));

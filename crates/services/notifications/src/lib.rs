@@ -6,6 +6,7 @@
 pub mod conditions;
 mod courier;
 mod events;
+pub mod mail;
 mod message;
 mod names;
 pub mod records;
@@ -17,7 +18,7 @@ use strongroom_core::kms::Flush;
 
 pub use events::watcher::Watcher;
 pub use message::test_notification;
-pub use subscription::{InvalidSubscription, Rule, Scope, Subscription, check_limits};
+pub use subscription::{Automation, InvalidSubscription, Rule, Scope, Subscription, check_limits};
 
 const JOB: &str = "the notifications of events";
 

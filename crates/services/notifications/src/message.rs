@@ -88,6 +88,6 @@ pub fn test_notification(env: &Env, topic: &str, server: &str) -> Notification {
 }
 
 /// Keeps a name from forging a further line, or reversing the text after it.
-fn one_line(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     without_controls(text.replace(char::is_control, " "))
 }

@@ -2,6 +2,7 @@
 //! version.
 
 use minicbor::{Decode, Encode};
+use strongroom_core::harm::ROUTINE;
 use strongroom_core::storage::records::{Millis, records};
 use strongroom_store::{Name, ServiceTable, Table};
 
@@ -16,7 +17,7 @@ pub const EVENTS: Table = Table::Service(&ServiceTable {
 
 /// The most people, and the most resources, that one record names.
 pub(crate) const NAMES_MAX: usize = 10;
-/// The most aliases and other short names in a summary.
+/// The most operations, and the most aliases and other short names, in a summary.
 pub(crate) const SHORT_NAMES_MAX: usize = 50;
 
 /// One event for one webhook, or a summary of several of the same [`Group`].
@@ -27,13 +28,13 @@ pub(crate) struct EventRecord {
     /// The event ID of the audit record, or a new UUID for a summary.
     #[n(1)]
     pub(crate) id: String,
-    /// The name of the rule that selected it.
+    /// The kind of the event, or the operation by which a rule selected it.
     #[n(2)]
     pub(crate) name: String,
     /// The resource of that rule, if it has one.
     #[n(3)]
     pub(crate) watched: Option<String>,
-    /// Absent for an event of the server itself.
+    /// Absent for an event of the server itself, and for a summary of several accounts.
     #[n(4)]
     pub(crate) account: Option<String>,
     #[n(5)]
@@ -63,6 +64,12 @@ pub(crate) struct EventRecord {
     /// The way back from the first event, if no command is complete without the reader's input.
     #[n(15)]
     pub(crate) next_step: Option<String>,
+    /// The name of its harm, if it was selected by one.
+    #[n(16)]
+    pub(crate) harm: Option<String>,
+    /// The service of its audit record.
+    #[n(17)]
+    pub(crate) service: Option<String>,
 }
 
 records!(EventRecord);
@@ -74,6 +81,8 @@ pub(crate) struct Group {
     name: String,
     watched: Option<String>,
     account: Option<String>,
+    harm: Option<String>,
+    service: Option<String>,
 }
 
 impl EventRecord {
@@ -81,13 +90,22 @@ impl EventRecord {
         Name::new(EVENTS, &[self.topic.as_bytes(), self.id.as_bytes()])
     }
 
+    /// All routine changes for a webhook are one group.
     pub(crate) fn group(&self) -> Group {
+        let part = |part: &Option<String>| part.clone().filter(|_| !self.is_routine());
         Group {
             topic: self.topic.clone(),
             name: self.name.clone(),
-            watched: self.watched.clone(),
-            account: self.account.clone(),
+            watched: part(&self.watched),
+            account: part(&self.account),
+            harm: part(&self.harm),
+            service: part(&self.service),
         }
+    }
+
+    /// Returns whether it waits for the daily summary.
+    pub(crate) fn is_routine(&self) -> bool {
+        self.name == ROUTINE
     }
 
     pub(crate) fn is_summary(&self) -> bool {
@@ -99,13 +117,16 @@ impl EventRecord {
         self.count = self.count.saturating_add(other.count);
         self.time = self.time.min(other.time);
         self.last_time = self.last_time.max(other.last_time);
-        for (known, names) in [
-            (&mut self.operations, &other.operations),
-            (&mut self.people, &other.people),
-            (&mut self.resources, &other.resources),
+        if self.account != other.account {
+            self.account = None;
+        }
+        for (known, names, limit) in [
+            (&mut self.operations, &other.operations, SHORT_NAMES_MAX),
+            (&mut self.people, &other.people, NAMES_MAX),
+            (&mut self.resources, &other.resources, NAMES_MAX),
         ] {
             for name in names {
-                if known.len() < NAMES_MAX && !known.contains(name) {
+                if known.len() < limit && !known.contains(name) {
                     known.push(name.clone());
                 }
             }

@@ -1,6 +1,6 @@
 //! The conditions and events that a webhook receives.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use strongroom_audit::Record;
@@ -8,9 +8,11 @@ use strongroom_audit::cloudtrail::{Event, Filter};
 use strongroom_aws::s3::operation::{Executor, ROUTES};
 use strongroom_base::id::{AccountId, KeyId};
 use strongroom_core::access::spelling::nearest;
-use strongroom_core::catalog::Catalog;
+use strongroom_core::catalog::{Catalog, Declared};
+use strongroom_core::harm::{Harm, Urgency, VALUE_READ};
+use strongroom_policy::ArnParts;
 
-use crate::events::kinds::{KINDS, Kind, VALUE_READ};
+use crate::events::kinds::ROOT_USED;
 use crate::names::{key_id, path_in};
 
 /// Stands for all kinds of events that have no resource of the operator's choice.
@@ -32,7 +34,13 @@ pub struct Subscription {
     pub conditions: bool,
     /// The events that it receives.
     pub events: Vec<Rule>,
+    /// The users and roles whose routine changes it does not receive.
+    pub automation: Vec<Automation>,
 }
+
+/// The ARN of a user or role.
+#[derive(Clone)]
+pub struct Automation(String);
 
 /// The audience of a webhook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,26 +51,24 @@ pub enum Scope {
     Account(AccountId),
 }
 
-/// Selects events of one kind or operation.
+/// Selects events of one harm, kind or operation.
 #[derive(Clone)]
 pub struct Rule {
-    pub(crate) selection: Selection,
+    name: &'static str,
+    /// Whether `name` is an operation, all of whose successful calls it selects.
+    pub(crate) is_operation: bool,
+    /// The declarations that it selects, or those of its operation.
+    pub(crate) declarations: Vec<Declared>,
     pub(crate) filter: Filter,
     /// Whether the filter's resource also stands for the secrets and parameters below it.
     pub(crate) is_folder: bool,
 }
 
-#[derive(Clone, Copy)]
-pub(crate) enum Selection {
-    Kind(&'static Kind),
-    Operation(&'static str),
-}
-
 /// Why a subscription is refused.
 #[derive(Debug, PartialEq, Eq)]
 pub enum InvalidSubscription {
-    /// No kind or operation has this name, but one may have a similar name.
-    UnknownName(String, Option<&'static str>),
+    /// No kind or operation has this name, but one may have a similar name. The list has the kinds.
+    UnknownName(String, Option<&'static str>, Vec<&'static str>),
     /// The operation is recorded only as a data event of a trail.
     ObjectOperation(&'static str),
     /// This name cannot be limited to a resource.
@@ -77,10 +83,40 @@ pub enum InvalidSubscription {
     NotAKey,
     /// Too many webhooks of one scope have events.
     TooManyWebhooks,
+    /// An automation is not the ARN of a user or role.
+    NotAPrincipal,
+}
+
+impl Automation {
+    /// Parses the ARN of a user or role.
+    pub fn parse(arn: &str) -> Result<Self, InvalidSubscription> {
+        let is_valid = ArnParts::parse(arn).is_ok_and(|parts| {
+            let name = ["user/", "role/"]
+                .iter()
+                .find_map(|kind| parts.resource.strip_prefix(kind));
+            parts.service == "iam"
+                && parts.region.is_empty()
+                && parts.account.parse::<AccountId>().is_ok()
+                && name.is_some_and(|name| !name.is_empty() && !name.contains(['*', '?', ' ']))
+        });
+        is_valid
+            .then(|| Self(arn.to_owned()))
+            .ok_or(InvalidSubscription::NotAPrincipal)
+    }
+
+    /// Returns whether it made the call of `record`. IAM's names ignore letter case.
+    pub(crate) fn has_made(&self, record: &Record) -> bool {
+        let identity = &record.identity;
+        let role = identity
+            .session
+            .as_ref()
+            .and_then(|session| session.role.as_ref());
+        role.unwrap_or(&identity.arn).eq_ignore_ascii_case(&self.0)
+    }
 }
 
 impl Rule {
-    /// Returns the rules for the name of a kind, of an operation in `catalog`, or `default`.
+    /// Returns the rules for the name of a harm or kind, of an operation in `catalog`, or `default`.
     pub fn parse(
         catalog: &Catalog,
         name: &str,
@@ -97,19 +133,21 @@ impl Rule {
         filter
             .check()
             .map_err(|_| InvalidSubscription::InexactResource)?;
-        let rule = |selection| Self {
-            selection,
-            filter: filter.clone(),
-            is_folder: false,
-        };
         if name == DEFAULT {
             if resource.is_some() {
                 return Err(InvalidSubscription::TakesNoResource(DEFAULT));
             }
-            let kinds = KINDS.iter().filter(|kind| kind.is_default);
-            return Ok(kinds.map(Selection::Kind).map(rule).collect());
+            let mut declarations = catalog.declarations();
+            declarations.retain(|declared| declared.declaration.urgency != Urgency::OnRequest);
+            return Ok(vec![
+                Self::new(DEFAULT, declarations),
+                Self::new(ROOT_USED, Vec::new()),
+            ]);
         }
-        let mut rule = rule(Selection::named(catalog, name)?);
+        let mut rule = Self {
+            filter,
+            ..Self::named(catalog, name)?
+        };
         if let Some(resource) = resource {
             let services = rule.services(catalog);
             rule.check_resource(&services, resource)?;
@@ -156,17 +194,61 @@ impl Rule {
     }
 
     pub(crate) fn name(&self) -> &'static str {
-        match self.selection {
-            Selection::Kind(kind) => kind.name,
-            Selection::Operation(name) => name,
+        self.name
+    }
+
+    pub(crate) fn operations(&self) -> BTreeSet<&'static str> {
+        let declared = self.declarations.iter().map(|declared| declared.operation);
+        declared
+            .chain(self.is_operation.then_some(self.name))
+            .collect()
+    }
+
+    fn new(name: &'static str, declarations: Vec<Declared>) -> Self {
+        Self {
+            name,
+            is_operation: false,
+            declarations,
+            filter: Filter::default(),
+            is_folder: false,
         }
     }
 
-    pub(crate) fn operations(&self) -> &[&'static str] {
-        match &self.selection {
-            Selection::Kind(kind) => kind.operations,
-            Selection::Operation(name) => std::slice::from_ref(name),
+    fn named(catalog: &Catalog, name: &str) -> Result<Self, InvalidSubscription> {
+        let mut declarations = catalog.declarations();
+        let kinds = declarations
+            .iter()
+            .map(|declared| declared.declaration.kind);
+        let kinds = BTreeSet::from_iter(kinds.chain(Harm::ALL.map(Harm::name)).chain([ROOT_USED]));
+        if let Some(kind) = kinds.get(name) {
+            declarations.retain(|Declared { declaration, .. }| {
+                declaration.kind == name
+                    || declaration.urgency == Urgency::Immediate
+                        && declaration.harm.map(Harm::name) == Some(name)
+            });
+            return Ok(Self::new(kind, declarations));
         }
+        let mut on_objects = ROUTES
+            .iter()
+            .filter(|route| route.executor == Executor::Gateway);
+        if let Some(route) = on_objects.find(|route| route.operation.name() == name) {
+            return Err(InvalidSubscription::ObjectOperation(route.operation.name()));
+        }
+        let operations = || catalog.rows().iter().map(|row| row.op.name);
+        if let Some(operation) = operations().find(|operation| *operation == name) {
+            declarations.retain(|declared| declared.operation == operation);
+            return Ok(Self {
+                is_operation: true,
+                ..Self::new(operation, declarations)
+            });
+        }
+        let known = kinds.iter().copied().chain(operations()).chain([DEFAULT]);
+        let bare = name.rsplit(':').next().unwrap_or(name);
+        Err(InvalidSubscription::UnknownName(
+            name.to_owned(),
+            nearest(bare, known),
+            Vec::from_iter(kinds),
+        ))
     }
 
     /// Returns the services of each of its operations that `catalog` has.
@@ -176,8 +258,8 @@ impl Rule {
             Vec::from_iter(rows.map(|row| row.op.service.name))
         };
         self.operations()
-            .iter()
-            .map(|name| services(*name))
+            .into_iter()
+            .map(services)
             .filter(|services| !services.is_empty())
             .collect()
     }
@@ -204,7 +286,7 @@ impl Rule {
         });
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/_+=.@-:".contains(&byte);
         // A change of a secret can also name a key or a rotation function, but a read cannot.
-        let is_foreign = self.name() == VALUE_READ && path_in(resource).is_none();
+        let is_foreign = self.name() == VALUE_READ.kind && path_in(resource).is_none();
         match is_foreign || is_of_paths && !resource.bytes().all(is_allowed) {
             true => Err(InvalidSubscription::NotAPath),
             false => Ok(()),
@@ -215,34 +297,6 @@ impl Rule {
 /// Returns whether there are operations, and the services of each pass `test`.
 fn all_of(services: &[Vec<&str>], test: fn(&[&str]) -> bool) -> bool {
     !services.is_empty() && services.iter().all(|names| test(names))
-}
-
-impl Selection {
-    fn named(catalog: &Catalog, name: &str) -> Result<Self, InvalidSubscription> {
-        if let Some(kind) = KINDS.iter().find(|kind| kind.name == name) {
-            return Ok(Self::Kind(kind));
-        }
-        let mut on_objects = ROUTES
-            .iter()
-            .filter(|route| route.executor == Executor::Gateway);
-        if let Some(route) = on_objects.find(|route| route.operation.name() == name) {
-            return Err(InvalidSubscription::ObjectOperation(route.operation.name()));
-        }
-        let operations = || catalog.rows().iter().map(|row| row.op.name);
-        if let Some(operation) = operations().find(|operation| *operation == name) {
-            return Ok(Self::Operation(operation));
-        }
-        let known = KINDS
-            .iter()
-            .map(|kind| kind.name)
-            .chain(operations())
-            .chain([DEFAULT]);
-        let bare = name.rsplit(':').next().unwrap_or(name);
-        Err(InvalidSubscription::UnknownName(
-            name.to_owned(),
-            nearest(bare, known),
-        ))
-    }
 }
 
 /// Checks the limits that hold across subscriptions.
@@ -260,11 +314,11 @@ pub fn check_limits(subscriptions: &[Subscription]) -> Result<(), InvalidSubscri
 impl fmt::Display for InvalidSubscription {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::UnknownName(name, Some(meant)) => {
+            Self::UnknownName(name, Some(meant), _) => {
                 write!(out, "unknown event {name:?}; did you mean {meant}?")
             }
-            Self::UnknownName(name, None) => {
-                let kinds = Vec::from_iter(KINDS.iter().map(|kind| kind.name)).join(", ");
+            Self::UnknownName(name, None, kinds) => {
+                let kinds = kinds.join(", ");
                 write!(
                     out,
                     "unknown event {name:?}; use an API operation such as DeleteSecret, or one of {DEFAULT}, {kinds}"
@@ -287,6 +341,9 @@ impl fmt::Display for InvalidSubscription {
             ),
             Self::NotAKey => out.write_str(
                 "name a key by its ID or ARN; an alias would miss the calls that do not use it",
+            ),
+            Self::NotAPrincipal => out.write_str(
+                "name an automation by the ARN of its user or role, such as arn:aws:iam::111122223333:role/deploy",
             ),
             Self::TooManyWebhooks => write!(
                 out,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::Value;
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Secret, UnixMillis};
+use strongroom_core::harm::ROUTINE;
 use strongroom_core::kms::{BodyTemplate, Notification};
 
 pub use ready::{ready_for, ready_names};
@@ -103,6 +104,7 @@ impl BodyTemplate for Template {
                 member("Severity").unwrap_or("warning"),
                 STATE_LIFETIME,
             ),
+            _ if name == ROUTINE => (id.clone(), "info", EVENT_LIFETIME),
             (Some("Test"), _) => (id.clone(), "info", EVENT_LIFETIME),
             _ => (id.clone(), "warning", EVENT_LIFETIME),
         };

@@ -5,6 +5,7 @@ use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::{self as wire, Code};
 use strongroom_aws::shape::NotShape;
 use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::harm;
 use strongroom_core::identity::forwards;
 use strongroom_core::operation::{ErrorForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
@@ -23,6 +24,7 @@ pub mod dependents;
 mod encryption;
 mod errors;
 pub(crate) mod events;
+mod harms;
 mod keys;
 pub mod messages;
 mod needs;
@@ -84,14 +86,14 @@ pub static SERVICE: Service = Service {
 };
 
 table! {
-    "CreateBucket" json::<buckets::CreateBucket>, Bucket ["s3:CreateBucket", "s3:TagResource", "s3:PutBucketOwnershipControls"], Mutation;
-    "DeleteBucket" json::<buckets::DeleteBucket>, Bucket ["s3:DeleteBucket"], Mutation;
-    "DeleteBucketCors" json::<cors::DeleteBucketCors>, Bucket ["s3:PutBucketCORS"], Mutation;
-    "DeleteBucketEncryption" json::<encryption::DeleteBucketEncryption>, Bucket ["s3:PutEncryptionConfiguration"], Mutation;
-    "DeleteBucketOwnershipControls" json::<settings::DeleteBucketOwnershipControls>, Bucket ["s3:PutBucketOwnershipControls"], Mutation;
-    "DeleteBucketPolicy" json::<policies::DeleteBucketPolicy>, Bucket ["s3:DeleteBucketPolicy"], Mutation;
-    "DeleteBucketTagging" json::<tags::DeleteBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation;
-    "DeletePublicAccessBlock" json::<policies::DeletePublicAccessBlock>, Bucket ["s3:PutBucketPublicAccessBlock"], Mutation;
+    "CreateBucket" json::<buckets::CreateBucket>, Bucket ["s3:CreateBucket", "s3:TagResource", "s3:PutBucketOwnershipControls"], Mutation => [];
+    "DeleteBucket" json::<buckets::DeleteBucket>, Bucket ["s3:DeleteBucket"], Mutation => [harms::DELETED];
+    "DeleteBucketCors" json::<cors::DeleteBucketCors>, Bucket ["s3:PutBucketCORS"], Mutation => [harm::ROUTINE_LOSS];
+    "DeleteBucketEncryption" json::<encryption::DeleteBucketEncryption>, Bucket ["s3:PutEncryptionConfiguration"], Mutation => [harm::ROUTINE_REACH];
+    "DeleteBucketOwnershipControls" json::<settings::DeleteBucketOwnershipControls>, Bucket ["s3:PutBucketOwnershipControls"], Mutation => [];
+    "DeleteBucketPolicy" json::<policies::DeleteBucketPolicy>, Bucket ["s3:DeleteBucketPolicy"], Mutation => [harm::ROUTINE_LOSS];
+    "DeleteBucketTagging" json::<tags::DeleteBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation => [harm::ROUTINE_REACH];
+    "DeletePublicAccessBlock" json::<policies::DeletePublicAccessBlock>, Bucket ["s3:PutBucketPublicAccessBlock"], Mutation => [harms::UNBLOCKED, harm::ROUTINE_REACH];
     "GetBucketAbac" json::<settings::GetBucketAbac>, Bucket ["s3:GetBucketAbac"], Read;
     "GetBucketAccelerateConfiguration" json::<unsupported_settings::EmptySetting<shapes::GetBucketAccelerateConfigurationRequest>>, Bucket ["s3:GetAccelerateConfiguration"], Read;
     "GetBucketAcl" json::<settings::GetBucketAcl>, Bucket ["s3:GetBucketAcl"], Read;
@@ -114,17 +116,17 @@ table! {
     "HeadBucket" json::<buckets::HeadBucket>, Bucket ["s3:ListBucket"], Read;
     "ListBuckets" json::<buckets::ListBuckets>, Account ["s3:ListAllMyBuckets"], Read;
     "ListTagsForResource" json::<tags::ListTagsForResource>, Bucket ["s3:ListTagsForResource"], Read;
-    "PutBucketAbac" json::<settings::PutBucketAbac>, Bucket ["s3:PutBucketAbac"], Mutation;
-    "PutBucketAcl" json::<settings::PutBucketAcl>, Bucket ["s3:PutBucketAcl"], Mutation;
-    "PutBucketCors" json::<cors::PutBucketCors>, Bucket ["s3:PutBucketCORS"], Mutation;
-    "PutBucketEncryption" json::<encryption::PutBucketEncryption>, Bucket ["s3:PutEncryptionConfiguration"], Mutation;
-    "PutBucketOwnershipControls" json::<settings::PutBucketOwnershipControls>, Bucket ["s3:PutBucketOwnershipControls"], Mutation;
-    "PutBucketPolicy" json::<policies::PutBucketPolicy>, Bucket ["s3:PutBucketPolicy"], Mutation;
-    "PutBucketTagging" json::<tags::PutBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation;
-    "PutBucketVersioning" json::<settings::PutBucketVersioning>, Bucket ["s3:PutBucketVersioning"], Mutation;
-    "PutPublicAccessBlock" json::<policies::PutPublicAccessBlock>, Bucket ["s3:PutBucketPublicAccessBlock"], Mutation;
-    "TagResource" json::<tags::TagResource>, Bucket ["s3:TagResource"], Mutation;
-    "UntagResource" json::<tags::UntagResource>, Bucket ["s3:UntagResource"], Mutation;
+    "PutBucketAbac" json::<settings::PutBucketAbac>, Bucket ["s3:PutBucketAbac"], Mutation => [harm::ROUTINE_REACH];
+    "PutBucketAcl" json::<settings::PutBucketAcl>, Bucket ["s3:PutBucketAcl"], Mutation => [];
+    "PutBucketCors" json::<cors::PutBucketCors>, Bucket ["s3:PutBucketCORS"], Mutation => [harm::ROUTINE_REACH];
+    "PutBucketEncryption" json::<encryption::PutBucketEncryption>, Bucket ["s3:PutEncryptionConfiguration"], Mutation => [harm::ROUTINE_REACH];
+    "PutBucketOwnershipControls" json::<settings::PutBucketOwnershipControls>, Bucket ["s3:PutBucketOwnershipControls"], Mutation => [];
+    "PutBucketPolicy" json::<policies::PutBucketPolicy>, Bucket ["s3:PutBucketPolicy"], Mutation => [harms::OPENED, harms::LOCKED, harm::ROUTINE_REACH];
+    "PutBucketTagging" json::<tags::PutBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation => [harm::ROUTINE_REACH];
+    "PutBucketVersioning" json::<settings::PutBucketVersioning>, Bucket ["s3:PutBucketVersioning"], Mutation => [harm::ROUTINE_DELETION];
+    "PutPublicAccessBlock" json::<policies::PutPublicAccessBlock>, Bucket ["s3:PutBucketPublicAccessBlock"], Mutation => [harms::UNBLOCKED, harm::ROUTINE_REACH];
+    "TagResource" json::<tags::TagResource>, Bucket ["s3:TagResource"], Mutation => [harm::ROUTINE_REACH];
+    "UntagResource" json::<tags::UntagResource>, Bucket ["s3:UntagResource"], Mutation => [harm::ROUTINE_REACH];
 }
 use strongroom_aws::s3::shapes;
 

@@ -18,6 +18,7 @@ use super::deleted_versions::{
 };
 use super::deletion::{DAY, WINDOW_DAYS, require_unreplicated};
 use super::draft::Draft;
+use super::harms;
 use super::rules::{not_found, require_writable, targets};
 use super::{runs, vault_settings, versions};
 
@@ -50,14 +51,15 @@ impl Operation for DeleteVersions {
         require_unreplicated(kms, &secret)?;
         let mut draft = Draft::of(&secret);
         let record = &mut draft.record;
+        let mut hidden = BTreeSet::new();
         let (is_whole, now) = (input.is_whole == Some(Flag(true)), kms.env.clock.now());
         if is_whole {
             keep_one(record);
             vault_settings::clear(record);
         } else if record.deletion.is_none() {
-            let deleted = selected(record, input);
-            delete(record, now.into(), |number| deleted.contains(&number));
-            if !deleted.is_empty() {
+            hidden = selected(record, input);
+            delete(record, now.into(), |number| hidden.contains(&number));
+            if !hidden.is_empty() {
                 // A test of the rotation function may hold a copy of one of these values.
                 runs::end_test(record);
             }
@@ -68,6 +70,12 @@ impl Operation for DeleteVersions {
                 due: kms.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
             });
             runs::turn_off(record);
+        }
+        if record.deletion.is_none() {
+            let versions = harms::listed(hidden.into_iter());
+            request
+                .call()
+                .note_additional(harms::HIDDEN_VERSIONS, versions);
         }
         if draft.record != secret.record {
             save(&request, draft).await?;
@@ -97,6 +105,10 @@ impl Operation for DestroyVersions {
         require_unreplicated(request.kms(), &secret)?;
         let destroyed = selected(&secret.record, request.input());
         if !destroyed.is_empty() {
+            let numbers = harms::listed(destroyed.iter().copied());
+            request
+                .call()
+                .note_additional(harms::DESTROYED_VERSIONS, numbers);
             let mut draft = Draft::of(&secret);
             // A test of the rotation function may hold a copy of one of these values.
             runs::end_test(&mut draft.record);

@@ -8,6 +8,7 @@ mod dependents;
 pub mod encryption;
 mod filters;
 pub mod from_backup;
+mod harms;
 pub mod hiding;
 pub mod index;
 mod labels;
@@ -27,6 +28,7 @@ use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::ssm as wire;
 use strongroom_core::catalog::Definition;
+use strongroom_core::harm;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::storage_priority::StoragePriority::Ordinary;
@@ -80,19 +82,19 @@ const ONE: &str = "the parameter";
 const EACH: &str = "each parameter";
 
 table! {
-    "AddTagsToResource" json::<tags::AddTagsToResource>, Named(ONE) ["ssm:AddTagsToResource"], Mutation;
-    "DeleteParameter" json::<deletion::DeleteParameter>, Named(ONE) ["ssm:DeleteParameter"], Mutation;
-    "DeleteParameters" json::<deletion::DeleteParameters>, Named(EACH) ["ssm:DeleteParameters"], Mutation, Noted;
+    "AddTagsToResource" json::<tags::AddTagsToResource>, Named(ONE) ["ssm:AddTagsToResource"], Mutation => [harm::ROUTINE_REACH];
+    "DeleteParameter" json::<deletion::DeleteParameter>, Named(ONE) ["ssm:DeleteParameter"], Mutation => [harms::DELETED];
+    "DeleteParameters" json::<deletion::DeleteParameters>, Named(EACH) ["ssm:DeleteParameters"], Mutation, Noted => [harms::DELETED];
     "DescribeParameters" json::<listing::DescribeParameters>, Account ["ssm:DescribeParameters"], Read;
-    "GetParameter" json::<reading::GetParameter>, Named(ONE) ["ssm:GetParameter"], Read;
-    "GetParameterHistory" json::<reading::GetParameterHistory>, Named(ONE) ["ssm:GetParameterHistory"], Read;
-    "GetParameters" json::<reading::GetParameters>, Named(EACH) ["ssm:GetParameters"], Read;
-    "GetParametersByPath" json::<listing::GetParametersByPath>, Named("the path") ["ssm:GetParametersByPath"], Read;
-    "LabelParameterVersion" json::<labels::LabelParameterVersion>, Named(ONE) ["ssm:LabelParameterVersion"], Mutation, Noted;
+    "GetParameter" json::<reading::GetParameter>, Named(ONE) ["ssm:GetParameter"], Read => [harm::VALUE_READ];
+    "GetParameterHistory" json::<reading::GetParameterHistory>, Named(ONE) ["ssm:GetParameterHistory"], Read => [harm::VALUE_READ];
+    "GetParameters" json::<reading::GetParameters>, Named(EACH) ["ssm:GetParameters"], Read => [harm::VALUE_READ];
+    "GetParametersByPath" json::<listing::GetParametersByPath>, Named("the path") ["ssm:GetParametersByPath"], Read => [harm::VALUE_READ];
+    "LabelParameterVersion" json::<labels::LabelParameterVersion>, Named(ONE) ["ssm:LabelParameterVersion"], Mutation, Noted => [harm::ROUTINE_LOSS];
     "ListTagsForResource" json::<tags::ListTagsForResource>, Named(ONE) ["ssm:ListTagsForResource"], Read;
-    "PutParameter" json::<writing::PutParameter>, Named(ONE) ["ssm:PutParameter", "ssm:AddTagsToResource"], Mutation, Noted;
-    "RemoveTagsFromResource" json::<tags::RemoveTagsFromResource>, Named(ONE) ["ssm:RemoveTagsFromResource"], Mutation;
-    "UnlabelParameterVersion" json::<labels::UnlabelParameterVersion>, Named(ONE) ["ssm:UnlabelParameterVersion"], Mutation, Noted;
+    "PutParameter" json::<writing::PutParameter>, Named(ONE) ["ssm:PutParameter", "ssm:AddTagsToResource"], Mutation, Noted => [];
+    "RemoveTagsFromResource" json::<tags::RemoveTagsFromResource>, Named(ONE) ["ssm:RemoveTagsFromResource"], Mutation => [harm::ROUTINE_REACH];
+    "UnlabelParameterVersion" json::<labels::UnlabelParameterVersion>, Named(ONE) ["ssm:UnlabelParameterVersion"], Mutation, Noted => [harms::UNLABELLED];
 }
 
 const DIFFERENCES: &[(&str, &str)] = &[

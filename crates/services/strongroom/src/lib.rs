@@ -23,6 +23,7 @@ mod describe_health;
 pub mod explain;
 mod explain_access;
 mod explain_denial;
+mod harms;
 mod key_report;
 mod list_access;
 mod list_key_dependents;
@@ -60,6 +61,7 @@ pub static DEFINITION: Definition = Definition {
     dependents: &[disks::DISKS, disks::BINDINGS, clients::CLIENTS],
     store_tables: &[notifications::records::EVENTS],
     records: notifications::records::ALL,
+    events: harms::EVENTS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 
@@ -86,9 +88,9 @@ pub(crate) static SERVICE: Service = Service {
 };
 
 table! {
-    "AddGroupMember" json::<team::membership::AddGroupMember>, Account ["strongroom:AddGroupMember"], Mutation;
-    "AddPrincipal" json::<team::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation;
-    "AllowAccess" json::<team::change::AllowAccess>, Named(OWNED) ["strongroom:AllowAccess", "strongroom:ShareAccess"], Mutation;
+    "AddGroupMember" json::<team::membership::AddGroupMember>, Account ["strongroom:AddGroupMember"], Mutation => [harms::GIVEN];
+    "AddPrincipal" json::<team::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation => [harms::GIVEN];
+    "AllowAccess" json::<team::change::AllowAccess>, Named(OWNED) ["strongroom:AllowAccess", "strongroom:ShareAccess"], Mutation => [harms::GIVEN];
     "CheckPolicy" json::<check_policy::CheckPolicy>, Nothing [], Read;
     "DescribeClusterStatus" json::<describe_cluster_status::DescribeClusterStatus>, Account ["strongroom:DescribeClusterStatus"], Read;
     "DescribeDiskListener" json::<describe_disk_listener::DescribeDiskListener>, Account ["strongroom:DescribeDiskListener"], Read;
@@ -105,10 +107,10 @@ table! {
     "ListPrincipals" json::<team::listing::ListPrincipals>, Named(OWNED) ["strongroom:ListPrincipals", "strongroom:ShareAccess"], Read;
     "ListResourceUses" json::<team::uses::ListResourceUses>, Named(OWNED) ["cloudtrail:LookupEvents", "strongroom:ShareAccess"], Read;
     "ListUnusedAccess" json::<team::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
-    "RemoveGroupMember" json::<team::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation;
-    "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation;
-    "RemovePrincipal" json::<team::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation;
-    "RevokeAccess" json::<team::change::RevokeAccess>, Named(OWNED) ["strongroom:RevokeAccess", "strongroom:ShareAccess"], Mutation;
+    "RemoveGroupMember" json::<team::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation => [harms::TAKEN];
+    "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation => [];
+    "RemovePrincipal" json::<team::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation => [harms::TAKEN];
+    "RevokeAccess" json::<team::change::RevokeAccess>, Named(OWNED) ["strongroom:RevokeAccess", "strongroom:ShareAccess"], Mutation => [harms::TAKEN];
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
 }

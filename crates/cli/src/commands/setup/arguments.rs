@@ -40,10 +40,11 @@ pub(crate) struct Arguments {
     /// The folder for daily backups [default: beside the data folder]
     #[arg(long, value_name = "DIR")]
     pub(super) backup_folder: Option<PathBuf>,
-    /// Report conditions and security events to this URL, such as one of Slack, Teams or ntfy
+    /// Report conditions and security events to this URL, such as one of Slack, Teams or ntfy, or
+    /// smtp://HOST?from=ADDRESS&to=ADDRESS for e-mail
     #[arg(long, value_name = "URL")]
     pub(super) webhook: Option<String>,
-    /// Read the webhook's bearer token, or PagerDuty's integration key, from this file
+    /// Read the webhook's bearer token, PagerDuty's integration key or the SMTP password from this file
     #[arg(long, value_name = "FILE", requires = "webhook")]
     pub(super) webhook_token_file: Option<PathBuf>,
     /// Read the passphrase from this file (- for standard input) instead of prompting

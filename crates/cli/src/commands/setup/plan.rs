@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 
 use strongroom_admin::socket::socket_path;
 use strongroom_base::Secret;
+use strongroom_core::kms::Receiver;
 
 use super::arguments::Arguments;
 use crate::admin_env::CONFIG_FILE;
 use crate::backup_schedule::normalize;
 use crate::delivery::read_secret;
 use crate::owner::Owner;
-use crate::webhooks::{parse_url, template_for};
+use crate::webhooks::{receiver, template_for};
 use crate::{Failed, config, documents, operator, ports};
 
 pub(super) const PACKAGE_FOLDER: &str = "/etc/strongroom";
@@ -62,8 +63,8 @@ pub(super) struct Plan {
 }
 
 pub(super) struct Webhook {
-    /// The ready template for its URL.
-    pub(super) template: Option<&'static str>,
+    /// The line with the template or format for its URL, or nothing for a mail server.
+    pub(super) body: String,
     pub(super) token: Option<Secret<String>>,
 }
 
@@ -198,18 +199,23 @@ pub(super) fn absolute(path: &Path) -> Result<PathBuf, Failed> {
 }
 
 fn webhook(url: &str, token_file: Option<&Path>) -> Result<Webhook, Failed> {
-    let (endpoint, target) = parse_url(url, None).map_err(|error| format!("--webhook: {error}"))?;
-    let template = template_for(&endpoint, &target);
-    if template == Some("pagerduty") && token_file.is_none() {
-        return Err(
-            "--webhook: PagerDuty needs its integration key; pass --webhook-token-file FILE".into(),
-        );
-    }
     let token = token_file.map(|file| read_secret(file, "--webhook-token-file"));
-    Ok(Webhook {
-        template,
-        token: token.transpose()?,
-    })
+    let token = token.transpose()?;
+    let mut copy = token
+        .as_ref()
+        .map(|token| Secret::new(token.expose().clone()));
+    let receiver = receiver(url, None, &mut copy).map_err(|error| format!("--webhook: {error}"))?;
+    let body = match receiver {
+        Receiver::Mail(_) => String::new(),
+        Receiver::Http(endpoint, target) => match template_for(&endpoint, &target) {
+            Some("pagerduty") if token.is_none() => {
+                return Err("--webhook: PagerDuty needs its integration key; pass --webhook-token-file FILE".into());
+            }
+            Some(name) => format!("template = \"{name}\"\n"),
+            None => "format = \"raw\"\n".to_owned(),
+        },
+    };
+    Ok(Webhook { body, token })
 }
 
 /// Returns the addresses of the API, the console and metrics.

@@ -3,6 +3,8 @@
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
+use strongroom_service_notifications::mail::MailUrl;
+
 use super::arguments::Arguments;
 use super::plan::{LISTEN, Layout, TPM_DEVICE, absolute};
 use crate::local_ca::parse_name;
@@ -51,6 +53,9 @@ pub(super) fn ask(arguments: &mut Arguments, layout: &Layout) -> Result<(), Fail
         let question = "URL of a webhook for problems and security events, or none";
         let parse = |text: &str| match text {
             "none" => Ok(None),
+            url if MailUrl::is_meant(url) => {
+                Ok(url.parse::<MailUrl>().map(|_| Some(url.to_owned()))?)
+            }
             url => parse_url(url, None).map(|_| Some(url.to_owned())),
         };
         arguments.webhook = answer(question, "none", parse)?;

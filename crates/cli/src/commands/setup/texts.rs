@@ -68,10 +68,7 @@ max_age = "400d"
         );
     }
     if let Some(webhook) = &plan.webhook {
-        let body = match webhook.template {
-            Some(name) => format!("template = \"{name}\""),
-            None => "format = \"raw\"".to_owned(),
-        };
+        let body = &webhook.body;
         let token = match webhook.token {
             Some(_) => format!("token_file = \"{WEBHOOK_TOKEN_FILE}\"\n"),
             None => String::new(),
@@ -81,8 +78,7 @@ max_age = "400d"
 [[webhook]]
 topic = "arn:aws:sns:us-east-1:{account}:operators"
 url_file = "{WEBHOOK_FILE}"
-{token}{body}
-scope = "server"
+{token}{body}scope = "server"
 conditions = true
 events = ["default"]
 "#

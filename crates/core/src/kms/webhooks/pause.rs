@@ -13,6 +13,8 @@ const REJECTION_MIN: Duration = Duration::from_secs(5);
 const REJECTION_MAX: Duration = Duration::from_secs(10 * 60);
 /// Keeps a mistaken `Retry-After` from silencing a webhook for days.
 const REQUESTED_MAX: Duration = Duration::from_secs(60 * 60);
+/// How long a pause does not count as a further failure.
+const RECENT: Duration = Duration::from_secs(60);
 const MONTHS: [&str; 12] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
 ];
@@ -21,6 +23,8 @@ const MONTHS: [&str; 12] = [
 pub(super) struct Pause {
     /// Its end, and the error that began it.
     current: Option<(Instant, DeliveryError)>,
+    /// The time of that error.
+    start: Option<Instant>,
     /// The pause after the latest lasting rejection, or zero after a success.
     backoff: Duration,
 }
@@ -32,6 +36,10 @@ impl Pause {
             Some((end, error)) if now < end => Err(error),
             _ => Ok(()),
         }
+    }
+
+    pub(super) fn is_recent(&self, now: Instant) -> bool {
+        self.check(now).is_err() && self.start.is_some_and(|start| now.since(start) < RECENT)
     }
 
     /// A pause that a concurrent request has begun still holds.
@@ -46,18 +54,22 @@ impl Pause {
         error: DeliveryError,
         requested: Option<Duration>,
     ) {
-        let DeliveryError::Status(status) = error else {
-            return;
-        };
         // INVARIANT: `check` returns no final error, which would abandon a message that was not sent.
         if error.is_final() {
             return;
         }
-        // A firewall returns 403 for the content of one message, which must not hold up the others.
-        let is_temporary = status.is_server_error()
-            || status == StatusCode::FORBIDDEN
-            || status == StatusCode::REQUEST_TIMEOUT
-            || status == StatusCode::TOO_MANY_REQUESTS && requested.is_some();
+        let is_temporary = match error {
+            // A firewall returns 403 for the content of one message, which must not hold up the others.
+            DeliveryError::Status(status) => {
+                status.is_server_error()
+                    || status == StatusCode::FORBIDDEN
+                    || status == StatusCode::REQUEST_TIMEOUT
+                    || status == StatusCode::TOO_MANY_REQUESTS && requested.is_some()
+            }
+            // Mail servers block a sender who repeats a refused login or ignores greylisting.
+            DeliveryError::MailRefused(_) | DeliveryError::MailInsecure => false,
+            _ => return,
+        };
         let mut length = requested.unwrap_or_default().min(REQUESTED_MAX);
         if !is_temporary {
             self.backoff = (self.backoff * 2).clamp(REJECTION_MIN, REJECTION_MAX);
@@ -65,7 +77,7 @@ impl Pause {
         }
         let end = Instant(now.0.saturating_add(length));
         if self.current.is_none_or(|(known, _)| known < end) {
-            self.current = Some((end, error));
+            (self.current, self.start) = (Some((end, error)), Some(now));
         }
     }
 }

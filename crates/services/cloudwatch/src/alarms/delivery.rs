@@ -145,6 +145,9 @@ async fn attempt(service: &Weak<Kms>, name: &Name) -> Result<Next, Failure> {
         return record_attempt(&kms, name, &record, Err(DeliveryError::Expired)).await;
     }
     let webhooks = Arc::clone(&kms.settings.webhooks);
+    if webhooks.is_pausing(&record.topic) {
+        return Ok(Next::Retry);
+    }
     drop(kms);
     let result = webhooks.post(&formats::render(&record)).await;
     record_attempt(&*leading(service)?, name, &record, result).await

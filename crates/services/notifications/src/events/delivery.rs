@@ -117,7 +117,7 @@ impl Lane {
             .iter()
             .map(|stored| &stored.record)
             .filter(|event| ![sent.as_deref(), in_flight].contains(&Some(event.id.as_str())));
-        let plan = self.windows.plan(now, unsent);
+        let plan = self.windows.plan((now, kms.env.clock.now()), unsent);
         if let Some(event) = plan.next.filter(|_| self.courier.is_ready(now)) {
             self.courier
                 .send(&kms.settings.webhooks, notification(event));

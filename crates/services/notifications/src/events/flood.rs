@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use strongroom_base::Instant;
+use strongroom_base::{Instant, UnixMillis};
 
 use crate::records::{EventRecord, Group};
 
 /// A group sends this many single events in a window, and then one summary for each further window.
 pub(super) const SINGLES_MAX: usize = 10;
 pub(super) const WINDOW: Duration = Duration::from_secs(60);
+/// How long routine changes are collected, from the first one.
+const ROUTINE_WINDOW: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// For each group in a window, its start and the messages that it has used up.
 #[derive(Default)]
@@ -31,7 +33,7 @@ impl Windows {
 
     pub(super) fn plan<'e>(
         &mut self,
-        now: Instant,
+        (now, date): (Instant, UnixMillis),
         waiting: impl Iterator<Item = &'e EventRecord>,
     ) -> Plan<'e> {
         self.0.retain(|_, (start, _)| now.since(*start) < WINDOW);
@@ -43,6 +45,15 @@ impl Windows {
         for (group, mut events) in groups {
             let used = self.0.get(&group).map_or(0, |(_, used)| *used);
             events.sort_by_key(|event| event.time);
+            if events.iter().any(|event| event.is_routine()) {
+                match events.as_slice() {
+                    [summary] => {
+                        candidates.extend(is_day_over(summary, date).then_some((used, *summary)))
+                    }
+                    _ => merges.push(events),
+                }
+                continue;
+            }
             let (mut rest, mut singles): (Vec<_>, Vec<_>) =
                 events.into_iter().partition(|event| event.is_summary());
             rest.extend(singles.drain(singles.len().min(SINGLES_MAX.saturating_sub(used))..));
@@ -64,6 +75,13 @@ impl Windows {
             next: next.map(|(_, event)| event),
         }
     }
+}
+
+/// The stored time outlasts a restart and a change of leader. If the clock was set back since, the
+/// summary does not wait for that time to return.
+fn is_day_over(summary: &EventRecord, date: UnixMillis) -> bool {
+    let start = UnixMillis::from(summary.time);
+    date.since(start).max(start.since(date)) >= ROUTINE_WINDOW
 }
 
 #[cfg(test)]

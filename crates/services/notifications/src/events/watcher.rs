@@ -12,18 +12,18 @@ use strongroom_base::{Env, Instant, UnixMillis};
 use strongroom_core::audit::log::Arrival;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::Failure;
+use strongroom_core::harm::{Declaration, Subject, Urgency};
 use strongroom_core::kms::{AuditWatcher, Flush, Kms};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::locked;
 use strongroom_store::Expect;
 
 use super::flood::{SINGLES_MAX, WINDOW};
-use super::kinds::{ROOT_USED, describe_call};
-use super::subject::Subject;
+use super::kinds::{ROOT_USE, ROOT_USED, describe_call};
 use super::wording::{event_record, is_of_server};
 use crate::names::with_aliases;
 use crate::records::{EventRecord, Group};
-use crate::subscription::{Rule, Scope, Selection, Subscription};
+use crate::subscription::{Rule, Scope, Subscription};
 
 /// The pause between two reports of the same use of a root user.
 const ROOT_PAUSE: Duration = Duration::from_secs(60 * 60);
@@ -51,6 +51,9 @@ struct Collected {
     windows: BTreeMap<Group, Window>,
 }
 
+/// A way in which a rule can select a record: by a declaration, or else by its operation.
+type Candidate<'r> = (&'r Rule, Option<&'r Declaration>);
+
 /// The recent events of one group.
 struct Window {
     start: Instant,
@@ -70,7 +73,7 @@ impl Watcher {
         Some(Self {
             env: env.clone(),
             host,
-            operations: rules().flat_map(Rule::operations).copied().collect(),
+            operations: rules().flat_map(Rule::operations).collect(),
             watches_root: rules().any(|rule| rule.name() == ROOT_USED),
             subscriptions: subscriptions.to_vec(),
             root_uses: RwLock::default(),
@@ -83,7 +86,7 @@ impl Watcher {
         &self,
         kms: Option<&Kms>,
         bytes: &[u8],
-        applies: &dyn Fn(&Rule) -> bool,
+        candidates: for<'r> fn(&'r Rule, &Record) -> Vec<Candidate<'r>>,
     ) -> Vec<EventRecord> {
         let record = match Record::decode(bytes) {
             Ok(record) => record,
@@ -110,20 +113,42 @@ impl Watcher {
             // The use of a root user concerns only its own account.
             let is_visible =
                 |rule: &Rule| rule.name() != ROOT_USED || event.recipient == record.account;
-            let mut rules =
-                Vec::from_iter(subscription.events.iter().filter(|rule| {
-                    applies(rule) && is_visible(rule) && rule.matches(&record, event)
-                }));
+            let is_automated = subscription
+                .automation
+                .iter()
+                .any(|one| one.has_made(&record));
+            let is_routine = |(_, declaration): &Candidate<'_>| {
+                declaration.is_some_and(|declaration| declaration.urgency == Urgency::Routine)
+            };
+            let mut found = Vec::from_iter(
+                subscription
+                    .events
+                    .iter()
+                    .flat_map(|rule| candidates(rule, &record)),
+            );
+            found.retain(|candidate| {
+                let (rule, _) = candidate;
+                !(is_automated && is_routine(candidate))
+                    && is_visible(rule)
+                    && rule.matches(&record, event)
+            });
             // The narrowest rule comes first, so that no flood of a wider one can hide it.
-            rules.sort_by_key(|rule| (rule.filter.resource.is_none(), rule.is_folder));
-            rules.into_iter().find_map(|rule| {
-                let description = match rule.selection {
-                    Selection::Kind(kind) => kind.describe(&subject),
-                    Selection::Operation(_) => describe_call(&subject),
+            found.sort_by_key(|candidate| {
+                let (rule, _) = candidate;
+                (
+                    is_routine(candidate),
+                    rule.filter.resource.is_none(),
+                    rule.is_folder,
+                )
+            });
+            found.into_iter().find_map(|(rule, declaration)| {
+                let description = match declaration {
+                    Some(declaration) => declaration.describe(&subject),
+                    None => describe_call(&subject, &rule.declarations),
                 };
                 Some(event_record(
                     &subscription.topic,
-                    rule,
+                    (rule, declaration),
                     (&record, event),
                     description?,
                 ))
@@ -149,7 +174,7 @@ impl Watcher {
 
     fn by_operation(&self, kms: Option<&Kms>, bytes: &[u8], operation: &str) -> Vec<EventRecord> {
         match self.operations.contains(operation) {
-            true => self.select(kms, bytes, &|rule| rule.operations().contains(&operation)),
+            true => self.select(kms, bytes, of_operation),
             false => Vec::new(),
         }
     }
@@ -237,7 +262,7 @@ impl AuditWatcher for Watcher {
             false => self.by_operation(None, record, head.operation),
         };
         if self.watches_root && head.caller == IdentityKind::Root && self.is_root_due(&head) {
-            for mut event in self.select(None, record, &|rule| rule.name() == ROOT_USED) {
+            for mut event in self.select(None, record, of_root) {
                 // The same record can also be an event of another kind.
                 event.id = uuid(&*self.env.random);
                 events.push(event);
@@ -280,6 +305,23 @@ impl Collected {
         self.ready
             .extend(closed.filter_map(|(_, window)| window.summary));
     }
+}
+
+fn of_operation<'r>(rule: &'r Rule, record: &Record) -> Vec<Candidate<'r>> {
+    if rule.is_operation {
+        return Vec::from_iter((rule.name() == record.operation).then_some((rule, None)));
+    }
+    rule.declarations
+        .iter()
+        .filter(|declared| {
+            declared.operation == record.operation && declared.service == record.service
+        })
+        .map(|declared| (rule, Some(declared.declaration)))
+        .collect()
+}
+
+fn of_root<'r>(rule: &'r Rule, _: &Record) -> Vec<Candidate<'r>> {
+    Vec::from_iter((rule.name() == ROOT_USED).then_some((rule, Some(&ROOT_USE))))
 }
 
 #[cfg(test)]

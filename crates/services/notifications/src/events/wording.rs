@@ -7,9 +7,9 @@ use strongroom_audit::cloudtrail::Event;
 use strongroom_audit::{IdentityKind, Record};
 use strongroom_aws::time::iso8601;
 use strongroom_base::id::AccountId;
+use strongroom_core::harm::{Declaration, Description};
 use strongroom_core::kms::Notification;
 
-use super::subject::Description;
 use crate::message::Message;
 use crate::names::{key_id, short_names};
 use crate::records::{EventRecord, NAMES_MAX, SHORT_NAMES_MAX};
@@ -29,7 +29,7 @@ pub(super) fn is_of_server(record: &Record) -> bool {
 /// Names only what the recipient of `event` may see of `record`.
 pub(super) fn event_record(
     topic: &str,
-    rule: &Rule,
+    (rule, declaration): (&Rule, Option<&Declaration>),
     (record, event): (&Record, &Event<'_>),
     description: Description,
 ) -> EventRecord {
@@ -38,10 +38,21 @@ pub(super) fn event_record(
         .resources
         .iter()
         .map(|resource| resource.arn.as_str());
+    let mut names = short_names(event.recipient, &resources, arns);
+    // A caller chose these names, and the ARN of a key would be replaced by that key's aliases.
+    for name in description.names {
+        if names.len() < SHORT_NAMES_MAX && key_id(&name).is_none() && !names.contains(&name) {
+            names.push(name);
+        }
+    }
     EventRecord {
         topic: topic.to_owned(),
         id: event.id.clone(),
-        name: rule.name().to_owned(),
+        name: declaration
+            .map_or(rule.name(), |declared| declared.kind)
+            .to_owned(),
+        harm: declaration.and_then(|declared| Some(declared.harm?.name().to_owned())),
+        service: Some(record.service.clone()),
         watched: rule.filter.resource.clone(),
         account: (!is_of_server(record)).then(|| event.recipient.to_string()),
         time: record.time.into(),
@@ -50,7 +61,7 @@ pub(super) fn event_record(
         description: description.sentence,
         operations: vec![record.operation.clone()],
         people: vec![person(record, event)],
-        names: Some(short_names(event.recipient, &resources, arns)),
+        names: Some(names),
         resources,
         server: None,
         next_step: description.next_step,
@@ -61,7 +72,7 @@ pub(super) fn event_record(
 }
 
 pub(super) fn notification(event: &EventRecord) -> Notification {
-    let (message, undo, next_step) = match event.is_summary() {
+    let (message, undo, next_step) = match event.is_summary() || event.is_routine() {
         false => (
             Message::new("Event", event.time.into(), &event.description),
             event.undo.as_deref(),
@@ -71,6 +82,10 @@ pub(super) fn notification(event: &EventRecord) -> Notification {
     };
     let names = event.names.iter().flatten();
     let names = Vec::from_iter(names.map(|name| key_id(name).unwrap_or(name)));
+    let message = match event.harm.as_deref().filter(|_| !event.is_routine()) {
+        Some(harm) => message.member("Harm", harm),
+        None => message,
+    };
     // The undo can be long, and a receiver with a limit loses the end.
     message
         .member("Name", event.name.as_str())
@@ -103,9 +118,12 @@ fn in_account(undo: String, account: AccountId) -> String {
 
 fn summary(event: &EventRecord) -> Message {
     let (first, last) = (iso8601(event.time.into()), iso8601(event.last_time.into()));
+    let events = match event.is_routine() {
+        true => format!("Daily summary of routine changes: {}", event.count),
+        false => format!("{} more events of the kind {}", event.count, event.name),
+    };
     let subject = format!(
-        "{} more events of the kind {}. At most {SHORT_NAMES_MAX} names, and {NAMES_MAX} people and resources, follow.",
-        event.count, event.name
+        "{events}. At most {SHORT_NAMES_MAX} names, and {NAMES_MAX} people and resources, follow."
     );
     let operations = event
         .operations

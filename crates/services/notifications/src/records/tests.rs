@@ -21,6 +21,8 @@ pub(crate) fn event(name: &str, number: i64) -> EventRecord {
         names: None,
         server: None,
         next_step: None,
+        harm: None,
+        service: None,
     }
 }
 
@@ -51,10 +53,12 @@ fn further_members_follow_those_that_earlier_versions_read() {
         names: Some(vec!["s".into()]),
         server: Some("h".into()),
         next_step: Some("x".into()),
+        harm: Some("y".into()),
+        service: Some("z".into()),
         ..event("n", 7)
     };
-    let earlier = b"\x01\x90\x61t\x617\x61n\xf6\x61a\x07\x07\x01\x61d\x81\x61o\x81\x61p\x81\x617";
-    let further = b"\x61u\x81\x61s\x61h\x61x";
+    let earlier = b"\x01\x92\x61t\x617\x61n\xf6\x61a\x07\x07\x01\x61d\x81\x61o\x81\x61p\x81\x617";
+    let further = b"\x61u\x81\x61s\x61h\x61x\x61y\x61z";
     assert_eq!(event.to_bytes(), [&earlier[..], &further[..]].concat());
 }
 

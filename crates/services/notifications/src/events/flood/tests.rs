@@ -10,7 +10,7 @@ fn drain(
     let mut sent = Vec::new();
     loop {
         let before = waiting.clone();
-        let plan = windows.plan(now, before.iter());
+        let plan = windows.plan((now, UnixMillis(0).plus(now.0)), before.iter());
         if plan.merges.is_empty() && plan.next.is_none() {
             return sent;
         }
@@ -78,4 +78,35 @@ fn accounts_and_watched_resources_have_their_own_windows() {
         Vec::from_iter(waiting.iter().map(|event| event.count)),
         [40]
     );
+}
+
+#[test]
+fn routine_changes_become_one_summary_a_day_and_delay_no_event() {
+    let mut waiting = Vec::from_iter((0..30).map(|number| EventRecord {
+        account: Some((number % 2).to_string()),
+        service: Some((number % 3).to_string()),
+        ..event("routine", number)
+    }));
+    waiting.push(event("destroyed", 30));
+    let (mut windows, almost) = (Windows::default(), ROUTINE_WINDOW - Duration::from_secs(1));
+    assert_eq!(
+        drain(&mut windows, Instant(almost), &mut waiting),
+        [("destroyed".to_owned(), 1)]
+    );
+    assert_eq!((waiting.len(), waiting[0].account.as_deref()), (1, None));
+    assert_eq!(
+        drain(&mut windows, Instant(ROUTINE_WINDOW), &mut waiting),
+        [("routine".to_owned(), 30)]
+    );
+}
+
+#[test]
+fn a_summary_from_a_clock_that_was_far_ahead_is_not_held_back() {
+    let mut waiting = vec![event("routine", 365 * 24 * 60 * 60 * 1000)];
+    let sent = drain(
+        &mut Windows::default(),
+        Instant(Duration::ZERO),
+        &mut waiting,
+    );
+    assert_eq!(sent.len(), 1);
 }

@@ -1,0 +1,466 @@
+"""Each service reports each harm that it can do, by whatever route, in one message whose undo works."""
+
+import base64
+import json
+import os
+import pathlib
+from collections.abc import Iterator
+
+import alarms
+import harms
+import hvac
+import importing
+import kmip_service
+import pytest
+from alarms import Json
+from authorities import Authority, csr, days, new_key, pem
+from cluster import PASSWORD, Cluster
+from console_server import allow, policy
+from cryptography.hazmat.primitives import serialization
+from deployment import Deployment, client, eventually
+from harms import VALUE, Site
+from moved_clock import MovedClock
+from nodes import ACCOUNT, Client
+from subscriptions import accepted, table, wait_for
+
+OTHER = "444455556666"
+ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
+READ_ONLY = "arn:aws:iam::aws:policy/IAMReadOnlyAccess"
+OWN_TRUST = policy({"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Action": "sts:AssumeRole"})
+DAY_SECONDS = 24 * 60 * 60
+
+
+@pytest.fixture
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    with harms.stopped(tmp_path_factory.mktemp("h")) as site:
+        site.server.start()
+        site.server.command("account", "create", "--id", OTHER)
+        yield site
+        site.check_silence()
+
+
+def deny(action: str, **more: object) -> Json:
+    return {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": "*", **more}
+
+
+def new_user(site: Site, name: str, *actions: str) -> Json:
+    """Returns the access key of a user who is no administrator."""
+    iam = site.server.connect("iam")
+    iam.create_user(UserName=name)
+    if actions:
+        iam.put_user_policy(UserName=name, PolicyName="work", PolicyDocument=policy(*map(allow, actions)))
+    return dict(iam.create_access_key(UserName=name)["AccessKey"])
+
+
+def vault_client(site: Site) -> hvac.Client:
+    key = new_user(site, "vault", "kms:*", "secretsmanager:*")
+    keys = f"AWS_ACCESS_KEY_ID={key['AccessKeyId']} AWS_SECRET_ACCESS_KEY={key['SecretAccessKey']}"
+    return hvac.Client(site.vault, site.shell(f"export {keys}; strongroom vault-token").strip())
+
+
+def test_keys(site: Site) -> None:
+    kms = site.server.connect("kms")
+    key, other = (kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
+    kms.create_alias(AliasName="alias/orders", TargetKeyId=key)
+    ciphertext = kms.encrypt(KeyId=key, Plaintext=VALUE)["CiphertextBlob"]
+
+    def decrypt() -> None:
+        kms.decrypt(KeyId="alias/orders", CiphertextBlob=ciphertext)
+
+    site.causes("destroyed", "alias/orders", lambda: kms.schedule_key_deletion(KeyId=key), decrypt)
+    imported = importing.external_key(kms, "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT")
+    importing.fill(kms, imported, os.urandom(32), "RSAES_OAEP_SHA_256")
+    site.causes("destroyed", imported, lambda: kms.delete_imported_key_material(KeyId=imported))
+
+    kms.update_alias(AliasName="alias/orders", TargetKeyId=key)
+    site.causes(
+        "unusable", "another key", lambda: kms.update_alias(AliasName="alias/orders", TargetKeyId=other), decrypt
+    )
+    site.causes("unusable", "another key", lambda: None)
+    site.causes("unusable", "alias/orders was deleted", lambda: kms.delete_alias(AliasName="alias/orders"), decrypt)
+    own = allow("kms:*", Principal={"AWS": ACCOUNT})
+    insecure = deny("kms:Decrypt", Condition={"Bool": {"aws:ViaAWSService": "true"}})
+    kms.put_key_policy(KeyId=key, Policy=policy(own, insecure))
+    locking = policy(own, deny("kms:Decrypt"))
+    site.causes("unusable", "kms:Decrypt", lambda: kms.put_key_policy(KeyId=key, Policy=locking), decrypt)
+
+    grant = {"KeyId": key, "GranteePrincipal": f"arn:aws:iam::{OTHER}:root", "Operations": ["Decrypt"]}
+    site.undo(site.causes("reachable", OTHER, lambda: kms.create_grant(**grant)))
+    opening = policy(own, allow("kms:Decrypt", Principal={"AWS": OTHER}))
+    site.undo(site.causes("reachable", OTHER, lambda: kms.put_key_policy(KeyId=key, Policy=opening)))
+    assert kms.list_grants(KeyId=key)["Grants"] == [] and OTHER not in kms.get_key_policy(KeyId=key)["Policy"]
+
+
+def test_a_key_policy_is_judged_against_the_former_one(site: Site) -> None:
+    kms, app = site.server.connect("kms"), site.server.connect("kms", new_user(site, "app"))
+    management: Json = {"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Resource": "*"}
+    management |= {"Action": ["kms:*KeyPolicy", "kms:CreateGrant"]}
+    use = allow("kms:Encrypt", Principal={"AWS": f"arn:aws:iam::{ACCOUNT}:user/app"})
+    outside = allow("kms:Encrypt", Principal={"AWS": OTHER})
+    key = kms.create_key(Policy=policy(management, use))["KeyMetadata"]["Arn"]
+
+    def save(*statements: Json, **more: bool) -> harms.Call:
+        return lambda: kms.put_key_policy(KeyId=key, Policy=policy(*statements), **more)
+
+    def encrypt() -> None:
+        app.encrypt(KeyId=key, Plaintext=VALUE)
+
+    site.causes("unusable", "kms:Encrypt to anybody", save(management), encrypt)
+    site.causes("reachable", OTHER, save(management, use, outside))
+    save(management, use, outside)()
+    site.causes("unusable", "kms:Encrypt", save(management, use, outside, deny("kms:Encrypt")), encrypt)
+    site.causes("reachable", OTHER, lambda: None)
+    grant = {"KeyId": key, "Name": "a", "GranteePrincipal": f"arn:aws:iam::{OTHER}:root", "Operations": ["Decrypt"]}
+    site.causes("reachable", "A grant", lambda: kms.create_grant(**grant))
+    kms.create_grant(**grant)
+    stranger = allow("kms:Decrypt", Principal="*")
+    final = site.causes("unusable", "to anybody", save(stranger, BypassPolicyLockoutSafetyCheck=True))
+    assert "Undo" not in final
+    site.shell(final["NextStep"].split("`")[1])
+
+
+def test_a_chain_of_roles_makes_an_administrator_once(site: Site) -> None:
+    iam = site.server.connect("iam")
+    hop = iam.create_role(RoleName="hop", AssumeRolePolicyDocument=OWN_TRUST)["Role"]["Arn"]
+    trust = policy({"Effect": "Allow", "Principal": {"AWS": hop}, "Action": "sts:AssumeRole"})
+    top = {"RoleName": "top"}
+    iam.create_role(**top, AssumeRolePolicyDocument=trust)
+    everything = top | {"PolicyName": "all", "PolicyDocument": policy(allow("iam:*"))}
+    site.causes("reachable", "role top", lambda: iam.put_role_policy(**everything))
+    iam.put_role_policy(**everything)
+    iam.update_assume_role_policy(**top, PolicyDocument=trust)
+    new_user(site, "app")
+    assuming = {"PolicyName": "p", "PolicyDocument": policy(allow("sts:AssumeRole") | {"Resource": hop})}
+    site.causes("reachable", "user app can now", lambda: iam.put_user_policy(UserName="app", **assuming))
+
+    iam.put_role_permissions_boundary(**top, PermissionsBoundary=READ_ONLY)
+    trusting = site.causes("reachable", "trust", lambda: iam.update_assume_role_policy(**top, PolicyDocument=OWN_TRUST))
+    unbound = site.causes("reachable", "boundary", lambda: iam.delete_role_permissions_boundary(**top))
+    assert trusting["Name"] == unbound["Name"] == "administrator_added"
+
+
+def test_the_vault_port(site: Site) -> None:
+    vault, kms = vault_client(site), site.server.connect("kms")
+    transit, kv = vault.secrets.transit, vault.secrets.kv.v2
+    transit.create_key("orders")
+    ciphertext = transit.encrypt_data("orders", "YQ==")["data"]["ciphertext"]
+    transit.rotate_key("orders")
+
+    def decrypt() -> None:
+        transit.decrypt_data("orders", ciphertext)
+
+    site.causes("unusable", "from 1 to 2", lambda: transit.update_key_configuration("orders", 2), decrypt)
+    key = kms.describe_key(KeyId="alias/orders")["KeyMetadata"]["Arn"]
+    tags = [{"TagKey": "strongroom:transit-min-decryption-version", "TagValue": "2"}]
+    site.causes("unusable", "from 1 to 2", lambda: kms.tag_resource(KeyId=key, Tags=tags), decrypt)
+    transit.update_key_configuration("orders", deletion_allowed=True)
+    site.causes("destroyed", "alias/orders", lambda: transit.delete_key("orders"), decrypt)
+
+    for _ in range(4):
+        kv.create_or_update_secret("db", {"password": VALUE})
+
+    def read() -> None:
+        kv.read_secret_version("db", raise_on_deleted_version=True)
+
+    site.causes("unusable", "Versions 1,2 of", lambda: kv.delete_secret_versions("db", [1, 2]))
+    site.causes("unusable", "-versions=4", lambda: kv.delete_latest_version_of_secret("db"))
+    kv.undelete_secret_versions("db", [4])
+    site.causes("destroyed", "Versions 1 of", lambda: kv.destroy_secret_versions("db", [1]))
+    site.undo(site.causes("destroyed", "its latest 2 versions", lambda: kv.update_metadata("db", max_versions=2)))
+    assert kv.read_secret_metadata("db")["data"]["max_versions"] == 0
+    site.causes("destroyed", "recovery window", lambda: kv.delete_metadata_and_all_versions("db"), read)
+
+
+def test_secrets_and_parameters(site: Site) -> None:
+    secrets, ssm = site.server.connect("secretsmanager"), site.server.connect("ssm")
+    secrets.create_secret(Name="prod/db", SecretString=VALUE)
+    name = {"SecretId": "prod/db"}
+
+    def read() -> None:
+        secrets.get_secret_value(**name)
+
+    site.causes("destroyed", "prod/db can no longer", lambda: secrets.delete_secret(**name), read)
+    locking = policy(deny("secretsmanager:GetSecretValue"))
+    site.causes("unusable", "prod/db", lambda: secrets.put_resource_policy(**name, ResourcePolicy=locking), read)
+    for principal, text in (({"AWS": OTHER}, OTHER), ("*", "everybody")):
+        opening = policy(allow("secretsmanager:GetSecretValue", Principal=principal))
+        secrets.put_resource_policy(**name, ResourcePolicy=opening)
+        site.undo(site.causes("reachable", text, lambda: None))
+        assert "ResourcePolicy" not in secrets.get_resource_policy(**name)
+    secrets.replicate_secret_to_regions(**name, AddReplicaRegions=[{"Region": "eu-west-1"}])
+    replicas = {"RemoveReplicaRegions": ["eu-west-1"]}
+    site.causes("destroyed", "eu-west-1", lambda: secrets.remove_regions_from_replication(**name, **replicas))
+    forced = name | {"ForceDeleteWithoutRecovery": True}
+    assert "Undo" not in site.causes("destroyed", "without a recovery window", lambda: secrets.delete_secret(**forced))
+    secrets.delete_secret(**forced)
+
+    for path in ("/a", "/b", "/c"):
+        ssm.put_parameter(Name=path, Value=VALUE, Type="SecureString")
+    label = {"Name": "/a", "ParameterVersion": 1, "Labels": ["live"]}
+    ssm.label_parameter_version(**label)
+    site.causes(
+        "unusable", "live", lambda: ssm.unlabel_parameter_version(**label), lambda: ssm.get_parameter(Name="/a:live")
+    )
+    site.causes("destroyed", "/a was deleted", lambda: ssm.delete_parameter(Name="/a"))
+    ssm.delete_parameters(Names=["/a"])
+    site.causes("destroyed", "/b, /c were deleted", lambda: ssm.delete_parameters(Names=["/a", "/b", "/c"]))
+
+
+def test_identities(site: Site) -> None:
+    iam = site.server.connect("iam")
+    bob = site.server.connect("iam", new_user(site, "bob", "kms:*"))
+
+    def administers(caller: Client) -> bool:
+        try:
+            caller.attach_user_policy(UserName="bob", PolicyArn=READ_ONLY)
+        except caller.exceptions.ClientError:
+            return False
+        return True
+
+    def promotes(text: str, change: harms.Call) -> None:
+        assert not administers(bob)
+        message = site.causes("reachable", text, change)
+        assert administers(bob)
+        site.undo(message)
+        assert not administers(bob)
+
+    user = {"UserName": "bob"}
+    promotes("user bob can now", lambda: iam.attach_user_policy(**user, PolicyArn=ADMINISTRATOR))
+    iam.put_user_permissions_boundary(**user, PermissionsBoundary=READ_ONLY)
+    site.causes("reachable", "user bob can now", lambda: iam.attach_user_policy(**user, PolicyArn=ADMINISTRATOR))
+    iam.create_login_profile(**user, Password=PASSWORD + "A1!")
+    promotes("boundary of the user bob was removed", lambda: iam.delete_user_permissions_boundary(**user))
+    fence = policy({"Effect": "Deny", "Action": "iam:*", "Resource": "*"})
+    iam.put_user_policy(**user, PolicyName="fence", PolicyDocument=fence)
+    site.causes(
+        "reachable", "replaced", lambda: iam.put_user_permissions_boundary(**user, PermissionsBoundary=ADMINISTRATOR)
+    )
+    promotes("user bob can now", lambda: iam.delete_user_policy(**user, PolicyName="fence"))
+
+    padded = {"PolicyName": "padded", "PolicyDocument": policy(allow("*")).replace("{", "{" + " " * 110_000, 1)}
+    site.causes("reachable", "could not be checked", lambda: iam.put_user_policy(**user, **padded))
+
+    # Carol administers only through a role.
+    first = new_user(site, "carol")
+    role = iam.create_role(RoleName="admin", AssumeRolePolicyDocument=OWN_TRUST)["Role"]["Arn"]
+    site.causes("reachable", "role admin", lambda: iam.attach_role_policy(RoleName="admin", PolicyArn=ADMINISTRATOR))
+    assuming = {
+        "UserName": "carol",
+        "PolicyName": "p",
+        "PolicyDocument": policy(allow("sts:AssumeRole") | {"Resource": role}),
+    }
+    site.causes("reachable", "user carol can now", lambda: iam.put_user_policy(**assuming))
+    site.undo(site.causes("reachable", "carol, who administers", lambda: iam.create_access_key(UserName="carol")))
+    [second] = (
+        key for key in iam.list_access_keys(UserName="carol")["AccessKeyMetadata"] if key["Status"] == "Inactive"
+    )
+    assert second["AccessKeyId"] != first["AccessKeyId"]
+    again = {"UserName": "carol", "AccessKeyId": second["AccessKeyId"], "Status": "Active"}
+    site.causes("reachable", "active again", lambda: iam.update_access_key(**again))
+
+
+def test_identity_providers_and_guardrails(site: Site) -> None:
+    iam = site.server.connect("iam")
+    provider = {"OpenIDConnectProviderArn": f"arn:aws:iam::{ACCOUNT}:oidc-provider/localhost"}
+    settings = {"Url": "https://localhost", "ClientIDList": ["a"], "ThumbprintList": ["0" * 40]}
+    created = site.causes("reachable", "was added", lambda: iam.create_open_id_connect_provider(**settings))
+    audience = provider | {"ClientID": "b"}
+    site.causes("reachable", "for b", lambda: iam.add_client_id_to_open_id_connect_provider(**audience))
+    site.causes("unusable", "for b", lambda: iam.remove_client_id_from_open_id_connect_provider(**audience))
+    site.causes("unusable", "was deleted", lambda: site.undo(created))
+
+    guardrail, account = ["account", "guardrail"], ["--account", ACCOUNT]
+    (site.server.folder / "guardrail.json").write_text(policy(allow("*")))
+    site.causes("unusable", "guardrail", lambda: site.server.command(*guardrail, "set", *account, "guardrail.json"))
+    site.causes("reachable", "guardrail", lambda: site.server.command(*guardrail, "remove", *account))
+
+
+def test_kmip_objects(site: Site) -> None:
+    socket = site.server.data / kmip_service.SOCKET
+    database = kmip_service.Client.enroll(site.server.connect("iam"), socket, "db")
+    site.causes("reachable", "user db can now", lambda: None)
+    site.causes("reachable", "new signing certificate", lambda: None)
+    key = database.create("master")
+
+    def call(operation: str, **members: object) -> Json:
+        result = database.call(operation, UniqueIdentifier=key, **members)
+        assert "__type" not in result, result
+        return result
+
+    def is_active() -> None:
+        assert json.loads(site.shell("strongroom kmip objects --json"))[0]["State"] == "Active"
+
+    def has_name() -> None:
+        assert json.loads(site.shell("strongroom kmip objects --json"))[0]["Names"] == ["master"]
+
+    site.causes("destroyed", "master", lambda: call("Destroy"), lambda: call("Get"))
+    site.causes("destroyed", "master", lambda: site.shell(f"strongroom kmip destroy db {key}"), lambda: call("Get"))
+    call("Activate")
+    site.causes("unusable", "revoked", lambda: call("Revoke", ReasonCode=1), is_active)
+    site.causes("unusable", "revoked", lambda: site.shell(f"strongroom kmip revoke db {key}"), is_active)
+    site.causes("unusable", "found as master", lambda: site.shell(f"strongroom kmip rename db {key} other"), has_name)
+    site.causes("unusable", "found as other", lambda: None)
+    false = base64.b64encode(bytes.fromhex("820081820681f4")).decode()
+    lock = {"Name": "Extractable", "Value": false}
+    site.causes("unusable", "locked by Extractable", lambda: call("AddAttribute", Attribute=lock), lambda: call("Get"))
+    site.causes("reachable", "no longer locked", lambda: None)
+
+
+def test_hsms(site: Site) -> None:
+    cluster = Cluster(site.server)
+    cluster.begin(("us-east-1a",))
+    site.causes("reachable", "user admin", lambda: None)
+    site.causes("reachable", "user alice", lambda: None)
+    eve = ["--username", "eve", "--role", "admin"]
+    site.causes(
+        "reachable", "eve", lambda: cluster.command("user", "create", *eve, "--password", PASSWORD, **cluster.admin)
+    )
+    reset = ["user", "change-password", *eve, "--password", PASSWORD + "!"]
+    site.causes("reachable", "new password", lambda: cluster.command(*reset, **cluster.admin))
+    site.causes("unusable", "eve", lambda: cluster.command("user", "delete", *eve, **cluster.admin))
+
+    alice = {"CLOUDHSM_ROLE": "crypto-user", "CLOUDHSM_PIN": f"alice:{PASSWORD}"}
+    generate = ["key", "generate-symmetric", "aes", "--key-length-bytes", "32", "--label"]
+    first, second = (cluster.command(*generate, label, **alice)["data"]["key"]["key-reference"] for label in "ab")
+    site.causes("destroyed", first, lambda: cluster.command("key", "delete", "--filter", "attr.label=a", **alice))
+    site.causes("destroyed", second, lambda: cluster.tool("--delete-object", "--type", "secrkey", "--label", "b"))
+    [hsm] = cluster.shown()["Hsms"]
+    site.causes("unusable", cluster.id, lambda: site.server.client.delete_hsm(ClusterId=cluster.id, HsmId=hsm["HsmId"]))
+
+
+def test_certificates(site: Site) -> None:
+    acm = site.server.connect("acm")
+    root = Authority.root(site.server.connect("acm-pca"))
+    disable = {"Status": "DISABLED"}
+    site.causes("unusable", root.arn, lambda: root.call("update_certificate_authority", **disable), root.issue)
+    certificate = root.issue()
+    site.causes("unusable", f"{certificate.serial_number:X}", lambda: root.revoke(certificate))
+    site.causes(
+        "reachable", "subordinate CA", lambda: root.issue(csr(), "SubordinateCACertificate_PathLen0", Validity=days(9))
+    )
+
+    key = new_key()
+    private = key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+    arn = acm.import_certificate(Certificate=pem(root.issue(csr(key=key))), PrivateKey=private)["CertificateArn"]
+    site.causes("destroyed", arn, lambda: acm.delete_certificate(CertificateArn=arn))
+    pending = Authority.pending(root.client, "Other")
+    site.causes("destroyed", pending.arn, lambda: pending.call("delete_certificate_authority"), pending.csr)
+
+
+def test_alarms_and_trails(tmp_path_factory: pytest.TempPathFactory) -> None:
+    with harms.stopped(tmp_path_factory.mktemp("h")) as site:
+        site.server.settings["delivery"] = {"folder": "trails"}
+        (site.server.folder / "trails").mkdir()
+        site.server.configure()
+        site.server.start()
+        cloudwatch, trails = site.server.connect("cloudwatch"), site.server.connect("cloudtrail")
+        alarm = alarms.alarm("denials", AlarmName="--it's denied")
+        names = {"AlarmNames": [alarm["AlarmName"]]}
+        cloudwatch.put_metric_alarm(**alarm)
+
+        def notifies() -> None:
+            assert cloudwatch.describe_alarms(**names)["MetricAlarms"][0]["ActionsEnabled"]
+
+        def logs() -> None:
+            assert trails.get_trail_status(Name="main")["IsLogging"]
+
+        site.causes("unusable", "denied", lambda: cloudwatch.disable_alarm_actions(**names), notifies)
+        site.causes("unusable", "denied", lambda: cloudwatch.put_metric_alarm(**alarm, ActionsEnabled=False), notifies)
+        site.causes("destroyed", "denied", lambda: cloudwatch.delete_alarms(**names))
+        trails.create_trail(Name="main", S3BucketName="logs")
+        trails.start_logging(Name="main")
+        site.causes("unusable", "main", lambda: trails.stop_logging(Name="main"), logs)
+        site.causes("unusable", "main", lambda: trails.update_trail(Name="main", S3BucketName="elsewhere"))
+        site.causes("destroyed", "main", lambda: trails.delete_trail(Name="main"))
+        site.check_silence()
+
+
+def test_buckets(site: Site, tmp_path: pathlib.Path) -> None:
+    with Deployment(tmp_path) as deployment:
+        store = deployment.store_options(deployment.dev("store"), ("test", "test"))
+        _, gateway = deployment.gateway(*store, *deployment.tls_options(), data=str(site.server.data))
+        root, ca = site.server.nodes.root, deployment.folder / "s3.pem"
+        s3 = client(gateway, (root["AccessKeyId"], root["SecretAccessKey"]), ca)
+        site.variables = {"AWS_ENDPOINT_URL_S3": gateway, "AWS_CA_BUNDLE": str(ca)}
+        bucket, objects = {"Bucket": "files"}, {"Resource": "arn:aws:s3:::files/*"}
+        s3.create_bucket(**bucket)
+
+        def write() -> None:
+            s3.put_object(**bucket, Key="a", Body=b"a")
+
+        def restrict(is_restricted: bool) -> None:
+            block = {"RestrictPublicBuckets": is_restricted}
+            s3.put_public_access_block(**bucket, PublicAccessBlockConfiguration=block)
+
+        locking = policy(deny("s3:PutObject", **objects))
+        site.causes("unusable", "s3:PutObject", lambda: s3.put_bucket_policy(**bucket, Policy=locking), write)
+        restrict(True)
+        public = policy(allow("s3:GetObject", Principal="*") | objects)
+        site.causes("reachable", "everybody", lambda: s3.put_bucket_policy(**bucket, Policy=public))
+        restrict(True)
+        site.causes("reachable", "no longer blocked", lambda: restrict(False))
+        restrict(True)
+        site.causes("reachable", "no longer blocked", lambda: s3.delete_public_access_block(**bucket))
+        s3.delete_object(**bucket, Key="a")
+        site.causes("destroyed", "files", lambda: s3.delete_bucket(**bucket))
+
+
+def test_an_ordinary_day_sends_one_summary(
+    tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder = tmp_path_factory.mktemp("h")
+    clock = MovedClock(folder)
+    with harms.stopped(folder, 'scope = "server"\nevents = ["default"]') as site:
+        server, webhook = site.server, site.webhook
+        robot = f"arn:aws:iam::{ACCOUNT}:role/deploy"
+        server.nodes.more_configuration += table(webhook, "quiet", f'events = ["default"]\nautomation = ["{robot}"]')
+        server.program = clock.program
+        server.configure()
+        server.start()
+        alice, iam = new_user(site, "alice"), server.connect("iam")
+        iam.create_role(RoleName="deploy", AssumeRolePolicyDocument=OWN_TRUST)
+        work = policy(allow("kms:*"), allow("secretsmanager:*"), allow("ssm:*"))
+        iam.put_role_policy(RoleName="deploy", PolicyName="work", PolicyDocument=work)
+        iam.attach_user_policy(UserName="alice", PolicyArn=ADMINISTRATOR)
+        for path in ("operators", "quiet"):
+            wait_for(webhook, path, Name="administrator_added")
+            wait_for(webhook, path, Name="root_used")
+        before = len(webhook.posts)
+
+        site.variables = {"AWS_ACCESS_KEY_ID": alice["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": alice["SecretAccessKey"]}
+        site.shell(
+            f"""strongroom user add dave; strongroom key create --alias orders
+            for value in a b; do printf '{VALUE}' | strongroom secret put prod/db; done
+            strongroom allow dave --secret prod/db --key orders; strongroom allow alice --secret prod/db
+            strongroom revoke dave --key orders"""
+        )
+        session = server.connect("sts", alice).assume_role(RoleArn=robot, RoleSessionName="ci")["Credentials"]
+        kms, secrets, ssm = (server.connect(name, session) for name in ("kms", "secretsmanager", "ssm"))
+        key = kms.describe_key(KeyId="alias/orders")["KeyMetadata"]["Arn"]
+        for version in range(1, 16):
+            secrets.get_secret_value(SecretId="prod/db")
+            ssm.put_parameter(Name="/release", Value=VALUE, Type="String", Overwrite=True)
+            ssm.label_parameter_version(Name="/release", ParameterVersion=version, Labels=["live"])
+            grant = kms.create_grant(KeyId=key, GranteePrincipal=robot, Operations=["Decrypt"])["GrantId"]
+            kms.revoke_grant(KeyId=key, GrantId=grant)
+        # The harm that an automation does is no routine.
+        ssm.delete_parameter(Name="/release")
+        eventually(lambda: len(webhook.posts) >= before + 2)
+        server.stop()
+        clock.set_ahead(DAY_SECONDS + 60)
+        clock.sign_requests(monkeypatch)
+        server.start()
+
+        full, quiet = (wait_for(webhook, path, Name="routine") for path in ("operators", "quiet"))
+        assert sorted(post.message["Name"] for post in webhook.posts[before:]) == ["destroyed"] * 2 + ["routine"] * 2
+        assert full["Count"] == quiet["Count"] + 45 and VALUE not in json.dumps(full)
+        assert {"dave", "prod/db", "orders"} <= set(quiet["Names"]) and "AllowAccess" in quiet["Operations"]
+        assert set(full["Operations"]) - set(quiet["Operations"]) == {
+            "CreateGrant",
+            "RevokeGrant",
+            "LabelParameterVersion",
+        }
+        assert "strongroom:AllowAccess" in server.command(*full["Search"].split()[1:])
+        assert len(accepted(webhook, Name="routine")) == 1

@@ -1,0 +1,261 @@
+"""Real ntfy, Alertmanager and an SMTP server (aiosmtpd) on loopback show readable messages."""
+
+import contextlib
+import dataclasses
+import email
+import email.policy
+import json
+import os
+import pathlib
+import ssl
+import subprocess
+import tomllib
+from collections.abc import Iterator
+from email.message import EmailMessage
+from typing import Any
+
+import alarms
+import harms
+import pytest
+import requests
+from aiosmtpd.controller import Controller
+from aiosmtpd.smtp import AuthResult, Envelope, LoginPassword
+from alarms import topic
+from deployment import eventually
+from etcd import Authority
+from harms import VALUE
+from new_server import SHARES, NewServer
+from nodes import ACCOUNT, Node
+from pages import block, free_ports, is_free
+
+PASSWORD = "the mail password"
+ADDRESSES = "from=kms@example.com&to=ops+kms@example.com"
+NAME = 'a "b" <!channel> é =?utf-8?q?x=0D=0ABcc:_eve?='
+REASON = "one\r\nBcc: eve@example.com\r\n.\r\nQUIT\r\ntwo"
+
+
+@dataclasses.dataclass
+class Mailbox:
+    port: int
+    # The replies to RCPT and DATA.
+    recipient_reply: str = "250 OK"
+    data_reply: str = "250 OK"
+    attempts: int = 0
+    envelopes: list[Envelope] = dataclasses.field(default_factory=list)
+
+    async def handle_RCPT(self, _server: object, _session: object, envelope: Envelope, address: str, _: object) -> str:
+        self.attempts += 1
+        envelope.rcpt_tos.append(address)
+        return self.recipient_reply
+
+    async def handle_DATA(self, _server: object, _session: object, envelope: Envelope) -> str:
+        if self.data_reply.startswith("2"):
+            self.envelopes.append(envelope)
+        return self.data_reply
+
+    def wait_for(self, subject: str) -> EmailMessage:
+        def found() -> list[Any]:
+            contents = (envelope.original_content or b"" for envelope in list(self.envelopes))
+            mails = (email.message_from_bytes(content, policy=email.policy.default) for content in contents)
+            return [mail for mail in mails if subject in mail["Subject"]]
+
+        eventually(found)
+        mail: EmailMessage = found()[0]
+        return mail
+
+
+@contextlib.contextmanager
+def mail_server(folder: pathlib.Path, tls: str = "") -> Iterator[Mailbox]:
+    """With `tls`, which is `starttls` or `implicit`, it demands a login and writes `ca.pem`."""
+    mailbox, options = Mailbox(free_ports(1)[0]), dict[str, Any]()
+    if tls:
+        Authority(folder).issue("mail")
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        context.load_cert_chain(folder / "mail.pem", folder / "mail.key")
+
+        def check(
+            _server: object, _session: object, _envelope: object, _mechanism: str, login: LoginPassword
+        ) -> AuthResult:
+            return AuthResult(
+                success=(login.login, login.password) == (b"kms@example.com", PASSWORD.encode()), handled=False
+            )
+
+        options = {"authenticator": check, "auth_required": True}
+        # aiosmtpd knows only of the TLS that it has started itself.
+        implicit = {"ssl_context": context, "auth_require_tls": False}
+        options |= implicit if tls == "implicit" else {"tls_context": context, "require_starttls": True}
+    controller = Controller(mailbox, "127.0.0.1", mailbox.port, server_hostname="localhost", **options)
+    controller.start()
+    try:
+        yield mailbox
+    finally:
+        controller.stop()
+
+
+@contextlib.contextmanager
+def program(port: int, folder: pathlib.Path, *command: str) -> Iterator[str]:
+    with (
+        (folder / "receiver.log").open("w") as log,
+        subprocess.Popen(command, cwd=folder, stdout=log, stderr=log) as process,
+    ):
+        try:
+            eventually(lambda: process.poll() is not None or not is_free(port))
+            assert process.poll() is None, (folder / "receiver.log").read_text()
+            yield f"http://127.0.0.1:{port}"
+        finally:
+            process.kill()
+
+
+@pytest.fixture
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    with harms.stopped(tmp_path_factory.mktemp("r")) as site:
+        (site.server.folder / "mail.password").write_text(f"{PASSWORD}\n")
+        yield site.server
+
+
+def subscribe(server: Node, url: str, settings: str = "") -> None:
+    table = f'[[webhook]]\ntopic = "{topic(ACCOUNT, "team")}"\nurl = "{url}"\n'
+    server.nodes.more_configuration = (
+        f'{table}scope = "server"\nconditions = true\nevents = ["destroyed"]\n{settings}\n'
+    )
+    server.configure()
+
+
+def delete_secret(server: Node, name: str = "prod/db") -> None:
+    secrets = server.connect("secretsmanager")
+    secrets.create_secret(Name=name, SecretString=VALUE)
+    secrets.delete_secret(SecretId=name)
+
+
+def raise_alarm(server: Node, state: str = "ALARM") -> None:
+    cloudwatch, actions = server.connect("cloudwatch"), [topic(ACCOUNT, "team")]
+    settings = {"AlarmName": NAME, "TreatMissingData": "ignore", "AlarmActions": actions, "OKActions": actions}
+    cloudwatch.put_metric_alarm(**alarms.alarm("denials", **settings))
+    cloudwatch.set_alarm_state(AlarmName=NAME, StateValue=state, StateReason=REASON)
+
+
+def check_deletion(text: str) -> None:
+    lines = text.splitlines()
+    assert lines[0].startswith("The secret prod/db can no longer be read") and VALUE not in text
+    assert f"By: arn:aws:iam::{ACCOUNT}:root" in lines and lines[-2].startswith("To undo: aws secretsmanager restore")
+
+
+@pytest.mark.skipif("NTFY" not in os.environ, reason="ntfy needs micromamba")
+def test_ntfy_shows_an_event_and_an_alarm(server: Node, tmp_path: pathlib.Path) -> None:
+    [port] = free_ports(1)
+    with program(port, tmp_path, os.environ["NTFY"], "serve", f"--listen-http=127.0.0.1:{port}") as url:
+        subscribe(server, f"{url}/kms", 'template = "ntfy"')
+        server.command("webhook", "test")
+        server.start()
+        delete_secret(server)
+        raise_alarm(server)
+
+        def shown(text: str) -> list[str]:
+            lines = requests.get(f"{url}/kms/json?poll=1", timeout=10).text.splitlines()
+            return [message for line in lines if text in (message := json.loads(line)["message"])]
+
+        eventually(lambda: shown("Test: ") and shown("prod/db") and shown(NAME))
+        check_deletion(*shown("prod/db"))
+
+
+def test_alertmanager_shows_alerts_and_resolves_them(server: Node, tmp_path: pathlib.Path) -> None:
+    [port] = free_ports(1)
+    (tmp_path / "alertmanager.yml").write_text("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
+    options = ["--config.file=alertmanager.yml", "--storage.path=.", "--cluster.listen-address="]
+    with program(port, tmp_path, "prometheus-alertmanager", *options, f"--web.listen-address=127.0.0.1:{port}") as url:
+
+        def alerts() -> dict[str, Any]:
+            listed = requests.get(f"{url}/api/v2/alerts", timeout=10).json()
+            return {alert["labels"]["alertname"]: alert["annotations"] for alert in listed}
+
+        subscribe(server, f"{url}/api/v2/alerts", 'format = "raw"')
+        assert 'Set template = "alertmanager"' in server.command("webhook", "test", status=1)
+        server.settings["seal"] = {}
+        subscribe(server, f"{url}/api/v2/alerts", 'template = "alertmanager"')
+        server.spawn()
+        eventually(lambda: "strongroom unseal" in alerts().get("sealed", {}).get("description", ""))
+        server.command("unseal", "--secret-file", "../secret")
+        server.wait_until_ready()
+        delete_secret(server)
+        raise_alarm(server)
+        eventually(lambda: {"destroyed", NAME} <= alerts().keys())
+        check_deletion(alerts()["destroyed"]["description"])
+        raise_alarm(server, "OK")
+        eventually(lambda: alerts().keys() == {"destroyed"})
+
+
+@pytest.mark.filterwarnings("ignore:Requiring AUTH while not requiring TLS")
+@pytest.mark.parametrize(("scheme", "tls"), [("smtp", "starttls"), ("smtps", "implicit")])
+def test_mail_needs_trusted_tls_and_the_password(server: Node, scheme: str, tls: str) -> None:
+    with mail_server(server.folder, tls) as mailbox:
+        url = f"{scheme}://127.0.0.1:{mailbox.port}?{ADDRESSES}&user=kms%40example.com"
+        subscribe(server, url, 'ca = "ca.pem"\ntoken_file = "mail.password"')
+        server.command("webhook", "test")
+        assert "Server: " in mailbox.wait_for("Test: ").get_content()
+
+        (server.folder / "mail.password").write_text("s3cret")
+        printed = server.command("webhook", "test", status=1)
+        assert "SMTP code 535" in printed and "token_file" in printed and "s3cret" not in printed
+        Authority(server.folder)
+        assert "no trusted TLS" in server.command("webhook", "test", status=1)
+        assert mailbox.attempts == 1
+
+
+def test_mail_never_falls_back_to_plain_text(server: Node) -> None:
+    Authority(server.folder)
+    with mail_server(server.folder) as mailbox:
+        subscribe(server, f"smtp://127.0.0.1:{mailbox.port}?{ADDRESSES}", 'ca = "ca.pem"')
+        assert "does not offer STARTTLS" in server.command("webhook", "test", status=1)
+        assert mailbox.attempts == 0
+
+
+def test_names_stay_text_in_mail_and_a_refused_mail_waits(server: Node) -> None:
+    with mail_server(server.folder) as mailbox:
+        subscribe(server, f"smtp://127.0.0.1:{mailbox.port}?{ADDRESSES}")
+        server.start()
+        raise_alarm(server)
+        mail = mailbox.wait_for("ALARM")
+        assert NAME in mail["Subject"].replace("\u200b", "") and NAME in mail.get_content()
+        assert "two" in mail.get_content() and mail.get_content_type() == "text/plain"
+        assert (mail["From"], mail["To"], mail["Bcc"]) == ("Strongroom <kms@example.com>", "ops+kms@example.com", None)
+        assert [envelope.rcpt_tos for envelope in mailbox.envelopes] == [["ops+kms@example.com"]]
+
+        mailbox.recipient_reply = "451 greylisted"
+        delete_secret(server)
+        eventually(lambda: mailbox.attempts == 2)
+        mailbox.recipient_reply = "250 OK"
+        check_deletion(mailbox.wait_for("prod/db").get_content())
+        assert mailbox.attempts == 3
+
+        mailbox.data_reply = "554 spam"
+        delete_secret(server, "rejected")
+        server.reports("webhook_delivery_failing", "SMTP code 554")
+
+
+def test_a_bad_mail_setting_is_refused(server: Node) -> None:
+    url = f"smtp://127.0.0.1:1?{ADDRESSES}"
+    for address, settings, error in [
+        ("smtp://127.0.0.1:1?to=ops@example.com", "", "from=ADDRESS"),
+        (f"smtp://kms:s3cret@127.0.0.1:1?{ADDRESSES}", "", "password in token_file"),
+        (f"{url}&user=kms", "", "needs both"),
+        (url, 'token_file = "mail.password"', "needs both"),
+        (url, 'format = "slack"', "set template"),
+        (f"{url}&user=kms", 'token_file = "mail.password"\ntemplate = "{{token}}"', "contains a token"),
+        (url, 'automation = ["deploy"]', "ARN of its user or role"),
+    ]:
+        subscribe(server, address, settings)
+        printed = server.command("config", "check", status=1)
+        assert error in printed and "s3cret" not in printed, printed
+
+
+def test_setup_and_the_guide_configure_mail(server: Node, tmp_path: pathlib.Path) -> None:
+    with mail_server(tmp_path) as mailbox, NewServer() as new:
+        new.setup(*SHARES, "--webhook", f"smtp://127.0.0.1:{mailbox.port}?{ADDRESSES}")
+        new.operate("webhook", "test")
+        mailbox.wait_for("Test: ")
+    with mail_server(server.folder, "starttls") as mailbox:
+        settings = tomllib.loads(block("docs/operations/notifications.md", "smtp://", "toml"))
+        url = settings["url"].replace("mail.example.com", f"127.0.0.1:{mailbox.port}")
+        subscribe(server, url, f'ca = "ca.pem"\ntoken_file = "{settings["token_file"]}"')
+        server.command("webhook", "test")
+        mailbox.wait_for("Test: ")

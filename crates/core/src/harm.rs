@@ -1,0 +1,130 @@
+//! The harm that an operation can do, as its row of a [`table!`](crate::table) declares it. Webhooks
+//! receive these as events (docs/design/notifications.md).
+//!
+//! INVARIANT: a description comes from an audit record, a name or a policy, none of which holds a
+//! secret value or token.
+
+pub mod exposure;
+pub mod reach;
+mod subject;
+
+pub use subject::{Description, Subject, inline_policy, quote};
+
+/// The kind of the changes that only the daily summary lists.
+pub const ROUTINE: &str = "routine";
+
+/// A usual way to give access within the account.
+pub const ROUTINE_REACH: Declaration = Declaration::routine(Harm::Reachable, any_change);
+/// A usual way to end somebody's access.
+pub const ROUTINE_LOSS: Declaration = Declaration::routine(Harm::Unusable, any_change);
+/// The deletion of something that holds no key or value.
+pub const ROUTINE_DELETION: Declaration = Declaration::routine(Harm::Destroyed, any_change);
+/// The read of a secret value. It has to be subscribed to by name.
+pub const VALUE_READ: Declaration = Declaration {
+    urgency: Urgency::OnRequest,
+    ..Declaration::without_harm("value_read", |_| {
+        Some(Description::new("A secret or parameter was read.", None))
+    })
+};
+
+/// The three kinds of harm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Harm {
+    /// Something is gone, or will be.
+    Destroyed,
+    /// Something still exists, but calls that worked now fail.
+    Unusable,
+    /// Somebody new can reach something, or administer the account.
+    Reachable,
+}
+
+/// When the default subscription reports an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    /// Within seconds.
+    Immediate,
+    /// In the daily summary.
+    Routine,
+    /// Never.
+    OnRequest,
+}
+
+/// One event that an operation can cause. Of an operation's declarations, a webhook receives the
+/// first that it subscribes to and that describes the call.
+#[derive(Clone, Copy)]
+pub struct Declaration {
+    /// The name of the event. It is public: configurations and receivers match it.
+    pub kind: &'static str,
+    pub harm: Option<Harm>,
+    pub urgency: Urgency,
+    includes_failures: bool,
+    describe: Describe,
+}
+
+/// Returns `None` if the call has not done this harm.
+pub type Describe = fn(&Subject<'_>) -> Option<Description>;
+
+/// The declarations for audit records without a row, such as those of timers, by operation.
+pub type Events = &'static [(&'static str, &'static [Declaration])];
+
+impl Harm {
+    pub const ALL: [Self; 3] = [Self::Destroyed, Self::Unusable, Self::Reachable];
+
+    /// Returns its name in subscriptions and messages.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Destroyed => "destroyed",
+            Self::Unusable => "unusable",
+            Self::Reachable => "reachable",
+        }
+    }
+}
+
+impl Declaration {
+    /// Declares an event that is sent at once, under the name of its harm.
+    pub const fn new(harm: Harm, describe: Describe) -> Self {
+        Self::named(harm.name(), harm, describe)
+    }
+
+    /// As [`Self::new`], under a name of its own.
+    pub const fn named(kind: &'static str, harm: Harm, describe: Describe) -> Self {
+        Self {
+            harm: Some(harm),
+            ..Self::without_harm(kind, describe)
+        }
+    }
+
+    /// Declares an event that is worth a message, although it does none of the three harms.
+    pub const fn without_harm(kind: &'static str, describe: Describe) -> Self {
+        Self {
+            kind,
+            harm: None,
+            urgency: Urgency::Immediate,
+            includes_failures: false,
+            describe,
+        }
+    }
+
+    /// Declares a change that belongs to an ordinary day.
+    pub const fn routine(harm: Harm, describe: Describe) -> Self {
+        Self {
+            urgency: Urgency::Routine,
+            ..Self::named(ROUTINE, harm, describe)
+        }
+    }
+
+    /// Lets it describe failed calls too.
+    pub const fn including_failures(mut self) -> Self {
+        self.includes_failures = true;
+        self
+    }
+
+    /// Returns `None` if `subject` is not this event.
+    pub fn describe(&self, subject: &Subject<'_>) -> Option<Description> {
+        (self.includes_failures || subject.is_success()).then(|| (self.describe)(subject))?
+    }
+}
+
+fn any_change(subject: &Subject<'_>) -> Option<Description> {
+    subject.is_change().then(|| Description::of_call(subject))
+}

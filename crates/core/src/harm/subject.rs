@@ -1,0 +1,206 @@
+//! The audit record that a declaration inspects, and the description that it returns.
+
+use std::slice;
+use std::sync::Arc;
+
+use strongroom_audit::{IdentityKind, Outcome, Record, Value};
+use strongroom_base::id::AccountId;
+use strongroom_policy::{ArnParts, Grammar, Policy};
+
+use crate::dependents::resolve_key;
+use crate::identity::show;
+use crate::kms::Kms;
+use crate::storage::key::Key;
+
+/// The longest policy in an undo. Receivers reject or cut long messages.
+const POLICY_BYTES_MAX: usize = 10 * 1024;
+
+pub struct Subject<'s> {
+    pub record: &'s Record,
+    /// The state before the change, if the record is about to be committed with it.
+    pub kms: Option<&'s Kms>,
+}
+
+/// The part of a notification that depends on the kind of event.
+pub struct Description {
+    pub sentence: String,
+    /// A command that runs as it is printed.
+    pub undo: Option<String>,
+    pub next_step: Option<String>,
+    /// The names of its resources, if the audit record does not list them as such.
+    pub names: Vec<String>,
+}
+
+impl Subject<'_> {
+    pub fn operation(&self) -> &str {
+        &self.record.operation
+    }
+
+    pub fn is_success(&self) -> bool {
+        self.record.outcome == Outcome::Success
+    }
+
+    /// Returns false for a call that succeeded without committing anything.
+    pub fn is_change(&self) -> bool {
+        self.kms.is_some() || self.record.identity.kind == IdentityKind::Internal
+    }
+
+    /// Returns a parameter of any type.
+    pub fn value(&self, name: &str) -> Option<&Value> {
+        self.record.parameters.as_ref()?.get(name)
+    }
+
+    /// Returns what the operation has noted with `Call::note_additional`.
+    pub fn noted(&self, name: &str) -> Option<&Value> {
+        self.record.additional.as_ref()?.get(name)
+    }
+
+    /// Returns the items of a list, or none.
+    pub fn items(list: Option<&Value>) -> &[Value] {
+        match list {
+            Some(Value::List(items)) => items,
+            _ => &[],
+        }
+    }
+
+    /// Returns the texts in a list.
+    pub fn texts(list: Option<&Value>) -> Vec<&str> {
+        let items = Self::items(list).iter();
+        items.filter_map(Value::as_text).collect()
+    }
+
+    /// Returns the account in the ARN of the first resource, or else the caller's.
+    pub fn owner(&self) -> AccountId {
+        let arn = ArnParts::parse(self.arn()).ok();
+        arn.and_then(|arn| arn.account.parse().ok())
+            .unwrap_or(self.record.account)
+    }
+
+    /// Returns the first resource, a key, as it was before the change.
+    pub fn former_key(&self) -> Option<Arc<Key>> {
+        let record = self.record;
+        resolve_key(self.kms?, record.account, &record.region, self.arn()).ok()?
+    }
+
+    pub fn parameter(&self, name: &str) -> Option<&str> {
+        text(self.record.parameters.as_ref(), name)
+    }
+
+    pub fn response(&self, name: &str) -> Option<&str> {
+        text(self.record.response.as_ref(), name)
+    }
+
+    pub fn detail(&self, name: &str) -> Option<&str> {
+        text(self.record.details.as_ref(), name)
+    }
+
+    /// Returns the ARN of the first resource, or "".
+    pub fn arn(&self) -> &str {
+        self.record
+            .resources
+            .first()
+            .map_or("", |resource| &resource.arn)
+    }
+
+    /// Returns a stored resource or trust policy for an undo, with ARNs in place of unique IDs.
+    pub fn shown_policy(&self, stored: &str, grammar: Grammar) -> Option<String> {
+        let policy = Policy::parse_kept(stored, grammar).ok()?;
+        let shown = show(&self.kms?.records, &policy, self.record.region.partition()).ok()?;
+        inline_policy(&shown.to_pretty())
+    }
+
+    /// Returns a command of the AWS CLI for the Region of the call. `words` must be a constant.
+    pub fn aws(&self, words: &str, options: &[(&str, &str)]) -> String {
+        let region = [("region", self.record.region.as_str())];
+        let options = options
+            .iter()
+            .chain(&region)
+            .map(|(name, value)| format!(" --{name}={}", quote(value)));
+        format!("aws {words}{}", String::from_iter(options))
+    }
+}
+
+impl Description {
+    pub fn new(sentence: impl Into<String>, undo: impl Into<Option<String>>) -> Self {
+        Self {
+            sentence: sentence.into(),
+            undo: undo.into(),
+            next_step: None,
+            names: Vec::new(),
+        }
+    }
+
+    /// Says only which operation was called.
+    pub fn of_call(subject: &Subject<'_>) -> Self {
+        Self::new(format!("{} was called.", subject.operation()), None)
+    }
+
+    /// For a change whose reversal needs input that only the reader has.
+    pub fn advising(sentence: String, next_step: String) -> Self {
+        Self {
+            next_step: Some(next_step),
+            ..Self::new(sentence, None)
+        }
+    }
+
+    /// Adds the sentence of another harm of the same change, whose way back takes precedence.
+    #[must_use]
+    pub fn and(self, other: Option<Self>) -> Self {
+        match other {
+            Some(other) => Self {
+                sentence: format!("{} {}", self.sentence, other.sentence),
+                ..other
+            },
+            None => self,
+        }
+    }
+
+    /// Adds names of its resources.
+    #[must_use]
+    pub fn naming<'n>(mut self, names: impl IntoIterator<Item = &'n str>) -> Self {
+        self.names.extend(names.into_iter().map(str::to_owned));
+        self
+    }
+}
+
+/// Returns a policy as one line, without the characters that templates alter. Returns `None` if it is
+/// too long, or cannot be stored again.
+pub fn inline_policy(document: &str) -> Option<String> {
+    let json: serde_json::Value = serde_json::from_str(document).ok()?;
+    if names_deleted_principal(&json) {
+        return None;
+    }
+    let line = json
+        .to_string()
+        .replace('<', r"\u003c")
+        .replace('`', r"\u0060");
+    (quote(&line).len() <= POLICY_BYTES_MAX).then_some(line)
+}
+
+/// A policy shows the unique ID of a user or role that no longer exists.
+fn names_deleted_principal(policy: &serde_json::Value) -> bool {
+    fn each(value: &serde_json::Value) -> &[serde_json::Value] {
+        value
+            .as_array()
+            .map_or(slice::from_ref(value), Vec::as_slice)
+    }
+    each(&policy["Statement"])
+        .iter()
+        .flat_map(|statement| [&statement["Principal"], &statement["NotPrincipal"]])
+        .flat_map(|principal| each(&principal["AWS"]))
+        .filter_map(serde_json::Value::as_str)
+        .any(|name| name.starts_with("AIDA") || name.starts_with("AROA"))
+}
+
+/// Makes a name that a caller chose one word of a shell command.
+pub fn quote(text: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:=@+,".contains(&byte);
+    match !text.is_empty() && text.bytes().all(is_plain) {
+        true => text.to_owned(),
+        false => format!("'{}'", text.replace('\'', r"'\''")),
+    }
+}
+
+fn text<'v>(object: Option<&'v Value>, name: &str) -> Option<&'v str> {
+    object?.get(name)?.as_text()
+}

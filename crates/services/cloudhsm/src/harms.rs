@@ -1,0 +1,134 @@
+//! The harm that operations on clusters, and commands inside an HSM, can do.
+
+use strongroom_audit::Outcome;
+use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
+use strongroom_core::harm::{
+    Declaration, Description, Events, ROUTINE_LOSS, ROUTINE_REACH, Subject, exposure, quote,
+};
+
+pub(crate) const BACKUP_DELETED: Declaration = Declaration::named(DELETED, Destroyed, |subject| {
+    // A backup that expires has no parameters, and is no event.
+    let id = subject.parameter("backupId")?;
+    Some(Description::new(
+        format!("The HSM backup {id} will be deleted."),
+        subject.aws("cloudhsmv2 restore-backup", &[("backup-id", id)]),
+    ))
+});
+pub(crate) const CLUSTER_DELETED: Declaration = Declaration::named(DELETED, Destroyed, |subject| {
+    let id = subject.parameter("clusterId")?;
+    Some(Description::new(
+        format!("The HSM cluster {id} was deleted."),
+        None,
+    ))
+});
+pub(crate) const HSM_DELETED: Declaration = Declaration::new(Unusable, |subject| {
+    let id = subject.parameter("clusterId")?;
+    Some(Description::advising(
+        format!("An HSM of the cluster {id} was deleted. Without any, its keys cannot be used."),
+        format!(
+            "run `aws cloudhsmv2 create-hsm --cluster-id={} --availability-zone ZONE`",
+            quote(id)
+        ),
+    ))
+});
+pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
+    let undo = subject.parameter("resourceArn").map(|arn| {
+        subject.aws(
+            "cloudhsmv2 delete-resource-policy",
+            &[("resource-arn", arn)],
+        )
+    });
+    Some(Description::new(exposure::by_policy(subject, None)?, undo))
+});
+
+/// Every command that an HSM audits. A test compares this list with the HSM's source.
+pub(crate) const EVENTS: Events = &[
+    ("CN_CERT_AUTH_STORE_CERT", &[ROUTINE_REACH]),
+    ("CN_CHANGE_PSWD", &[LOCKED_OUT, PASSWORD_SET]),
+    ("CN_CREATE_OBJECT", &[]),
+    ("CN_CREATE_USER", &[USER_ADDED]),
+    ("CN_DELETE_USER", &[USER_DELETED]),
+    ("CN_DERIVE_KEY", &[]),
+    ("CN_DESTROY_OBJECT", &[OBJECT_DESTROYED]),
+    ("CN_EXTRACT_MASKED_OBJECT_USER", &[ROUTINE_REACH]),
+    ("CN_GENERATE_KEY", &[]),
+    ("CN_GENERATE_KEY_PAIR", &[]),
+    ("CN_INIT_TOKEN", &[ZEROIZED]),
+    ("CN_INSERT_MASKED_OBJECT_USER", &[USER_ADDED]),
+    ("CN_LOGIN", &[LOCKED_OUT]),
+    ("CN_MODIFY_OBJECT", &[ROUTINE_LOSS]),
+    ("CN_REGISTER_PUB_KEY", &[ROUTINE_REACH]),
+    ("CN_SET_M_VALUE", &[QUORUM_CHANGED]),
+    ("CN_SHARE_OBJECT", &[ROUTINE_REACH]),
+    ("CN_TICKET_LOGIN", &[]),
+    ("CN_UNLOCK_USER", &[ROUTINE_REACH]),
+    ("CN_UNWRAP_KEY", &[]),
+    ("CN_WRAP_KEY", &[]),
+    ("CN_ZEROIZE", &[ZEROIZED]),
+];
+
+const DELETED: &str = "hsm_deleted";
+const LOCKOUT: &str = "hsm_lockout";
+
+const ZEROIZED: Declaration = Declaration::named(LOCKOUT, Destroyed, |_| {
+    Some(Description::new("An HSM was zeroized.", None))
+});
+const OBJECT_DESTROYED: Declaration = Declaration::new(Destroyed, |subject| {
+    // The service never sees the label of an object.
+    let handle: u64 = subject.detail("object")?.parse().ok()?;
+    let (reference, cluster) = (format!("{handle:#018x}"), cluster(subject));
+    let description = Description::advising(
+        format!("The key or object {reference} of the HSM cluster {cluster} was deleted."),
+        "create a cluster from an earlier backup, and replicate the key from it".to_owned(),
+    );
+    Some(description.naming([reference.as_str()]))
+});
+const LOCKED_OUT: Declaration = Declaration::named(LOCKOUT, Unusable, lockout).including_failures();
+const USER_DELETED: Declaration =
+    Declaration::new(Unusable, |subject| of_user(subject, "was deleted"));
+// The audit record has no role, so every new user is reported.
+const USER_ADDED: Declaration = Declaration::new(Reachable, |subject| {
+    let added = of_user(subject, "was added, possibly as an admin")?;
+    Some(Description {
+        next_step: Some("check its role with `strongroom cloudhsm user list`".to_owned()),
+        ..added
+    })
+});
+const PASSWORD_SET: Declaration = Declaration::new(Reachable, |subject| {
+    of_user(subject, "was given a new password by an admin")
+});
+const QUORUM_CHANGED: Declaration = Declaration::new(Reachable, |subject| {
+    let sentence = format!(
+        "A quorum of the HSM cluster {} was changed.",
+        cluster(subject)
+    );
+    Some(Description::new(sentence, None))
+});
+
+fn lockout(subject: &Subject<'_>) -> Option<Description> {
+    // Only the failure that locks a user has a subject.
+    let is_wrong = matches!(&subject.record.outcome, Outcome::Exception { code, .. } if code == "PinIncorrect");
+    let user = subject.detail("subject").filter(|_| is_wrong)?;
+    let description = Description::advising(
+        format!("Failed logins have locked the HSM user {user}."),
+        format!(
+            "as an admin of the HSM, run `strongroom cloudhsm user unlock --username={} --role ROLE`",
+            quote(user)
+        ),
+    );
+    Some(description.naming([user]))
+}
+
+/// Returns `None` if the command concerned no other user.
+fn of_user(subject: &Subject<'_>, event: &str) -> Option<Description> {
+    let user = subject.detail("subject")?;
+    let sentence = format!(
+        "The user {user} of the HSM cluster {} {event}.",
+        cluster(subject)
+    );
+    Some(Description::new(sentence, None).naming([user]))
+}
+
+fn cluster<'s>(subject: &'s Subject<'_>) -> &'s str {
+    subject.detail("clusterId").unwrap_or_default()
+}

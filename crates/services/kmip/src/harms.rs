@@ -1,0 +1,112 @@
+//! The harm that operations on objects can do, and the commands that undo it. Attribute values are
+//! not audited, so each change notes what its object has lost.
+
+use strongroom_audit::Value;
+use strongroom_base::UnixMillis;
+use strongroom_core::call::Call;
+use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
+use strongroom_core::harm::{Declaration, Description, Subject, quote};
+
+use crate::protection::locks;
+use crate::records::{ObjectRecord, State};
+
+pub(crate) const DESTROYED: Declaration = Declaration::new(Destroyed, destruction);
+pub(crate) const REVOKED: Declaration = Declaration::new(Unusable, revocation);
+pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, new_locks);
+pub(crate) const RENAMED: Declaration = Declaration::new(Unusable, lost_names);
+pub(crate) const UNLOCKED: Declaration = Declaration::new(Reachable, removed_locks);
+
+const DEACTIVATED: &str = "deactivated";
+const NEW_LOCKS: &str = "newLocks";
+const LOST_NAMES: &str = "lostNames";
+
+/// Adds to the audit record of `call` what clients could do with `old`, and cannot with `new`.
+pub(crate) fn note_losses(
+    call: &Call<'_>,
+    old: &ObjectRecord,
+    new: &ObjectRecord,
+    now: UnixMillis,
+) {
+    if old.state_at(now) == State::Active && new.state_at(now) != State::Active {
+        call.note_additional(DEACTIVATED, Value::Bool(true));
+    }
+    let (old_locks, mut added) = (locks(old, now), locks(new, now));
+    added.retain(|name| !old_locks.contains(name));
+    let lost = Vec::from_iter(
+        old.names()
+            .filter(|name| new.names().all(|kept| kept != *name)),
+    );
+    for (member, texts) in [(NEW_LOCKS, added), (LOST_NAMES, lost)] {
+        if !texts.is_empty() {
+            call.note_additional(
+                member,
+                Value::List(texts.into_iter().map(Value::from).collect()),
+            );
+        }
+    }
+}
+
+fn destruction(subject: &Subject<'_>) -> Option<Description> {
+    let event = "was destroyed. It can be restored for 30 days";
+    describe(subject, event, Some(("restore", String::new())))
+}
+
+fn revocation(subject: &Subject<'_>) -> Option<Description> {
+    subject.noted(DEACTIVATED)?;
+    let undo = ("restore", " --activate".to_owned());
+    describe(subject, "was revoked, and no longer encrypts", Some(undo))
+}
+
+fn new_locks(subject: &Subject<'_>) -> Option<Description> {
+    let names = Subject::texts(Some(subject.noted(NEW_LOCKS)?));
+    let options = names
+        .iter()
+        .map(|name| format!(" --unlock={}", quote(name)));
+    let event = format!("is now locked by {}", names.join(", "));
+    describe(subject, &event, Some(("restore", options.collect())))
+}
+
+fn lost_names(subject: &Subject<'_>) -> Option<Description> {
+    let names = Subject::texts(Some(subject.noted(LOST_NAMES)?));
+    // The command replaces all names by one. The object has one more if it was renamed.
+    let is_renamed = subject.operation() != "DeleteAttribute";
+    let all = Subject::items(subject.noted("objectNames")).len();
+    let undo = match names.as_slice() {
+        [name] if all == 1 + usize::from(is_renamed) => {
+            Some(("rename", format!(" -- {}", quote(name))))
+        }
+        _ => None,
+    };
+    let event = format!("can no longer be found as {}", names.join(", "));
+    describe(subject, &event, undo)
+}
+
+fn removed_locks(subject: &Subject<'_>) -> Option<Description> {
+    let names = Subject::texts(subject.value("unlock"));
+    names.first()?;
+    let event = format!(
+        "is no longer locked by {}, so clients can fetch or use it",
+        names.join(", ")
+    );
+    describe(subject, &event, None)
+}
+
+/// `undo` has a command of `strongroom kmip`, and the arguments that follow the object.
+fn describe(
+    subject: &Subject<'_>,
+    event: &str,
+    undo: Option<(&str, String)>,
+) -> Option<Description> {
+    let (space, id) = subject.arn().split_once(":object/")?.1.split_once('/')?;
+    let names = Subject::texts(subject.noted("objectNames"));
+    let region = subject.record.region.as_str();
+    let undo = undo.map(|(command, rest)| {
+        format!(
+            "strongroom kmip {command} {} {id} --region={region}{rest}",
+            quote(space)
+        )
+    });
+    let name = names.first().copied().unwrap_or(id);
+    let sentence = format!("The KMIP object {name} in the space {space} {event}.");
+    Some(Description::new(sentence, undo).naming(names))
+}

@@ -1,0 +1,312 @@
+//! The harm that operations on keys can do, and the commands that undo it.
+
+use strongroom_audit::Value;
+use strongroom_aws::transit::MIN_DECRYPTION_VERSION_TAG;
+use strongroom_core::access::authorize::documents::key_policy_document;
+use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
+use strongroom_core::harm::{
+    Declaration, Description, Events, Subject, exposure, inline_policy, quote, reach,
+};
+use strongroom_core::storage::records::KeyState;
+use strongroom_core::storage::repository::AliasName;
+use strongroom_policy::{
+    CompiledPolicy, Effect, Grammar, Listed, Policy, Principal, ResourcePolicy, Statement,
+    matches_pattern,
+};
+
+use crate::transit::Settings;
+
+pub(crate) const DELETION_SCHEDULED: Declaration =
+    Declaration::named("key_deletion_scheduled", Destroyed, scheduled_deletion);
+pub(crate) const MATERIAL_DELETED: Declaration =
+    Declaration::named("key_material_deleted", Destroyed, deleted_material);
+pub(crate) const DISABLED: Declaration = Declaration::named("key_disabled", Unusable, disabled_key);
+pub(crate) const STORE_CHANGED: Declaration =
+    Declaration::named("key_store_changed", Unusable, changed_key_store);
+pub(crate) const ALIAS_CHANGED: Declaration = Declaration::new(Unusable, changed_alias);
+pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, retired_versions);
+pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, locking_policy);
+pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
+    let sentence = exposure::by_policy(subject, former_document(subject).as_deref())?;
+    Some(with_way_back(subject, sentence).and(locking_policy(subject)))
+});
+pub(crate) const CREATED_OPEN: Declaration =
+    Declaration::named(exposure::OPENED, Reachable, open_new_key);
+pub(crate) const GRANTED: Declaration = Declaration::named(exposure::OPENED, Reachable, open_grant);
+pub(crate) const ROTATION_DISABLED: Declaration =
+    Declaration::without_harm("key_rotation_disabled", disabled_rotation);
+
+/// The work of timers.
+pub(crate) const EVENTS: Events = &[
+    ("DeleteExpiredKeyMaterial", &[MATERIAL_DELETED]),
+    ("DeleteKey", &[MATERIAL_DELETED]),
+];
+
+/// The actions that applications need from a key.
+const USES: [&str; 8] = [
+    "kms:Decrypt",
+    "kms:Encrypt",
+    "kms:GenerateDataKey",
+    "kms:Sign",
+    "kms:Verify",
+    "kms:GenerateMac",
+    "kms:VerifyMac",
+    "kms:DeriveSharedSecret",
+];
+
+fn scheduled_deletion(subject: &Subject<'_>) -> Option<Description> {
+    let time = match subject.response("deletionDate") {
+        Some(date) => format!("on {date} UTC"),
+        None => "after its replicas".to_owned(),
+    };
+    let key = [("key-id", subject.arn())];
+    let mut undo = vec![subject.aws("kms cancel-key-deletion", &key)];
+    // A cancellation leaves the key disabled.
+    if subject
+        .former_key()
+        .is_some_and(|former| former.state() == KeyState::Enabled)
+    {
+        undo.push(subject.aws("kms enable-key", &key));
+    }
+    let sentence = format!(
+        "The key {} has stopped working, and will be deleted {time}.",
+        key_name(subject)
+    );
+    Some(Description::new(sentence, undo.join(" && ")))
+}
+
+fn disabled_key(subject: &Subject<'_>) -> Option<Description> {
+    // A call on a key that is already disabled commits nothing, and so has no former key.
+    let undo = subject
+        .former_key()
+        .map(|_| subject.aws("kms enable-key", &[("key-id", subject.arn())]));
+    Some(Description::new(
+        format!("The key {} was disabled.", key_name(subject)),
+        undo,
+    ))
+}
+
+fn deleted_material(subject: &Subject<'_>) -> Option<Description> {
+    let (key, arn) = (key_name(subject), quote(subject.arn()));
+    Some(match subject.operation() {
+        "DeleteKey" => Description::advising(
+            format!("The key {key} was deleted."),
+            format!(
+                "choose a backup, and run `strongroom backup recover {arn} --from BACKUP --reason REASON`"
+            ),
+        ),
+        _ => Description::advising(
+            format!("Imported material of the key {key} was deleted."),
+            format!("import the same material again with `strongroom key import FILE --key {arn}`"),
+        ),
+    })
+}
+
+fn disabled_rotation(subject: &Subject<'_>) -> Option<Description> {
+    Some(Description::new(
+        format!(
+            "Automatic rotation of the key {} was disabled.",
+            key_name(subject)
+        ),
+        None,
+    ))
+}
+
+fn changed_key_store(subject: &Subject<'_>) -> Option<Description> {
+    let id = subject.parameter("customKeyStoreId")?;
+    Some(match subject.operation() {
+        "DisconnectCustomKeyStore" => Description::new(
+            format!("The key store {id} was disconnected, and its keys have stopped working."),
+            subject.aws(
+                "kms connect-custom-key-store",
+                &[("custom-key-store-id", id)],
+            ),
+        ),
+        _ => Description::new(
+            format!("The settings of the key store {id} were changed."),
+            None,
+        ),
+    })
+}
+
+fn changed_alias(subject: &Subject<'_>) -> Option<Description> {
+    let (record, name) = (subject.record, subject.parameter("aliasName")?);
+    let alias = AliasName {
+        account: record.account,
+        region: record.region.clone(),
+        name: name.to_owned(),
+    };
+    let former = subject.kms?.records.alias(&alias).ok()??;
+    let suffix = format!(":key/{}", former.record.target.as_str());
+    let keys = record
+        .resources
+        .iter()
+        .map(|resource| resource.arn.as_str());
+    let (old, new): (Vec<_>, Vec<_>) = keys
+        .filter(|arn| arn.contains(":key/"))
+        .partition(|arn| arn.ends_with(&suffix));
+    let (sentence, command) = match subject.operation() {
+        "DeleteAlias" => (
+            format!("The alias {name} was deleted. Calls that use it fail."),
+            "kms create-alias",
+        ),
+        _ if new.is_empty() => return None,
+        _ => (
+            format!(
+                "The alias {name} now names another key, which cannot decrypt or verify earlier data."
+            ),
+            "kms update-alias",
+        ),
+    };
+    let undo = old
+        .first()
+        .map(|key| subject.aws(command, &[("alias-name", name), ("target-key-id", *key)]));
+    Some(Description::new(sentence, undo))
+}
+
+/// The Vault port and TagResource both set the minimum with a tag.
+fn retired_versions(subject: &Subject<'_>) -> Option<Description> {
+    let tag = Subject::items(subject.value("tags")).iter().rfind(|tag| {
+        tag.get("tagKey").and_then(Value::as_text) == Some(MIN_DECRYPTION_VERSION_TAG)
+    })?;
+    // As in `Settings`, a minimum that is no number allows no version.
+    let new: u32 = tag.get("tagValue")?.as_text()?.parse().unwrap_or(u32::MAX);
+    let former = Settings::of(&*subject.former_key()?).min_decryption_version;
+    (new > former).then(|| {
+        let tag = format!("TagKey={MIN_DECRYPTION_VERSION_TAG},TagValue={former}");
+        Description::new(
+            format!(
+                "The min_decryption_version of the key {} rose from {former} to {new}. Vault clients can no longer use data of earlier versions.",
+                key_name(subject)
+            ),
+            subject.aws("kms tag-resource", &[("key-id", subject.arn()), ("tags", &tag)]),
+        )
+    })
+}
+
+/// Finds a use that IAM policies can no longer allow, or that the last of its users has lost.
+fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
+    let (key, new) = (subject.former_key()?, exposure::new_policy(subject)?);
+    let former = Policy::parse_kept(&former_document(subject)?, Grammar::Key).ok()?;
+    let compiled = [&former, &new].map(CompiledPolicy::new);
+    let [before, after] = compiled.each_ref().map(ResourcePolicy::Sole);
+    let resource = (key.arn.as_str(), key.name.account);
+    let lost = match reach::lost_action(subject, resource, &USES, (before, after)) {
+        Some(action) => format!("lets IAM policies allow {action}"),
+        None => {
+            let is_lost =
+                |action: &&str| allows_anybody(&former, action) && !allows_anybody(&new, action);
+            format!("allows {} to anybody", USES.into_iter().find(is_lost)?)
+        }
+    };
+    let sentence = format!(
+        "The new policy of the key {} no longer {lost}.",
+        key_name(subject)
+    );
+    Some(with_way_back(subject, sentence))
+}
+
+/// Returns false if no statement allows `action`, or one denies it to everybody without conditions.
+fn allows_anybody(policy: &Policy, action: &str) -> bool {
+    let action = action.to_ascii_lowercase();
+    let is_among = |patterns: &[String]| {
+        patterns
+            .iter()
+            .any(|pattern| matches_pattern(&pattern.to_ascii_lowercase(), &action))
+    };
+    let mut statements = policy
+        .statements()
+        .iter()
+        .filter(|statement| match &statement.actions {
+            Some(Listed::These(patterns)) => is_among(patterns),
+            Some(Listed::AllBut(patterns)) => !is_among(patterns),
+            None => false,
+        });
+    let denies_all = |statement: &Statement| {
+        statement.effect == Effect::Deny
+            && statement.conditions.is_empty()
+            && matches!(&statement.principals, Some(Listed::These(all)) if all.contains(&Principal::Anyone))
+    };
+    statements
+        .clone()
+        .any(|statement| statement.effect == Effect::Allow)
+        && !statements.any(denies_all)
+}
+
+/// The undo restores the former policy. A caller who bypassed the lockout check may have left
+/// nobody who can run it.
+fn with_way_back(subject: &Subject<'_>, sentence: String) -> Description {
+    let former = former_document(subject).and_then(|document| inline_policy(&document));
+    let undo = former.map(|policy| {
+        subject.aws(
+            "kms put-key-policy",
+            &[("key-id", subject.arn()), ("policy", &policy)],
+        )
+    });
+    match subject.value("bypassPolicyLockoutSafetyCheck") == Some(&Value::Bool(true)) {
+        false => Description::new(sentence, undo),
+        true => {
+            let is_manageable = exposure::new_policy(subject)
+                .is_some_and(|new| allows_anybody(&new, "kms:PutKeyPolicy"));
+            let next_step = "if nobody may change the policy, an operator of the server must replace it; see `strongroom account recover-key --help`";
+            Description {
+                undo: undo.filter(|_| is_manageable),
+                ..Description::advising(sentence, next_step.to_owned())
+            }
+        }
+    }
+}
+
+fn former_document(subject: &Subject<'_>) -> Option<String> {
+    // The caller's account also receives the event, and may not see the owner's policy.
+    let key = subject
+        .former_key()
+        .filter(|key| key.name.account == subject.record.account)?;
+    key_policy_document(subject.kms?, &key).ok()
+}
+
+/// A new key has no former policy, so the undo disables it.
+fn open_new_key(subject: &Subject<'_>) -> Option<Description> {
+    subject.value("policy")?;
+    let sentence = exposure::by_policy(subject, None)?;
+    let undo = match subject.parameter("replicaRegion") {
+        None => Some(subject.aws("kms disable-key", &[("key-id", subject.arn())])),
+        Some(region) => {
+            let response = subject.record.response.as_ref();
+            let arn = response.and_then(|all| all.get("replicaKeyMetadata")?.get("arn")?.as_text());
+            arn.map(|arn| format!("aws kms disable-key --key-id={arn} --region={region}"))
+        }
+    };
+    Some(Description::new(sentence, undo))
+}
+
+fn open_grant(subject: &Subject<'_>) -> Option<Description> {
+    // A repeated request returns the existing grant, which an undo must not revoke.
+    subject.kms?;
+    let sentence = exposure::by_grant(subject, subject.parameter("granteePrincipal")?)?;
+    let undo = subject.response("grantId").map(|id| {
+        subject.aws(
+            "kms revoke-grant",
+            &[("key-id", subject.arn()), ("grant-id", id)],
+        )
+    });
+    Some(Description::new(sentence, undo))
+}
+
+/// Returns an alias of the key, or else its ID.
+fn key_name(subject: &Subject<'_>) -> String {
+    let arn = subject.arn();
+    // The ARN is in the notification too, so a failure costs only comfort.
+    let alias = subject.kms.and_then(|kms| {
+        let key = subject.former_key()?;
+        kms.records
+            .list_key_aliases(&key.name, None, 1)
+            .ok()?
+            .records
+            .pop()
+    });
+    alias.map_or_else(
+        || arn.rsplit('/').next().unwrap_or(arn).to_owned(),
+        |alias| alias.name,
+    )
+}

@@ -1,0 +1,81 @@
+//! The harm that operations on buckets can do, and the commands that undo it. Calls on objects are
+//! data events, which no webhook receives.
+
+use std::sync::Arc;
+
+use strongroom_audit::Value;
+use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
+use strongroom_core::harm::{Declaration, Description, Subject, exposure, reach};
+use strongroom_core::storage::buckets::Bucket;
+use strongroom_policy::{CompiledPolicy, Grammar, ResourcePolicy};
+
+pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, |subject| {
+    let name = subject.parameter("bucketName")?;
+    let sentence = format!("The empty bucket {name} was deleted, with its policy and settings.");
+    Some(Description::new(sentence, None))
+});
+pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, locking_policy);
+pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
+    let stored = former(subject).and_then(|former| former.record.policy.clone());
+    let sentence = exposure::by_policy(subject, stored.as_deref())?;
+    Some(Description::new(sentence, former_policy(subject)).and(locking_policy(subject)))
+});
+pub(crate) const UNBLOCKED: Declaration = Declaration::new(Reachable, lifted_block);
+
+fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
+    let (name, bucket) = (subject.parameter("bucketName")?, former(subject)?);
+    let new = CompiledPolicy::new(&exposure::new_policy(subject)?);
+    let policies = (
+        bucket
+            .policy
+            .as_ref()
+            .map_or(ResourcePolicy::None, ResourcePolicy::Beside),
+        ResourcePolicy::Beside(&new),
+    );
+    let objects = format!("{}/*", bucket.arn());
+    let actions = ["s3:GetObject", "s3:PutObject"];
+    let action = reach::lost_action(
+        subject,
+        (&objects, bucket.record.account),
+        &actions,
+        policies,
+    )?;
+    let sentence = format!("The new policy of the bucket {name} denies {action} to its account.");
+    Some(Description::new(sentence, former_policy(subject)))
+}
+
+fn lifted_block(subject: &Subject<'_>) -> Option<Description> {
+    let name = subject.parameter("bucketName")?;
+    let restricts = subject
+        .value("PublicAccessBlockConfiguration")
+        .and_then(|block| block.get("RestrictPublicBuckets"))
+        .is_some_and(|flag| *flag == Value::Bool(true) || flag.as_text() == Some("true"));
+    (former(subject)?.is_restricted() && !restricts).then(|| {
+        Description::advising(
+            format!("The public policy of the bucket {name} is no longer blocked."),
+            "set RestrictPublicBuckets with `aws s3api put-public-access-block`".to_owned(),
+        )
+    })
+}
+
+fn former_policy(subject: &Subject<'_>) -> Option<String> {
+    // The caller's account also receives the event, and may not see the owner's policy.
+    let bucket =
+        former(subject).filter(|bucket| bucket.record.account == subject.record.account)?;
+    let name = ("bucket", subject.parameter("bucketName")?);
+    Some(match &bucket.record.policy {
+        Some(stored) => subject.aws(
+            "s3api put-bucket-policy",
+            &[
+                name,
+                ("policy", &subject.shown_policy(stored, Grammar::Key)?),
+            ],
+        ),
+        None => subject.aws("s3api delete-bucket-policy", &[name]),
+    })
+}
+
+fn former(subject: &Subject<'_>) -> Option<Arc<Bucket>> {
+    let name = subject.parameter("bucketName")?;
+    subject.kms?.records.bucket(name).ok()?
+}

@@ -1,0 +1,163 @@
+//! The harm that operations on secrets can do, and the commands that undo it.
+
+use std::sync::Arc;
+
+use strongroom_audit::Value;
+use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
+use strongroom_core::harm::{Declaration, Description, Subject, exposure, reach};
+use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_policy::{CompiledPolicy, Grammar, ResourcePolicy};
+
+use crate::vault_settings::{MAX_VERSIONS_TAG, max_versions};
+
+pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);
+pub(crate) const REPLICAS_DELETED: Declaration = Declaration::new(Destroyed, deleted_replicas);
+pub(crate) const VERSIONS_LIMITED: Declaration = Declaration::new(Destroyed, lowered_limit);
+pub(crate) const VERSIONS_HIDDEN: Declaration = Declaration::new(Unusable, hidden_versions);
+pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, locking_policy);
+pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
+    let stored = former(subject).and_then(|former| former.record.policy.clone());
+    let sentence = exposure::by_policy(subject, stored.as_deref())?;
+    Some(Description::new(sentence, former_policy(subject)).and(locking_policy(subject)))
+});
+pub(crate) const REPLICATED_OUTSIDE: Declaration = Declaration::new(Reachable, foreign_replica);
+
+/// Tell the DeleteSecret calls of the Vault port apart in an audit record.
+pub(crate) const HIDDEN_VERSIONS: &str = "deletedVersions";
+pub(crate) const DESTROYED_VERSIONS: &str = "destroyedVersions";
+
+/// Returns version numbers for [`HIDDEN_VERSIONS`] or [`DESTROYED_VERSIONS`].
+pub(crate) fn listed(numbers: impl Iterator<Item = u32>) -> Value {
+    Value::Text(Vec::from_iter(numbers.map(|number| number.to_string())).join(","))
+}
+
+fn deletion(subject: &Subject<'_>) -> Option<Description> {
+    let secret = former(subject).filter(|_| subject.noted(HIDDEN_VERSIONS).is_none())?;
+    let name = &secret.record.name;
+    let recovery = || "choose a backup, and see `strongroom backup recover --help`".to_owned();
+    if let Some(versions) = subject.noted(DESTROYED_VERSIONS).and_then(Value::as_text) {
+        let sentence = format!("Versions {versions} of the secret {name} were destroyed.");
+        return Some(Description::advising(sentence, recovery()));
+    }
+    if subject.value("forceDeleteWithoutRecovery") == Some(&Value::Bool(true)) {
+        let sentence = format!("The secret {name} was deleted without a recovery window.");
+        return Some(Description::advising(sentence, recovery()));
+    }
+    Some(Description::new(
+        format!(
+            "The secret {name} can no longer be read, and will be deleted after its recovery window."
+        ),
+        subject.aws(
+            "secretsmanager restore-secret",
+            &[("secret-id", &secret.arn)],
+        ),
+    ))
+}
+
+fn hidden_versions(subject: &Subject<'_>) -> Option<Description> {
+    let versions = subject.noted(HIDDEN_VERSIONS)?.as_text()?;
+    Some(Description::advising(
+        format!(
+            "Versions {versions} of the secret {} can no longer be read.",
+            former(subject)?.record.name
+        ),
+        format!("run `bao kv undelete -versions={versions} PATH`, with its path on the Vault port"),
+    ))
+}
+
+fn deleted_replicas(subject: &Subject<'_>) -> Option<Description> {
+    let secret = former(subject)?;
+    let regions = Subject::texts(subject.value("removeReplicaRegions")).join(", ");
+    Some(Description::advising(
+        format!(
+            "The replicas of the secret {} in {regions} were deleted.",
+            secret.record.name
+        ),
+        "choose their keys, and run `aws secretsmanager replicate-secret-to-regions`".to_owned(),
+    ))
+}
+
+/// The writes that later destroy the versions are routine, so the limit is reported instead.
+fn lowered_limit(subject: &Subject<'_>) -> Option<Description> {
+    let tag = Subject::items(subject.value("tags"))
+        .iter()
+        .rfind(|tag| tag.get("key").and_then(Value::as_text) == Some(MAX_VERSIONS_TAG))?;
+    let new: u32 = tag.get("value")?.as_text()?.parse().ok()?;
+    let secret = former(subject)?;
+    let old = max_versions(&secret.record);
+    (new > 0 && old.is_none_or(|old| new < old)).then(|| {
+        let tag = format!("Key={MAX_VERSIONS_TAG},Value={}", old.unwrap_or(0));
+        Description::new(
+            format!(
+                "Each write to the secret {} now destroys all but its latest {new} versions.",
+                secret.record.name
+            ),
+            subject.aws(
+                "secretsmanager tag-resource",
+                &[("secret-id", &secret.arn), ("tags", &tag)],
+            ),
+        )
+    })
+}
+
+fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
+    let secret = former(subject)?;
+    let new = CompiledPolicy::new(&exposure::new_policy(subject)?);
+    let old = secret.policy.as_deref();
+    let policies = (
+        old.map_or(ResourcePolicy::None, ResourcePolicy::Beside),
+        ResourcePolicy::Beside(&new),
+    );
+    let resource = (secret.arn.as_str(), secret.record.account);
+    let action = reach::lost_action(
+        subject,
+        resource,
+        &["secretsmanager:GetSecretValue"],
+        policies,
+    )?;
+    let sentence = format!(
+        "The new policy of the secret {} denies {action} to its account.",
+        secret.record.name
+    );
+    Some(Description::new(sentence, former_policy(subject)))
+}
+
+fn foreign_replica(subject: &Subject<'_>) -> Option<Description> {
+    let (secret, replica) = (
+        former(subject)?,
+        subject.parameter("crossAccountReplicaARN")?,
+    );
+    let account = SecretName::of_partial_arn(replica).map(|name| name.account.to_string());
+    let sentence = format!(
+        "The secret {} is now replicated to account {}.",
+        secret.record.name,
+        account.as_deref().unwrap_or(replica)
+    );
+    let next_step = "call DisassociateCrossAccountReplica, and then change the value: the replica keeps its copy";
+    Some(Description::advising(sentence, next_step.to_owned()))
+}
+
+fn former_policy(subject: &Subject<'_>) -> Option<String> {
+    // The caller's account also receives the event, and may not see the owner's policy.
+    let secret =
+        former(subject).filter(|secret| secret.record.account == subject.record.account)?;
+    let id = ("secret-id", secret.arn.as_str());
+    Some(match &secret.record.policy {
+        Some(stored) => subject.aws(
+            "secretsmanager put-resource-policy",
+            &[
+                id,
+                (
+                    "resource-policy",
+                    &subject.shown_policy(stored, Grammar::Key)?,
+                ),
+            ],
+        ),
+        None => subject.aws("secretsmanager delete-resource-policy", &[id]),
+    })
+}
+
+/// Returns `None` if the call has changed nothing.
+fn former(subject: &Subject<'_>) -> Option<Arc<Secret>> {
+    subject.kms?.records.secret_with_arn(subject.arn()).ok()?
+}

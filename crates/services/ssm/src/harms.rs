@@ -1,0 +1,55 @@
+//! The harm that operations on parameters can do, and the commands that undo it.
+
+use strongroom_audit::Value;
+use strongroom_core::harm::Harm::{Destroyed, Unusable};
+use strongroom_core::harm::{Declaration, Description, Subject, quote};
+
+pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);
+pub(crate) const UNLABELLED: Declaration = Declaration::new(Unusable, removed_labels);
+
+fn deletion(subject: &Subject<'_>) -> Option<Description> {
+    let names = match subject.parameter("name") {
+        Some(name) => vec![name],
+        None => answered(subject, "deletedParameters"),
+    };
+    let sentence = match names.as_slice() {
+        [] => return None,
+        [name] => format!("The parameter {name} was deleted, with all its versions."),
+        _ => format!(
+            "The parameters {} were deleted, with all their versions.",
+            names.join(", ")
+        ),
+    };
+    let next_step = "choose a backup, and see `strongroom backup recover --help`";
+    Some(Description::advising(sentence, next_step.to_owned()))
+}
+
+fn removed_labels(subject: &Subject<'_>) -> Option<Description> {
+    let (name, labels) = (
+        subject.parameter("name")?,
+        answered(subject, "removedLabels"),
+    );
+    let (Some(Value::Integer(version)), false) =
+        (subject.value("parameterVersion"), labels.is_empty())
+    else {
+        return None;
+    };
+    let command = subject.aws(
+        "ssm label-parameter-version",
+        &[("name", name), ("parameter-version", &version.to_string())],
+    );
+    // As JSON, a label that begins with a hyphen is no option.
+    let list = quote(&format!("[\"{}\"]", labels.join("\",\"")));
+    Some(Description::new(
+        format!(
+            "The parameter {name} has lost the labels {}. Reads that use them fail.",
+            labels.join(", ")
+        ),
+        format!("{command} --labels={list}"),
+    ))
+}
+
+fn answered<'s>(subject: &'s Subject<'_>, member: &str) -> Vec<&'s str> {
+    let response = subject.record.response.as_ref();
+    Subject::texts(response.and_then(|response| response.get(member)))
+}

@@ -1,0 +1,106 @@
+//! The harm that the team commands and the operators of a server can do. The team commands call IAM
+//! and other services, whose declarations judge whether a change is urgent.
+
+use strongroom_audit::Value;
+use strongroom_core::harm::Harm::{Reachable, Unusable};
+use strongroom_core::harm::{Declaration, Description, Events, Subject, quote};
+
+pub(crate) const GIVEN: Declaration = Declaration::routine(Reachable, team_change);
+pub(crate) const TAKEN: Declaration = Declaration::routine(Unusable, team_change);
+
+/// The commands of the admin socket.
+pub(crate) const EVENTS: Events = &[
+    ("AddIdentityProvider", &[PROVIDER_ADDED]),
+    (
+        "AddSlot",
+        &[Declaration::named("slot_changed", Reachable, changed_slot)],
+    ),
+    ("InviteNode", &[NODE_INVITED]),
+    ("RecoverFromBackup", &[RESTORED]),
+    ("RecoverPolicy", &[POLICY_RECOVERED]),
+    ("RemoveGuardrail", &[GUARDRAIL_REMOVED]),
+    ("RemoveIdentityProvider", &[PROVIDER_REMOVED]),
+    (
+        "RemoveSlot",
+        &[Declaration::named("slot_changed", Unusable, changed_slot)],
+    ),
+    ("ResetRoot", &[ROOT_RESET]),
+    ("ResumeServer", &[RESTORED]),
+    ("SetGuardrail", &[GUARDRAIL_SET]),
+];
+
+const RESTORED: Declaration = Declaration::without_harm("restored", restore);
+const ROOT_RESET: Declaration = Declaration::named("administrator_added", Reachable, |_| {
+    Some(Description::new(
+        "The root user has a new access key.",
+        None,
+    ))
+});
+const POLICY_RECOVERED: Declaration = Declaration::new(Reachable, |_| {
+    Some(Description::new(
+        "An operator has replaced the policy of a resource.",
+        None,
+    ))
+});
+const NODE_INVITED: Declaration = Declaration::new(Reachable, |subject| {
+    let description = Description::new("A node was invited to the cluster.", None);
+    Some(description.naming(subject.detail("node")))
+});
+const PROVIDER_ADDED: Declaration = Declaration::new(Reachable, |subject| {
+    let description = Description::new(
+        "The server trusts a new identity provider, or new keys of one.",
+        None,
+    );
+    Some(description.naming(subject.detail("issuer")))
+});
+const PROVIDER_REMOVED: Declaration = Declaration::new(Unusable, |subject| {
+    let description = Description::new("An identity provider was removed. Its logins fail.", None);
+    Some(description.naming(subject.detail("issuer")))
+});
+const GUARDRAIL_REMOVED: Declaration = Declaration::new(Reachable, |_| {
+    Some(Description::new(
+        "The guardrail of the account was removed.",
+        None,
+    ))
+});
+const GUARDRAIL_SET: Declaration = Declaration::new(Unusable, |_| {
+    Some(Description::new(
+        "The account has a new guardrail, which can deny calls that worked.",
+        None,
+    ))
+});
+
+/// Gives the summary the names that the person typed.
+fn team_change(subject: &Subject<'_>) -> Option<Description> {
+    let members = ["principal", "name", "user", "group"].into_iter();
+    let principals = members.filter_map(|name| subject.parameter(name));
+    let resources = Subject::items(subject.value("resources")).iter();
+    let names = principals.chain(resources.filter_map(|resource| resource.get("name")?.as_text()));
+    (subject.value("dryRun") != Some(&Value::Bool(true)))
+        .then(|| Description::of_call(subject).naming(names))
+}
+
+fn changed_slot(subject: &Subject<'_>) -> Option<Description> {
+    let slot = subject.detail("slot").unwrap_or_default();
+    let authority = subject.detail("authorizedBy").unwrap_or_default();
+    let (change, undo) = match subject.operation() {
+        "AddSlot" => ("added", format!("strongroom slot remove {}", quote(slot))),
+        _ => (
+            "removed",
+            format!("strongroom slot add {} --passphrase", quote(slot)),
+        ),
+    };
+    let sentence =
+        format!("The unseal slot {slot} was {change}, with the secret of slot {authority}.");
+    Some(Description::new(sentence, undo))
+}
+
+fn restore(subject: &Subject<'_>) -> Option<Description> {
+    let sentence = match subject.operation() {
+        "ResumeServer" => {
+            "A restored, copied or promoted server was resumed. It can lack later keys and revocations."
+        }
+        _ => "A key, secret or parameter was recovered from a backup.",
+    };
+    Some(Description::new(sentence, None))
+}
