@@ -57,6 +57,9 @@ pub(super) async fn save<O: Operation>(
 ) -> Result<SecretRecord, Failure> {
     let kms = request.kms();
     draft.record.changed = kms.env.clock.now().into();
+    if let Some(old) = &draft.old {
+        versions::outlast_limit(&old.record, &mut draft.record);
+    }
     if draft.new_version.is_some() {
         versions::make_room(&mut draft.record);
     }

@@ -232,6 +232,17 @@ pub(super) fn deletes_deprecated(record: &SecretRecord) -> bool {
     !keeps_versions(record) && vault_settings::max_versions(record).is_none()
 }
 
+/// Tags a secret that loses its limit, so that AWS's rule does not delete what the limit has kept.
+pub(super) fn outlast_limit(old: &SecretRecord, record: &mut SecretRecord) {
+    let was_limited = vault_settings::max_versions(old).is_some() && !keeps_versions(old);
+    if was_limited && deletes_deprecated(record) && record.versions.len() > VERSIONS_KEPT {
+        record.tags.push(TagRecord {
+            key: KEEP_VERSIONS_TAG.to_owned(),
+            value: vault_settings::NEWEST.to_owned(),
+        });
+    }
+}
+
 fn delete_deprecated(record: &mut SecretRecord, now: UnixMillis) {
     let mut excess = record.versions.len().saturating_sub(VERSIONS_KEPT);
     record.versions.retain(|version| {

@@ -81,7 +81,7 @@ async fn a_path_that_keeps_its_versions_warns_and_drops_nothing_until_it_gets_a_
 }
 
 #[tokio::test]
-async fn a_limit_replaces_the_hundred_versions_of_secrets_manager() {
+async fn neither_a_limit_nor_its_removal_leaves_only_the_hundred_versions_of_secrets_manager() {
     let client = Program::new("secretsmanager:*").await;
     client.bench.create_secret("db/a", "{}").await;
     let body = json!({"max_versions": 500});
@@ -91,6 +91,10 @@ async fn a_limit_replaces_the_hundred_versions_of_secrets_manager() {
     for version in [111, 112] {
         assert_eq!(write(&client).await.1["data"]["version"], version);
     }
+    assert!(client.get("db/data/a?version=1").await.is_ok());
+    let body = json!({"max_versions": 0});
+    client.post("db/metadata/a", body).await.unwrap();
+    assert_eq!(write(&client).await.1["data"]["version"], 113);
     assert!(client.get("db/data/a?version=1").await.is_ok());
 }
 
