@@ -24,17 +24,14 @@ pub(super) struct Notes {
 }
 
 impl Notes {
-    /// Unreadable notes may have named an obstacle, so they count as one.
+    /// Without notes, only a whole look at the target shows that the standby has no obstacle.
     pub(super) fn read(data: &Path) -> Self {
-        let notes = match read_file(&data.join(FILE), BYTES_MAX) {
-            Ok(None) => Some(Self::default()),
-            Ok(Some(bytes)) => minicbor::decode(&bytes).ok(),
-            Err(_) => None,
-        };
+        let bytes = read_file(&data.join(FILE), BYTES_MAX).ok().flatten();
+        let notes = bytes.and_then(|bytes| minicbor::decode(&bytes).ok());
         notes.unwrap_or_else(|| Self {
             obstacle: Some((
-                format!("{FILE} in the data folder is damaged"),
-                "let the standby read the backup target".to_owned(),
+                "the standby has not yet checked that it follows the live history".to_owned(),
+                "let it read the backup target".to_owned(),
             )),
             ..Self::default()
         })
@@ -65,10 +62,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn notes_have_fixed_bytes_and_damage_is_an_obstacle() {
+    fn notes_have_fixed_bytes_and_their_loss_is_an_obstacle() {
         let data = tempfile::tempdir().unwrap();
         let mut notes = Notes::read(data.path());
-        assert_eq!(notes.obstacle, None);
+        assert!(notes.obstacle.is_some());
         notes.set_age([9; 32], Duration::from_secs(7));
         notes.obstacle = Some(("a".into(), "b".into()));
         notes.write(data.path()).unwrap();
