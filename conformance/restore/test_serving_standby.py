@@ -4,6 +4,7 @@ import base64
 import hmac
 import json
 import signal
+import subprocess
 import time
 from collections.abc import Callable
 
@@ -15,16 +16,15 @@ from deployment import Deployment
 from deployment import client as s3_client
 from fake_proxy import FakeProxy, self_signed
 from journal_site import Site, assert_decrypts, encrypt, journal, new_key, recovery, wait, wait_for_digest_key
+from key_stores import HOST, Store, proxy_settings
 from kmip.core import enums
 from kmip_gateway import pykmip
 from kmip_nodes import gateway_of, new_client
+from nodes import ACCOUNT, Node, add_vault_user
 from pages import free_ports
 from previous_release import PREVIOUS_RELEASE
 from second_site import SETTINGS, error_of, own_clock, restore_serving, serving
-from standbys import create_standby, promote
-
-from key_stores import HOST, Store, proxy_settings
-from nodes import ACCOUNT, Node, add_vault_user
+from standbys import create_standby, follow_guide, promote
 
 REVOCATION_SECONDS_MAX = 5
 LACKS_STANDBY = "A standby at another site may have answered calls"
@@ -250,6 +250,9 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     site.begin(main)
     used, late, idle = new_key(main), new_key(main), new_key(main)
     api, kms = AccessApi(main.endpoint, site.root), main.connect("kms")
+    iam = main.connect("iam")
+    iam.create_user(UserName="app")
+    user = iam.create_access_key(UserName="app")["AccessKey"]
     before = time.time()
     assert "Incomplete" not in api.search_events()
     main.stop()
@@ -273,6 +276,7 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     with site.outage():
         report = (standby.data / "standby-uses").read_bytes()
         encrypt(standby, late)
+        standby.connect("sts", user).get_caller_identity()
         standby.kill()
         (standby.data / "standby-uses").write_bytes(report)
     remove_reports(site)
@@ -285,6 +289,7 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     standby.start()
     main.ends("standby_silent")
     assert (last_use(late), last_use(idle)) == ("Encrypt", None)
+    assert iam.get_access_key_last_used(AccessKeyId=user["AccessKeyId"])["AccessKeyLastUsed"]["ServiceName"] == "sts"
 
     standby.kill()
     clock.sign_requests(monkeypatch)
@@ -299,6 +304,7 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     assert "Incomplete" not in api.search_events(StartTime=clock.now().timestamp() + 1)
 
 
+@pytest.mark.long
 def test_the_chart_s_start_makes_it_a_standby_and_never_a_new_server(site: Site) -> None:
     main, standby = site.single("a"), site.single("b")
     standby.settings["standby"] = SETTINGS
@@ -313,6 +319,32 @@ def test_the_chart_s_start_makes_it_a_standby_and_never_a_new_server(site: Site)
     standby.start()
     assert_decrypts(standby, ciphertext)
     assert standby.status()["restrictions"]["change"] == "read_only"
+
+
+def test_a_restart_forgets_no_revocation_that_a_full_disk_has_kept_out(site: Site) -> None:
+    main, standby = site.begin(site.single("a")), site.single("b")
+    ciphertext = encrypt(main, key := new_key(main))
+    standby.settings["standby"] = SETTINGS
+    standby.configure()
+    standby.data.mkdir()
+    if subprocess.call(["mount", "-t", "tmpfs", "-o", "size=128m,mode=700", "tmpfs", standby.data]):
+        pytest.skip("only root can mount a small disk")
+    site.callback(subprocess.call, ["umount", "--lazy", standby.data])
+    follow_guide(standby, "restore --standby")
+    standby.start()
+    notes = standby.data / "standby-notes"
+    wait(standby, notes.exists)
+    subprocess.run(["dd", "if=/dev/zero", f"of={standby.data}/fill", "bs=1M"], capture_output=True, check=False)
+    main.connect("kms").disable_key(KeyId=key)
+    wait(standby, lambda: not standby.is_ready() and not notes.exists())
+    with site.outage():
+        standby.kill()
+        (standby.data / "fill").unlink()
+        standby.spawn()
+        standby.reports("standby_behind", "its state is")
+        assert_stale(standby, ciphertext, "has not yet checked")
+    wait(standby, standby.is_ready)
+    assert "DisabledException" in error_of(lambda: assert_decrypts(standby, ciphertext))
 
 
 def totp(seed: bytes, step: int) -> str:

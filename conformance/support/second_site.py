@@ -6,10 +6,9 @@ from collections.abc import Callable
 from botocore.exceptions import ClientError
 from journal_site import Site
 from moved_clock import MovedClock
+from nodes import Node
 from pages import block
 from standbys import follow_guide
-
-from nodes import Node
 
 GUIDE = "docs/operations/second-site.md"
 SETTINGS = tomllib.loads(block(GUIDE, "[standby]", "toml"))["standby"]

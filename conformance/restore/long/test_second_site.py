@@ -16,13 +16,12 @@ from alarms import Webhook
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 from journal_site import Site, assert_decrypts, encrypt, new_key, wait
+from nodes import NO_RETRIES, Node, client
 from pages import block, free_ports
 from relay import Relay
 from second_site import GUIDE, SETTINGS, error_of, own_clock, restore_serving, serving
 from slow_relay import SlowRelay
 from standbys import promote
-
-from nodes import NO_RETRIES, Node, client
 
 DISTANCE_SECONDS = 0.04
 RECOVERY_SECONDS_MAX = 10

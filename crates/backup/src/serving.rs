@@ -196,7 +196,11 @@ impl Serving {
             }
         });
         if notes != *stored {
-            notes.write(&self.data)?;
+            match notes.write(&self.data) {
+                // A full disk is itself an obstacle, and missing notes count as one.
+                Err(_) if notes.obstacle.is_some() => Notes::remove(&self.data)?,
+                written => written?,
+            }
             *stored = notes;
         }
         Ok(())

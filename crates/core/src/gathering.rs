@@ -10,7 +10,7 @@ use std::sync::Arc;
 use strongroom_aws::error::Exception;
 use strongroom_aws::text;
 
-pub use earlier_uses::begin_use_recovery;
+pub use earlier_uses::{begin_use_recovery, credential_of};
 pub use metrics::{samples, series};
 pub use uses::{access_key_use, check_standbys, key_use, known_use};
 

@@ -1,5 +1,5 @@
-//! Recovers the uses of keys that a crash has kept out of a standby's report. Its audit log has each
-//! of them, because a record is written before its answer.
+//! Recovers the uses of keys and credentials that a crash has kept out of a standby's report. Its audit
+//! log has each of them, because a record is written before its answer.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind};
@@ -9,6 +9,7 @@ use std::time::Duration;
 use strongroom_audit::{LogReader, Outcome, Record};
 use strongroom_aws::kms::KeyLastUsageTrackingOperation;
 use strongroom_core::audit::log::segments;
+use strongroom_core::gathering::credential_of;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::usage::last_use::Use;
@@ -42,6 +43,10 @@ pub(super) fn note_uses(kms: &Kms, report: &Path) -> io::Result<()> {
 }
 
 fn note(kms: &Kms, record: &Record) {
+    if let Some(id) = credential_of(record) {
+        let uses = &kms.signers.uses;
+        uses.note_call(&id.to_owned(), &record.service, &record.region, record.time);
+    }
     let is_use = KeyLastUsageTrackingOperation::named(&record.operation).is_some();
     if !is_use || record.outcome != Outcome::Success {
         return;

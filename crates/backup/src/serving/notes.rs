@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_store::{read_file, replace_file};
+use strongroom_store::{read_file, remove_file, replace_file};
 
 const FILE: &str = "standby-notes";
 const BYTES_MAX: u64 = 64 << 10;
@@ -40,6 +40,10 @@ impl Notes {
     pub(super) fn write(&self, data: &Path) -> io::Result<()> {
         let bytes = minicbor::to_vec(self).map_err(|_| ErrorKind::InvalidData)?;
         replace_file(data, FILE, &bytes)
+    }
+
+    pub(super) fn remove(data: &Path) -> io::Result<()> {
+        remove_file(data, FILE)
     }
 
     /// Returns the age that the journal file with `digest` is known to have reached.

@@ -118,7 +118,7 @@ fn read(segment: &Path, uses: &mut Uses) -> io::Result<()> {
             Err(error) => return Err(io::Error::other(error)),
         };
         let record = Record::decode(&frame.payload).map_err(io::Error::other)?;
-        if let Some(id) = credential(&record).map(str::to_owned)
+        if let Some(id) = credential_of(&record).map(str::to_owned)
             && uses.get(&id).is_none_or(|(time, ..)| *time <= record.time)
         {
             uses.insert(id, (record.time, record.service, record.region));
@@ -128,7 +128,7 @@ fn read(segment: &Path, uses: &mut Uses) -> io::Result<()> {
 }
 
 /// Returns the ID of the role or long-term access key that made the call.
-fn credential(record: &Record) -> Option<&str> {
+pub fn credential_of(record: &Record) -> Option<&str> {
     let identity = &record.identity;
     if identity.kind == IdentityKind::AssumedRole {
         return identity.principal_id.split(':').next();

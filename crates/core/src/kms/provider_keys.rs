@@ -126,6 +126,14 @@ impl Refresher {
 
     /// Uses the keys that an earlier run or another node has stored.
     fn fall_back(&self) {
+        // A standby cannot store a withdrawal, and the journal brings the main site's late.
+        if self
+            .kms
+            .upgrade()
+            .is_some_and(|kms| kms.records.following().is_some())
+        {
+            return;
+        }
         let issuer = &self.discovery.options.issuer;
         match self.read() {
             Some(Ok((version, Some(saved)))) if version != self.superseded => {

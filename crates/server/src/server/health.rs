@@ -59,6 +59,9 @@ impl Server {
                 if let Some(reads) = self.standby_reads() {
                     findings.extend(reads.records.check_damage());
                     findings.extend(reads.health.findings());
+                    // The other services report on work that only the main site does.
+                    let logins = (strongroom_service_iam::sts::DEFINITION.health)(&reads, account);
+                    findings.extend(logins.into_iter().flatten());
                 }
             }
             None => findings.extend(self.sealed_findings()),
