@@ -105,6 +105,8 @@ def test_a_key_policy_is_judged_against_the_former_one(site: Site) -> None:
     def encrypt() -> None:
         app.encrypt(KeyId=key, Plaintext=VALUE)
 
+    save(management, use, allow("kms:Sign", Principal={"AWS": ACCOUNT}))()
+    save(management, use)()
     site.causes("unusable", "kms:Encrypt to anybody", save(management), encrypt)
     site.causes("reachable", OTHER, save(management, use, outside))
     save(management, use, outside)()
@@ -115,7 +117,7 @@ def test_a_key_policy_is_judged_against_the_former_one(site: Site) -> None:
     kms.create_grant(**grant)
     stranger = allow("kms:Decrypt", Principal="*")
     final = site.causes("unusable", "to anybody", save(stranger, BypassPolicyLockoutSafetyCheck=True))
-    assert "Undo" not in final
+    assert "Undo" not in final and "to everybody" in final["Subject"]
     site.shell(final["NextStep"].split("`")[1])
 
 
@@ -264,9 +266,16 @@ def test_identity_providers_and_guardrails(site: Site) -> None:
     provider = {"OpenIDConnectProviderArn": f"arn:aws:iam::{ACCOUNT}:oidc-provider/localhost"}
     settings = {"Url": "https://localhost", "ClientIDList": ["a"], "ThumbprintList": ["0" * 40]}
     created = site.causes("reachable", "was added", lambda: iam.create_open_id_connect_provider(**settings))
-    audience = provider | {"ClientID": "b"}
-    site.causes("reachable", "for b", lambda: iam.add_client_id_to_open_id_connect_provider(**audience))
-    site.causes("unusable", "for b", lambda: iam.remove_client_id_from_open_id_connect_provider(**audience))
+    site.undo(
+        site.causes(
+            "reachable",
+            "for file://b",
+            lambda: iam.add_client_id_to_open_id_connect_provider(**provider, ClientID="file://b"),
+        )
+    )
+    site.undo(site.causes("unusable", "for file://b", lambda: None))
+    site.causes("reachable", "for file://b", lambda: None)
+    assert sorted(iam.get_open_id_connect_provider(**provider)["ClientIDList"]) == ["a", "file://b"]
     site.causes("unusable", "was deleted", lambda: site.undo(created))
 
     guardrail, account = ["account", "guardrail"], ["--account", ACCOUNT]
@@ -300,6 +309,9 @@ def test_kmip_objects(site: Site) -> None:
     site.causes("unusable", "revoked", lambda: site.shell(f"strongroom kmip revoke db {key}"), is_active)
     site.causes("unusable", "found as master", lambda: site.shell(f"strongroom kmip rename db {key} other"), has_name)
     site.causes("unusable", "found as other", lambda: None)
+    later = base64.b64encode(bytes.fromhex("8200818209811af0000000")).decode()
+    ending = {"Name": "Deactivation Date", "Value": later}
+    site.causes("unusable", "Deactivation Date", lambda: call("AddAttribute", Attribute=ending))
     false = base64.b64encode(bytes.fromhex("820081820681f4")).decode()
     lock = {"Name": "Extractable", "Value": false}
     site.causes("unusable", "locked by Extractable", lambda: call("AddAttribute", Attribute=lock), lambda: call("Get"))

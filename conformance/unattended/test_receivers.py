@@ -227,6 +227,12 @@ def test_names_stay_text_in_mail_and_a_refused_mail_waits(server: Node) -> None:
         check_deletion(mailbox.wait_for("prod/db").get_content())
         assert mailbox.attempts == 3
 
+        mailbox.data_reply = "552 5.2.2 mailbox full"
+        delete_secret(server, "later")
+        eventually(lambda: "mailbox full" in server.log())
+        mailbox.data_reply = "250 OK"
+        mailbox.wait_for("later")
+
         mailbox.data_reply = "554 spam"
         delete_secret(server, "rejected")
         server.reports("webhook_delivery_failing", "SMTP code 554")

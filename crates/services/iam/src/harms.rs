@@ -5,7 +5,7 @@ mod permissions;
 
 use strongroom_core::failure::Failure;
 use strongroom_core::harm::Harm::{Reachable, Unusable};
-use strongroom_core::harm::{Declaration, Description, Subject, exposure};
+use strongroom_core::harm::{Declaration, Description, Subject, exposure, quote};
 use strongroom_core::storage::repository::{EntityName, Repository};
 use strongroom_policy::Grammar;
 
@@ -227,8 +227,8 @@ fn provider<'s>(subject: &'s Subject<'_>) -> Option<(&'s str, &'s str)> {
 fn with_client_id(subject: &Subject<'_>, words: &str, arn: &str, id: &str) -> Option<String> {
     let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"\"\\<`".contains(&byte);
     let input = format!(r#"{{"ClientID":"{id}"}}"#);
-    let options = [(PROVIDER_OPTION, arn), ("cli-input-json", input.as_str())];
-    id.bytes()
-        .all(is_plain)
-        .then(|| subject.aws(words, &options))
+    // The CLI waives the required options only if this one is a word of its own.
+    let command = subject.aws(words, &[(PROVIDER_OPTION, arn)]);
+    let command = format!("{command} --cli-input-json {}", quote(&input));
+    id.bytes().all(is_plain).then_some(command)
 }

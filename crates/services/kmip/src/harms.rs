@@ -9,15 +9,18 @@ use strongroom_core::harm::{Declaration, Description, Subject, quote};
 
 use crate::protection::locks;
 use crate::records::{ObjectRecord, State};
+use crate::standard::name;
 
 pub(crate) const DESTROYED: Declaration = Declaration::new(Destroyed, destruction);
 pub(crate) const REVOKED: Declaration = Declaration::new(Unusable, revocation);
 pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, new_locks);
+pub(crate) const ENDING: Declaration = Declaration::new(Unusable, earlier_end);
 pub(crate) const RENAMED: Declaration = Declaration::new(Unusable, lost_names);
 pub(crate) const UNLOCKED: Declaration = Declaration::new(Reachable, removed_locks);
 
 const DEACTIVATED: &str = "deactivated";
 const NEW_LOCKS: &str = "newLocks";
+const EARLIER_ENDS: &str = "earlierEnds";
 const LOST_NAMES: &str = "lostNames";
 
 /// Adds to the audit record of `call` what clients could do with `old`, and cannot with `new`.
@@ -36,7 +39,14 @@ pub(crate) fn note_losses(
         old.names()
             .filter(|name| new.names().all(|kept| kept != *name)),
     );
-    for (member, texts) in [(NEW_LOCKS, added), (LOST_NAMES, lost)] {
+    // No call marks the moment at which such a date passes.
+    let mut ends = vec![name::DEACTIVATION_DATE, name::PROTECT_STOP_DATE];
+    ends.retain(|end| {
+        let is_earlier = |date: i64| old.number(end).is_none_or(|former| date < former);
+        new.number(end)
+            .is_some_and(|date| date > now.seconds() && is_earlier(date))
+    });
+    for (member, texts) in [(NEW_LOCKS, added), (EARLIER_ENDS, ends), (LOST_NAMES, lost)] {
         if !texts.is_empty() {
             call.note_additional(
                 member,
@@ -64,6 +74,12 @@ fn new_locks(subject: &Subject<'_>) -> Option<Description> {
         .map(|name| format!(" --unlock={}", quote(name)));
     let event = format!("is now locked by {}", names.join(", "));
     describe(subject, &event, Some(("restore", options.collect())))
+}
+
+fn earlier_end(subject: &Subject<'_>) -> Option<Description> {
+    let names = Subject::texts(Some(subject.noted(EARLIER_ENDS)?));
+    let event = format!("will stop encrypting at its new {}", names.join(", "));
+    describe(subject, &event, None)
 }
 
 fn lost_names(subject: &Subject<'_>) -> Option<Description> {

@@ -149,7 +149,7 @@ const SPACE: &str = "all objects of the space";
 
 table! {
     "Activate" json::<lifecycle::Activate>, Named(OBJECT) ["kmip:Activate"], Mutation => [];
-    "AddAttribute" json::<attribute_operations::AddAttribute>, Named(OBJECT) ["kmip:AddAttribute", "kmip:Activate", "kmip:Revoke"], Mutation => [harms::REVOKED, harms::LOCKED, harms::RENAMED];
+    "AddAttribute" json::<attribute_operations::AddAttribute>, Named(OBJECT) ["kmip:AddAttribute", "kmip:Activate", "kmip:Revoke"], Mutation => [harms::REVOKED, harms::LOCKED, harms::ENDING, harms::RENAMED];
     "CheckClient" json::<spaces::CheckClient>, Named(SPACE) ["kmip:CheckClient"], Read;
     "Create" json::<creation::Create>, Named(SPACE) ["kmip:Create"], Mutation, Arn => [];
     "CreateKeyPair" json::<key_pairs::CreateKeyPair>, Named(SPACE) ["kmip:CreateKeyPair"], Mutation, Arn => [];
@@ -165,7 +165,7 @@ table! {
     "ListObjects" json::<administration::ListObjects>, Account ["kmip:ListObjects"], Read;
     "ListSpaces" json::<spaces::ListSpaces>, Account ["kmip:ListObjects"], Read;
     "Locate" json::<locate::Locate>, Named(SPACE) ["kmip:Locate"], Read;
-    "ModifyAttribute" json::<attribute_operations::ModifyAttribute>, Named(OBJECT) ["kmip:ModifyAttribute", "kmip:Activate", "kmip:Revoke"], Mutation => [harms::REVOKED, harms::LOCKED, harms::RENAMED];
+    "ModifyAttribute" json::<attribute_operations::ModifyAttribute>, Named(OBJECT) ["kmip:ModifyAttribute", "kmip:Activate", "kmip:Revoke"], Mutation => [harms::REVOKED, harms::LOCKED, harms::ENDING, harms::RENAMED];
     "MoveObject" json::<administration::MoveObject>, Named(OBJECT) ["kmip:MoveObject"], Mutation => [harm::ROUTINE_REACH];
     "Register" json::<creation::Register>, Named(SPACE) ["kmip:Register"], Mutation, Arn => [];
     "RenameObject" json::<administration::RenameObject>, Named(OBJECT) ["kmip:RenameObject"], Mutation => [harms::RENAMED];

@@ -7,7 +7,7 @@ use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{
     Declaration, Description, Events, Subject, exposure, inline_policy, quote, reach,
 };
-use strongroom_core::storage::records::KeyState;
+use strongroom_core::storage::records::{KeyState, KeyUsage};
 use strongroom_core::storage::repository::AliasName;
 use strongroom_policy::{
     CompiledPolicy, Effect, Grammar, Listed, Policy, Principal, ResourcePolicy, Statement,
@@ -25,7 +25,11 @@ pub(crate) const STORE_CHANGED: Declaration =
     Declaration::named("key_store_changed", Unusable, changed_key_store);
 pub(crate) const ALIAS_CHANGED: Declaration = Declaration::new(Unusable, changed_alias);
 pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, retired_versions);
-pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, locking_policy);
+pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, |subject| {
+    // A rule for this harm can come first, and must not hide an opening.
+    let locking = locking_policy(subject)?;
+    Some(OPENED.describe(subject).unwrap_or(locking))
+});
 pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
     let sentence = exposure::by_policy(subject, former_document(subject).as_deref())?;
     Some(with_way_back(subject, sentence).and(locking_policy(subject)))
@@ -40,18 +44,6 @@ pub(crate) const ROTATION_DISABLED: Declaration =
 pub(crate) const EVENTS: Events = &[
     ("DeleteExpiredKeyMaterial", &[MATERIAL_DELETED]),
     ("DeleteKey", &[MATERIAL_DELETED]),
-];
-
-/// The actions that applications need from a key.
-const USES: [&str; 8] = [
-    "kms:Decrypt",
-    "kms:Encrypt",
-    "kms:GenerateDataKey",
-    "kms:Sign",
-    "kms:Verify",
-    "kms:GenerateMac",
-    "kms:VerifyMac",
-    "kms:DeriveSharedSecret",
 ];
 
 fn scheduled_deletion(subject: &Subject<'_>) -> Option<Description> {
@@ -184,6 +176,17 @@ fn retired_versions(subject: &Subject<'_>) -> Option<Description> {
     })
 }
 
+/// Returns the actions without which a key of this `usage` is of no use.
+fn uses(usage: KeyUsage) -> &'static [&'static str] {
+    match usage {
+        KeyUsage::EncryptDecrypt => &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
+        KeyUsage::SignVerify => &["kms:Sign", "kms:Verify"],
+        KeyUsage::GenerateVerifyMac => &["kms:GenerateMac", "kms:VerifyMac"],
+        KeyUsage::KeyAgreement => &["kms:DeriveSharedSecret"],
+        KeyUsage::EncapsulateDecapsulate => &["kms:Decapsulate"],
+    }
+}
+
 /// Finds a use that IAM policies can no longer allow, or that the last of its users has lost.
 fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
     let (key, new) = (subject.former_key()?, exposure::new_policy(subject)?);
@@ -191,12 +194,16 @@ fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
     let compiled = [&former, &new].map(CompiledPolicy::new);
     let [before, after] = compiled.each_ref().map(ResourcePolicy::Sole);
     let resource = (key.arn.as_str(), key.name.account);
-    let lost = match reach::lost_action(subject, resource, &USES, (before, after)) {
+    let actions = uses(key.record.usage);
+    let lost = match reach::lost_action(subject, resource, actions, (before, after)) {
         Some(action) => format!("lets IAM policies allow {action}"),
         None => {
             let is_lost =
                 |action: &&str| allows_anybody(&former, action) && !allows_anybody(&new, action);
-            format!("allows {} to anybody", USES.into_iter().find(is_lost)?)
+            format!(
+                "allows {} to anybody",
+                actions.iter().copied().find(is_lost)?
+            )
         }
     };
     let sentence = format!(

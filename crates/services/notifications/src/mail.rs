@@ -106,7 +106,8 @@ impl Relay {
         if let Err(error) = client.data(message).await {
             let mut refusal = refusal(error);
             // RFC 5321 §4.2.5: after a permanent failure here, the same message must not be repeated.
-            if let DeliveryError::MailRefused(code @ 500..) = refusal.error {
+            // Our messages are small, so 552 means a full mailbox, which can be emptied.
+            if let DeliveryError::MailRefused(code @ (500..=551 | 553..)) = refusal.error {
                 refusal.error = DeliveryError::MailRejected(code);
             }
             return Err(refusal);

@@ -14,7 +14,11 @@ pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, |subject| {
     let sentence = format!("The empty bucket {name} was deleted, with its policy and settings.");
     Some(Description::new(sentence, None))
 });
-pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, locking_policy);
+pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, |subject| {
+    // A rule for this harm can come first, and must not hide an opening.
+    let locking = locking_policy(subject)?;
+    Some(OPENED.describe(subject).unwrap_or(locking))
+});
 pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
     let stored = former(subject).and_then(|former| former.record.policy.clone());
     let sentence = exposure::by_policy(subject, stored.as_deref())?;

@@ -14,7 +14,11 @@ pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);
 pub(crate) const REPLICAS_DELETED: Declaration = Declaration::new(Destroyed, deleted_replicas);
 pub(crate) const VERSIONS_LIMITED: Declaration = Declaration::new(Destroyed, lowered_limit);
 pub(crate) const VERSIONS_HIDDEN: Declaration = Declaration::new(Unusable, hidden_versions);
-pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, locking_policy);
+pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, |subject| {
+    // A rule for this harm can come first, and must not hide an opening.
+    let locking = locking_policy(subject)?;
+    Some(OPENED.describe(subject).unwrap_or(locking))
+});
 pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
     let stored = former(subject).and_then(|former| former.record.policy.clone());
     let sentence = exposure::by_policy(subject, stored.as_deref())?;
