@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 from pathlib import Path
 
 import dev_server
@@ -360,7 +361,23 @@ def test_unused_spares_the_levels_that_an_owner_gives(me: Workstation) -> None:
         me.run(command)
     me.run("allow dave --secret shop/* --secret other --write")
     printed = me.run("access dave --unused 90d").decode()
-    assert ("--secret other" in printed, "shop/" in printed) == (True, False), printed
+    assert ("--secret other" in printed, "--secret 'shop/" in printed) == (True, False), printed
+
+
+def test_unused_names_what_it_spares_for_an_owner_until_the_share_ends(me: Workstation) -> None:
+    for command in ("group add team", "group join team dave", "allow team --secret shop/* --write"):
+        me.run(command)
+    me.run("allow dave --secret shop/* --share --for 5s")
+    answer = me.json("access team --unused 90d")
+    assert (answer["Findings"], "an owner shares from it" in str(answer)) == ([], True)
+    time.sleep(5)
+    assert len(me.json("access team --unused 90d")["Findings"]) == 1
+
+
+def test_a_folder_s_access_has_a_written_wildcard_on_future_names(me: Workstation) -> None:
+    me.run("secret put shop/db", b"a")
+    give(me, allow("secretsmanager:GetSecretValue", Resource="arn:aws:secretsmanager:*:*:secret:*/prod/*"))
+    assert [row["Name"] for row in rows(me, "--secret shop/*")] == ["shop/*/prod/*"]
 
 
 def test_removing_a_user_names_the_regions_that_it_searched_and_a_command_for_others(me: Workstation) -> None:

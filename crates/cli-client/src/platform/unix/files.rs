@@ -48,6 +48,8 @@ pub(crate) fn is_error_output_for_outsider(variable: &str) -> bool {
     };
     errors.file_type().is_fifo()
         && !is_merged
+        // Only Linux shows who reads a pipe.
+        && cfg!(target_os = "linux")
         && !list(Path::new("/proc"))
             .filter(is_insider)
             .flat_map(|process| list(&process.join("fd")))

@@ -351,10 +351,12 @@ fn future_parts(scope: &Scope, actor: &Actor<'_>) -> Result<Vec<Asset>, Failure>
         .trim_end_matches('*');
     let mut patterns = actor.patterns()?;
     patterns.retain(|pattern| {
-        pattern
-            .splitn(6, ':')
-            .nth(5)
-            .is_some_and(|name| name.starts_with(folder))
+        pattern.splitn(6, ':').nth(5).is_some_and(|name| {
+            name.starts_with(folder)
+                || name
+                    .split_once('*')
+                    .is_some_and(|(start, _)| folder.starts_with(start))
+        })
     });
     let parts = patterns
         .iter()

@@ -176,9 +176,10 @@ impl Holder {
     }
 
     /// Returns the patterns on which it has the level `share`.
-    pub(super) fn shared_patterns(&self) -> Vec<String> {
+    pub(super) fn shared_patterns(&self, call: &Call<'_>) -> Vec<String> {
         let document = self.access_document().filter(|text| text.contains(SHARE));
-        let held = document.and_then(AccessPolicy::parse).unwrap_or_default();
+        let mut held = document.and_then(AccessPolicy::parse).unwrap_or_default();
+        held.prune(call.kms.access_time());
         let shares = held
             .0
             .into_keys()

@@ -67,7 +67,7 @@ impl Entry {
         for (permission, end) in &generated.0 {
             match permission.right.level {
                 PermissionLevel::Share => {
-                    _ = warnings.insert("The use of 'share', and of the levels that it lets an owner give, was not reviewed.".to_owned())
+                    _ = warnings.insert("The use of 'share' was not reviewed.".to_owned())
                 }
                 _ => sources.push(Source::Generated(
                     permission.right,
@@ -180,12 +180,20 @@ impl Entry {
         }
     }
 
-    /// Keeps the advice from narrowing it if an owner of the `shared` pattern can give a part of it.
-    pub(super) fn spare_for_owner(&mut self, shared: &str) {
-        if let Source::Generated(_, held) = &self.source {
-            let own = held.pattern.as_str();
-            self.backs_share |= covers(own, shared) || covers(shared, own);
+    /// Leaves it unreviewed if an owner of the `shared` pattern can give a part of it, and returns a warning then.
+    pub(super) fn spare_for_owner(&mut self, shared: &str) -> Option<String> {
+        let Source::Generated(_, held) = &self.source else {
+            return None;
+        };
+        let own = held.pattern.as_str();
+        if held.shared_by.is_some() || !covers(own, shared) && !covers(shared, own) {
+            return None;
         }
+        self.backs_share = true;
+        Some(format!(
+            "{held} of {} was not reviewed, because an owner shares from it.",
+            self.holder
+        ))
     }
 
     /// Returns what is unused of it. `member` is the user that the review is about.

@@ -83,11 +83,11 @@ impl Review {
                 let groups = sources.iter().filter_map(|id| review.by_caller.get(id));
                 let own =
                     Vec::from_iter(groups.flatten().copied().chain(first..review.entries.len()));
-                shares.insert(id.clone(), holder.shared_patterns());
+                shares.insert(id.clone(), holder.shared_patterns(call));
                 for pattern in sources.iter().filter_map(|id| shares.get(id)).flatten() {
                     for index in &own {
                         if let Some(entry) = review.entries.get_mut(*index) {
-                            entry.spare_for_owner(pattern);
+                            review.warnings.extend(entry.spare_for_owner(pattern));
                         }
                     }
                 }
