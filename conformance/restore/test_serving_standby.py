@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 import hvac
 import kmip_service
+import mock_issuer
 import pytest
 from access_api import AccessApi
 from deployment import Deployment
@@ -345,6 +346,26 @@ def test_a_restart_forgets_no_revocation_that_a_full_disk_has_kept_out(site: Sit
         assert_stale(standby, ciphertext, "has not yet checked")
     wait(standby, standby.is_ready)
     assert "DisabledException" in error_of(lambda: assert_decrypts(standby, ciphertext))
+
+
+def test_a_restart_revives_no_key_that_an_identity_provider_has_withdrawn(site: Site) -> None:
+    with mock_issuer.running() as issuer:
+        site.more_configuration = issuer.table(2)
+        main = site.begin(site.single("a"))
+        role = mock_issuer.create_role(main.connect("iam"), ACCOUNT, issuer.host)
+        token = issuer.token("first")
+        assert mock_issuer.assume(main.endpoint, role, token) == "OK"
+        standby = serving(site)
+        assert mock_issuer.assume(standby.endpoint, role, token) == "OK"
+        main.kill()
+        issuer.keys = ["second"]
+        wait(standby, lambda: mock_issuer.assume(standby.endpoint, role, token) != "OK")
+        issuer.faults[mock_issuer.METADATA] = (503, "")
+        standby.kill()
+        standby.start()
+        wait(standby, lambda: not error_of(standby.connect("kms").list_keys))
+        standby.reports("oidc_keys_missing")
+        assert mock_issuer.assume(standby.endpoint, role, token) != "OK"
 
 
 def totp(seed: bytes, step: int) -> str:
