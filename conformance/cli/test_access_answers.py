@@ -394,3 +394,14 @@ def test_unused_lists_a_partly_used_permission_that_ends_without_a_lasting_repla
     me.run("secret get shop/db", **settings(me))
     [finding] = me.json("access dave --unused 90d")["Findings"]
     assert (finding["Finding"].startswith("only partly used"), finding["Commands"]) == (True, [])
+
+
+@pytest.mark.parametrize("actions", [["*"], ["secretsmanager:DescribeSecret", "secretsmanager:GetSecretValue"]])
+def test_unused_lists_a_written_statement_that_no_command_can_narrow(me: Workstation, actions: list[str]) -> None:
+    me.run("secret put shop/db", b"a")
+    give(me, allow(*actions))
+    client(me, "secretsmanager").describe_secret(SecretId="shop/db")
+    if actions == ["*"]:
+        client(me, "secretsmanager").create_secret(Name="shop/new", SecretString="a")
+    answer = me.json("access dave --unused 90d")
+    assert len(answer["Findings"]) == 1 and "the unused parts of a used permission" in str(answer["NotReviewed"])

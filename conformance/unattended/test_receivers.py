@@ -233,9 +233,9 @@ def test_names_stay_text_in_mail_and_a_refused_mail_waits(server: Node) -> None:
         mailbox.data_reply = "250 OK"
         mailbox.wait_for("later")
 
-        mailbox.data_reply = "554 spam"
+        mailbox.data_reply = "552 5.7.0 spam"
         delete_secret(server, "rejected")
-        server.reports("webhook_delivery_failing", "SMTP code 554")
+        server.reports("webhook_delivery_failing", "SMTP code 552")
 
 
 def test_a_bad_mail_setting_is_refused(server: Node) -> None:

@@ -100,6 +100,10 @@ fn every_row_needs_the_action_of_its_name() {
                     "iam:SimulatePrincipalPolicy",
                 ],
             ) => {}
+            // An owner needs ShareAccess instead of the first action.
+            (ResourceKind::Named(_), [action, "strongroom:ShareAccess"]) => {
+                assert!(*action == of_row(op) || *action == "cloudtrail:LookupEvents");
+            }
             // Removing a lock can make a key extractable again.
             (ResourceKind::Named(_), ["kmip:RestoreObject", "kmip:UnlockObject"]) => {}
             // What is done to what the operation makes needs the action of the operation that does it alone.

@@ -104,10 +104,13 @@ impl Relay {
         client.mail_from(&url.from, &none).await.map_err(refusal)?;
         client.rcpt_to(&url.to, &none).await.map_err(refusal)?;
         if let Err(error) = client.data(message).await {
+            // RFC 3463 §3.3: the mailbox is full, and can be emptied.
+            let is_full = matches!(&error, Error::UnexpectedReply(reply) if reply.esc == [5, 2, 2]);
             let mut refusal = refusal(error);
             // RFC 5321 §4.2.5: after a permanent failure here, the same message must not be repeated.
-            // Our messages are small, so 552 means a full mailbox, which can be emptied.
-            if let DeliveryError::MailRefused(code @ (500..=551 | 553..)) = refusal.error {
+            if let DeliveryError::MailRefused(code @ 500..) = refusal.error
+                && !is_full
+            {
                 refusal.error = DeliveryError::MailRejected(code);
             }
             return Err(refusal);

@@ -21,7 +21,7 @@ use super::policies::require_kept_permission;
 use super::rules::{invalid_parameter, invalid_request, require_manageable, targets};
 use super::vault_settings::{drops_oldest, max_versions};
 use super::version_deletion::require_destroyer;
-use super::versions::keeps_versions;
+use super::versions::{is_over_the_default, keeps_versions};
 
 /// The maximum number of tags of a secret.
 pub(super) const TAGS_MAX: usize = 50;
@@ -125,6 +125,11 @@ pub(super) async fn apply<O: Operation>(
     if stays_limited && keeps_all(&draft.record) && !keeps_all(&secret.record) {
         return Err(invalid_request(
             "The secret's limit would still destroy versions. Remove the tag strongroom:max-versions first.",
+        ));
+    }
+    if keeps_versions(&secret.record) && is_over_the_default(&draft.record) {
+        return Err(invalid_request(
+            "Without the tag strongroom:keep-versions, the secret would lose its versions beyond 100. Keep the tag, or first reduce them with the tag strongroom:max-versions.",
         ));
     }
     if drops_oldest(&draft.record) && !drops_oldest(&secret.record) {

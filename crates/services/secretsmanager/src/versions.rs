@@ -232,10 +232,15 @@ pub(super) fn deletes_deprecated(record: &SecretRecord) -> bool {
     !keeps_versions(record) && vault_settings::max_versions(record).is_none()
 }
 
+/// Returns whether AWS's rule would delete some of its present versions, once they are old enough.
+pub(super) fn is_over_the_default(record: &SecretRecord) -> bool {
+    deletes_deprecated(record) && record.versions.len() > VERSIONS_KEPT
+}
+
 /// Tags a secret that loses its limit, so that AWS's rule does not delete what the limit has kept.
 pub(super) fn outlast_limit(old: &SecretRecord, record: &mut SecretRecord) {
     let was_limited = vault_settings::max_versions(old).is_some() && !keeps_versions(old);
-    if was_limited && deletes_deprecated(record) && record.versions.len() > VERSIONS_KEPT {
+    if was_limited && is_over_the_default(record) {
         record.tags.push(TagRecord {
             key: KEEP_VERSIONS_TAG.to_owned(),
             value: vault_settings::NEWEST.to_owned(),

@@ -95,6 +95,13 @@ async fn neither_a_limit_nor_its_removal_leaves_only_the_hundred_versions_of_sec
     let body = json!({"max_versions": 0});
     client.post("db/metadata/a", body).await.unwrap();
     assert_eq!(write(&client).await.1["data"]["version"], 113);
+    let untag = json!({"SecretId": "db/a", "TagKeys": [KEEP_VERSIONS_TAG]});
+    let refusal = client
+        .bench
+        .secrets("UntagResource", untag)
+        .await
+        .unwrap_err();
+    assert!(format!("{refusal:?}").contains("InvalidRequest"));
     assert!(client.get("db/data/a?version=1").await.is_ok());
 }
 

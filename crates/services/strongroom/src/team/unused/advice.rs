@@ -244,14 +244,13 @@ impl Entry {
                 Some(commands),
             ),
             // No command can remove the others without breaking a call of the period.
-            (source, ..)
-                if !is_used && !is_list && (self.level().is_some() || source.has_wide_action()) =>
-            {
+            (source, ..) if !is_list && (!is_used || source.has_wide_action()) => {
                 let actions = Vec::from_iter(self.actions.iter().map(String::as_str)).join(", ");
-                (
-                    format!("used only for {actions}; revoke it unless a program needs that"),
-                    None,
-                )
+                let remedy = match is_used {
+                    true => "replace its wildcard with the actions that are needed",
+                    false => "revoke it unless a program needs that",
+                };
+                (format!("used only for {actions}; {remedy}"), None)
             }
             _ => match member
                 .filter(|_| is_used && self.holder.starts_with("group/") && !self.is_used_by_member)

@@ -19,9 +19,10 @@ use crate::question::text_list;
 use crate::team::holder::Holder;
 use crate::team::iam::Iam;
 
-const NOT_REVIEWED: [&str; 3] = [
+const NOT_REVIEWED: [&str; 4] = [
     "key policies, resource policies and grants",
     "who can assume a role",
+    "the unused parts of a used permission, unless a few narrower ones can replace it",
     "calls of other services, and in other Regions",
 ];
 const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
