@@ -155,8 +155,8 @@ fn files_of_others_and_of_other_versions_are_refused() {
     // The fields of SQLite's file header, https://www.sqlite.org/fileformat2.html §1.3.
     check(
         60,
-        &5_u32.to_be_bytes(),
-        "schema 5; this version supports 4",
+        &6_u32.to_be_bytes(),
+        "schema 6; this version supports 5",
     );
     check(60, &1_u32.to_be_bytes(), "before strongroom 0.1.0");
     check(68, &7_u32.to_be_bytes(), "invalid file header");

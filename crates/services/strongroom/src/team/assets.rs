@@ -48,7 +48,7 @@ pub(super) struct Scope {
     pub assets: Vec<Asset>,
     pub exists: bool,
     /// Whether `assets` has the resources below a prefix.
-    is_listed: bool,
+    pub is_listed: bool,
 }
 
 impl Asset {

@@ -335,7 +335,7 @@ impl Page<'_> {
 
 /// Returns a stand-in for each subfolder or future name in the folder `scope` that a policy of `actor` names.
 fn future_parts(scope: &Scope, actor: &Actor<'_>) -> Result<Vec<Asset>, Failure> {
-    if !scope.is_prefix() {
+    if !scope.is_listed {
         return Ok(Vec::new());
     }
     let is_listed = |pattern: &str| {
