@@ -46,6 +46,8 @@ fn every_row_needs_the_action_of_its_name() {
         match (op.resource, op.actions) {
             (ResourceKind::Account, ["s3:ListAllMyBuckets"]) => {}
             (ResourceKind::Nothing, []) => {}
+            // ListUnusedAccess combines the answers of these two.
+            (ResourceKind::Account, ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"]) => {}
             // SearchEvents returns the same events.
             (ResourceKind::Account, ["cloudtrail:LookupEvents"]) => {}
             // SearchKeys and GetKeyReport authorize each property of a key separately.
