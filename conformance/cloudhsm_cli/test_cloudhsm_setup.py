@@ -7,12 +7,11 @@ import subprocess
 from collections.abc import Iterator
 
 import dev_server
+import hsm
 import pytest
 from authorities import policy
 from cluster import until
 from new_server import SHARES, NewServer, shares_in
-
-import hsm
 
 PASSWORDS = "admin password\nadmin password\nuser password\nuser password\n"
 UNREACHABLE = ("--address", "/nonexistent/sockets")

@@ -5,10 +5,9 @@ System paths move into the test's folder, and servers listen on free loopback po
 
 import re
 
+import hsm
 import pytest
 from pages import ROOT, Shell, block, blocks, development
-
-import hsm
 
 pytestmark = pytest.mark.timeout(900)
 SECRET = "correct horse battery"

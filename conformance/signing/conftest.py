@@ -4,9 +4,8 @@ import pathlib
 from collections.abc import Iterator
 
 import pytest
-from kms_slot import Account
-
 from hsm import Hsm
+from kms_slot import Account
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ import subprocess
 from typing import Any
 
 import dev_server
+import hsm
 import pytest
 from authorities import policy
 from cryptography.hazmat.primitives import hashes, serialization
@@ -20,8 +21,6 @@ from moved_clock import MovedClock
 from pages import free_ports
 from pkcs11 import MGF, Attribute, Mechanism, ObjectClass
 from workload import Pod
-
-import hsm
 
 MODULE = hsm.module()
 MESSAGE = b"a release"

@@ -9,12 +9,11 @@ import struct
 import subprocess
 import zipfile
 
+import hsm
 import pytest
 from cluster import until
 from kms_slot import ONLY_KMS, Account
 from pages import block, blocks, free_ports, is_free
-
-import hsm
 
 PAGE = "docs/operations/signing.md"
 ISSUE = """

@@ -10,9 +10,8 @@ from contextlib import AbstractContextManager
 from unittest import mock
 
 import pytest
-from pkcs11 import Attribute, KeyType, Mechanism, ObjectClass
-
 from hsm import Hsm
+from pkcs11 import Attribute, KeyType, Mechanism, ObjectClass
 
 Buffer = ctypes.Array[ctypes.c_char]
 Template = dict[int, "int | bytes | list[int] | Template"]

@@ -11,12 +11,11 @@ from typing import Any
 from unittest import mock
 
 import dev_server
+import hsm
 from cryptoki import Application, Session, Template, buffer
 from new_server import exports
 from pages import Shell
 from pkcs11 import Attribute, ObjectClass
-
-import hsm
 
 # The machine's own pkcs11.toml, if it has one, must not decide a test.
 ONLY_KMS = {"STRONGROOM_PKCS11": "/dev/null", "STRONGROOM_KMS_KEYS": "*"}
