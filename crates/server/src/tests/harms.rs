@@ -32,7 +32,7 @@ fn no_routine_declaration_hides_an_urgent_one() {
 fn every_command_that_an_hsm_audits_declares_its_harm() {
     let mut audited = BTreeSet::new();
     collect_commands(
-        &Path::new(&manifest_folder()).join("../cloudhsm/src"),
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../cloudhsm/src"),
         &mut audited,
     );
     let events = CATALOG.definition("cloudhsm").unwrap().events.iter();
@@ -44,16 +44,12 @@ fn every_command_that_an_hsm_audits_declares_its_harm() {
 
 #[test]
 fn the_manual_names_every_kind_of_event() {
-    let page = Path::new(&manifest_folder()).join("../../docs/operations/notifications.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operations/notifications.md");
     let page = fs::read_to_string(page).unwrap();
     for declared in CATALOG.declarations() {
         let kind = declared.declaration.kind;
         assert!(page.contains(&format!("`{kind}`")), "{kind}");
     }
-}
-
-fn manifest_folder() -> String {
-    std::env::var("CARGO_MANIFEST_DIR").unwrap_or_else(|_| env!("CARGO_MANIFEST_DIR").to_owned())
 }
 
 fn collect_commands(folder: &Path, found: &mut BTreeSet<String>) {
