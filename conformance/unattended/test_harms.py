@@ -466,7 +466,9 @@ def test_an_ordinary_day_sends_one_summary(
         server.start()
 
         full, quiet = (wait_for(webhook, path, Name="routine") for path in ("operators", "quiet"))
-        assert sorted(post.message["Name"] for post in webhook.posts[before:]) == ["destroyed"] * 2 + ["routine"] * 2
+        # A message that arrived just before the restart can repeat with its ID.
+        names = {(post.path, post.message["Id"]): post.message["Name"] for post in webhook.posts[before:]}
+        assert sorted(names.values()) == ["destroyed"] * 2 + ["routine"] * 2
         assert full["Count"] == quiet["Count"] + 45 and VALUE not in json.dumps(full)
         assert {"dave", "prod/db", "orders"} <= set(quiet["Names"]) and "AllowAccess" in quiet["Operations"]
         assert set(full["Operations"]) - set(quiet["Operations"]) == {
