@@ -557,6 +557,32 @@ def test_unused_names_every_permission_that_it_has_not_shown_to_be_needed(me: Wo
     assert "No unused permission" not in script and "# Not reviewed: user/dave: secret many/* (read)" in script
 
 
+@pytest.mark.parametrize("holder", ["dave", "team"])
+@pytest.mark.parametrize(("kind", "other", "root"), [("secret", "parameter", ""), ("parameter", "secret", "/")])
+def test_unused_keeps_a_prefix_whose_names_were_listed(
+    me: Workstation, holder: str, kind: str, other: str, root: str
+) -> None:
+    me.run("group add team")
+    me.run("group join team dave")
+    for name in ("seen/db", "read/db", "read/mail"):
+        me.run(f"{kind} put {root}{name}", b"a")
+    me.run(f"allow {holder} --{kind} {root}seen/* --{kind} {root}read/* --write")
+    me.run(f"allow {holder} --{other} {'' if root else '/'}seen/* --future")
+    names = me.run(f"{kind} list", **settings(me))
+    assert b"read/mail" in names
+    me.run(f"{kind} get {root}read/db", **settings(me))
+
+    findings = me.json("access dave --unused 90d")["Findings"]
+    [seen] = (row for row in findings if row["Permission"].startswith(f"{kind} {root}seen/"))
+    assert (seen["Commands"], "only to list" in seen["Finding"]) == ([], True)
+    for line in (line for row in findings for line in row["Commands"]):
+        for command in line.split(" && "):
+            me.run(command.removeprefix("strongroom "))
+    assert me.run(f"{kind} list", **settings(me)) == names
+    left = {(row["Type"], row["Level"]) for row in call_as_dave(me, "DescribeOwnAccess", {})["Permissions"]}
+    assert left == {(kind, "write"), (kind, "read")}
+
+
 def test_unused_keeps_a_level_for_a_call_that_only_its_conditional_statement_allows(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     me.run("allow dave --secret shop/db --write")

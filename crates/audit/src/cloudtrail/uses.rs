@@ -9,11 +9,13 @@ use crate::synonyms::texts;
 
 /// Operations that can need a permission on a key or secret which their record does not name. Their
 /// use has the resource `*`.
-const WITHOUT_RESOURCE: [(&str, &str); 3] = [
+const WITHOUT_RESOURCE: [(&str, &str); 4] = [
     ("acm-pca", "CreateCertificateAuthority"),
     ("secretsmanager", "BatchGetSecretValue"),
     ("secretsmanager", "GetRandomPassword"),
+    LIST_OWN_NAMES,
 ];
+const LIST_OWN_NAMES: (&str, &str) = ("strongroom", "ListOwnNames");
 
 /// An authorized call on a resource, apart from its time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -30,7 +32,8 @@ pub struct Use {
     /// The ARN of the resource.
     #[n(3)]
     pub resource: String,
-    /// The ARN of the secret or parameter for which its service used a key.
+    /// The ARN of the secret or parameter for which its service used a key, or the pattern of the
+    /// prefix whose names the caller listed.
     #[n(4)]
     pub through: Option<String>,
     /// The person behind the session of a role, if the event shows one.
@@ -91,7 +94,10 @@ impl Event<'_> {
                     principal: principal.to_owned(),
                     action: format!("{}:{operation}", record.service),
                     resource: resource.clone(),
-                    through: self.served_resource().map(str::to_owned),
+                    through: match (record.service.as_str(), operation) == LIST_OWN_NAMES {
+                        true => self.listed_prefix(),
+                        false => self.served_resource().map(str::to_owned),
+                    },
                     person: self.person_in_role().map(str::to_owned),
                     service: self.identity().and(self.invoked_by()).map(str::to_owned),
                 })
@@ -112,6 +118,24 @@ impl Event<'_> {
         Some(format!(
             "arn:{}:secretsmanager:{region}:{account}:secret:{name}-??????",
             region.partition()
+        ))
+    }
+
+    /// Returns the pattern by which `allow` gives the prefix of a ListOwnNames.
+    fn listed_prefix(&self) -> Option<String> {
+        let (region, account) = (&self.record.region, self.record.account);
+        let member = |name| self.record.parameters.as_ref()?.get(name)?.as_text();
+        let (service, kind, prefix) = match member("type")? {
+            "secret" => ("secretsmanager", "secret:", member("prefix")?),
+            _ => (
+                "ssm",
+                "parameter/",
+                member("prefix")?.trim_start_matches('/'),
+            ),
+        };
+        let partition = region.partition();
+        Some(format!(
+            "arn:{partition}:{service}:{region}:{account}:{kind}{prefix}"
         ))
     }
 

@@ -57,6 +57,8 @@ pub(super) struct Entry {
     /// The actions on each resource, for at most one more than [`NAMES_MAX`]. An action of KMS on a
     /// secret or parameter is the use of its key.
     used: BTreeMap<String, BTreeSet<String>>,
+    /// Whether its names were listed, which takes a permission on exactly its prefix.
+    is_listed: bool,
     /// Whether it was used by the user that the review is about.
     pub is_used_by_member: bool,
 }
@@ -113,6 +115,7 @@ impl Entry {
                 change: None,
                 actions: BTreeSet::new(),
                 used: BTreeMap::new(),
+                is_listed: false,
                 is_used_by_member: false,
             }
         });
@@ -155,6 +158,12 @@ impl Entry {
                 .or_default()
                 .insert(action.to_owned());
         }
+    }
+
+    /// Notes that its holder listed the names of the prefix with this `pattern`.
+    pub(super) fn add_listing(&mut self, pattern: &str) {
+        self.is_listed |=
+            matches!(&self.source, Source::Generated(_, held) if held.pattern.as_str() == pattern);
     }
 
     /// Returns whether `action` stays allowed without a resource, whatever the advice for it is.
@@ -225,6 +234,9 @@ impl Entry {
         let unused = |finding: &str| Ok(Verdict::Unused(row(finding, Vec::new())));
         if let Some(reason) = &self.exemption {
             return Ok(Verdict::Undetermined(row(reason, Vec::new())));
+        }
+        if self.is_listed && self.used.is_empty() {
+            return unused("used only to list its names; revoke it unless a program needs that");
         }
         let idle = member.filter(|_| self.holder.starts_with("group/") && !self.is_used_by_member);
         let partly = match idle {
@@ -335,7 +347,10 @@ impl Entry {
                     .iter()
                     .any(|action| actions.contains(*action))
         });
-        let is_by_name = self.source.is_wide() && self.used.len() <= NAMES_MAX && !needs_prefix;
+        let is_by_name = self.source.is_wide()
+            && self.used.len() <= NAMES_MAX
+            && !needs_prefix
+            && !self.is_listed;
         if !is_by_name && !self.used.is_empty() {
             let found = narrowest(
                 call,

@@ -26,8 +26,9 @@ const NOT_REVIEWED: [&str; 4] = [
     "key policies, resource policies and grants",
     "who can assume a role",
     "single actions of a level, and which of several permissions for the same call is needed",
-    "listings of one's own names, calls of other services, and calls in other Regions",
+    "who needs to see a single name in a list, calls of other services, and calls in other Regions",
 ];
+const LIST_OWN_NAMES: &str = "strongroom:ListOwnNames";
 const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
 
 #[derive(Default)]
@@ -202,12 +203,16 @@ impl Review {
         }
         let through = used.through.as_ref().map(|arn| arn.as_str());
         self.add_need(call, used, (action, resource), through)?;
-        if is_change(call, action) {
-            let own = self.by_caller.get(used.principal_id.as_str());
-            for index in own.into_iter().flatten() {
-                if let Some(entry) = self.entries.get_mut(*index) {
+        let listed = through.filter(|_| action == LIST_OWN_NAMES);
+        let is_change = is_change(call, action);
+        let own = self.by_caller.get(used.principal_id.as_str());
+        for index in own.into_iter().flatten() {
+            match (self.entries.get_mut(*index), listed) {
+                (Some(entry), Some(pattern)) => entry.add_listing(pattern),
+                (Some(entry), None) if is_change => {
                     entry.spare_for_change(call, (action, resource))?;
                 }
+                _ => {}
             }
         }
         for check in needs.unrecorded.iter().filter(|it| it.recorded == action) {
