@@ -76,7 +76,7 @@ impl Row {
 
 const ROWS: &[Row] = &[
     Row::always("rates", rates::measure),
-    Row::always("openbao", transit::measure_encrypt),
+    Row::always("openbao", transit::measure_api),
     Row::always("transit", transit::measure),
     Row::always("secrets", secrets::measure),
     Row::always("parameters", parameters::measure),
@@ -88,6 +88,7 @@ const ROWS: &[Row] = &[
     Row::always("memory-empty", start::memory_empty),
     Row::always("start-first", start::first),
     Row::always("growth", lists::growth),
+    Row::asked("many-keys", tenants::measure),
     Row::asked("before", before::measure),
     Row::asked("secrets-before", before::measure_secrets),
     Row::asked("pkcs11-before", pkcs11::measure_before),

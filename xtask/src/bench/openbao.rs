@@ -1,4 +1,4 @@
-//! Provides the KV engine of OpenBao to the `secrets` and `parameters` rows.
+//! Provides the KV engine of OpenBao to the rows that read values.
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::run::output;
 use crate::server::empty;
 
 /// The root token of the development server, which listens on loopback and keeps no data.
-const TOKEN: &str = "bench";
+pub(super) const TOKEN: &str = "bench";
 /// A development server mounts KV version 2 at `secret/`.
 const KV_PATH: &str = "/v1/secret/data/load";
 
@@ -25,11 +25,17 @@ pub(super) fn start_kv(
 ) -> Outcome<(Subject, Load)> {
     let name = if has_audit { "kv-audited" } else { "kv" };
     let subject = start(lab, name, has_audit)?;
+    let load = store_in_kv(lab, &subject, data, load)?;
+    Ok((subject, load))
+}
+
+/// Stores `data`, a JSON object, on a development server, and returns the load that reads it.
+pub(super) fn store_in_kv(lab: &Lab, server: &Subject, data: &str, load: Load) -> Outcome<Load> {
     let write = format!(r#"{{"data":{data}}}"#);
     posting(load.clone(), KV_PATH, &write, "version")
         .with("--calls", 1)
-        .prepare(&lab.program("strongroom-load"), &subject)?;
-    Ok((subject, getting(load, KV_PATH, data)))
+        .prepare(&lab.program("strongroom-load"), server)?;
+    Ok(getting(load, KV_PATH, data))
 }
 
 /// Makes `load` post `body` to `path` with the root token, and expect `member` in each response.

@@ -14,7 +14,7 @@ const CONNECTIONS: u64 = 16;
 const KEYS_MAX: u64 = 65_536;
 /// The least duration of a comparison. It includes the periodic storing of last uses and metrics.
 const COMPARISON_SECONDS: u64 = 60;
-const GOAL: Goal = Goal::AtMost(1.2);
+const GOAL: Goal = Goal::AtMost(1.1);
 
 /// A server, and the file with the IDs of its keys.
 struct Keys {

@@ -1,5 +1,5 @@
-//! Compares KMS's Encrypt and the Vault port with the transit engine of OpenBao. All servers use TLS
-//! and write an audit log.
+//! Compares the AWS APIs and the Vault port with the transit and KV engines of OpenBao. All servers
+//! use TLS and write an audit log.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,8 @@ use std::rc::Rc;
 use super::finding::{Finding, Goal};
 use super::lab::{Lab, Other, Subject, Variant, free_address};
 use super::load::{Load, RATE};
-use super::openbao::write_audit_config;
+use super::openbao::{TOKEN, store_in_kv, write_audit_config};
+use super::secrets;
 use super::setup::{self, Port};
 use super::symmetric::of_base;
 use crate::Outcome;
@@ -17,8 +18,9 @@ use crate::run::output;
 use crate::server::empty;
 
 const CONNECTIONS: u64 = 64;
-const FEW_CONNECTIONS: u64 = 16;
 const TIMES_OPENBAO: Goal = Goal::AtLeast(10.0);
+/// Each number of connections, with its goal.
+const API_GOALS: [(u64, Goal); 2] = [(16, TIMES_OPENBAO), (CONNECTIONS, Goal::AtLeast(12.0))];
 const OF_KMS: Goal = Goal::AtLeast(0.9);
 /// Equal rates, apart from noise.
 const OF_ENCRYPT: Goal = Goal::AtLeast(0.98);
@@ -43,24 +45,41 @@ struct Transit {
     ca: PathBuf,
 }
 
-/// Measures the rate of KMS's Encrypt.
-pub(crate) fn measure_encrypt(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+/// Measures the rates of Encrypt, Decrypt and GetSecretValue.
+pub(crate) fn measure_api(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let (program, folder) = (lab.program("strongroom"), lab.folder().join("encrypt"));
+    let generator = lab.program("strongroom-load");
     let ours = Rc::new(setup::serve(&program, &folder, Port::Api)?);
+    let creation = secrets::creations("load").with("--calls", 1);
+    creation.prepare(&generator, &ours)?;
     let theirs = start_openbao(lab)?;
+    let read = Load::new("KV read", CONNECTIONS);
+    let read = store_in_kv(lab, &theirs.subject, secrets::VALUE, read)?;
+    let kms = |operation| Load::new(operation, CONNECTIONS);
     let mut findings = Vec::new();
-    for connections in [FEW_CONNECTIONS, CONNECTIONS] {
-        let transit = theirs.load("encrypt")?.with_connections(connections);
-        let variants = [
-            Variant::new("KMS", &ours, Load::new("Encrypt", connections)),
-            Variant::new("OpenBao", &theirs.subject, transit),
-        ];
-        let series = lab.in_turns(&variants)?;
-        let [ours, theirs] = series.as_slice() else {
-            return Err("nothing was run".to_owned());
-        };
-        let what = format!("Encrypt, {connections} connections: rate / OpenBao");
-        findings.push(of_base(what, ours, theirs, RATE, TIMES_OPENBAO)?);
+    for (operation, our_load, their_load) in [
+        ("Encrypt", kms("Encrypt"), theirs.load("encrypt")?),
+        ("Decrypt", kms("Decrypt"), theirs.load("decrypt")?),
+        (
+            "GetSecretValue",
+            secrets::reads().with("--prepared", 1),
+            read,
+        ),
+    ] {
+        for (connections, goal) in API_GOALS {
+            let variant = |name, subject, load: &Load| {
+                Variant::new(name, subject, load.clone().with_connections(connections))
+            };
+            let series = lab.in_turns(&[
+                variant(operation, &ours, &our_load),
+                variant("OpenBao", &theirs.subject, &their_load),
+            ])?;
+            let [ours, theirs] = series.as_slice() else {
+                return Err("nothing was run".to_owned());
+            };
+            let what = format!("{operation}, {connections} connections: rate / OpenBao");
+            findings.push(of_base(what, ours, theirs, RATE, goal)?);
+        }
     }
     Ok(findings)
 }
@@ -190,18 +209,13 @@ fn start_openbao(lab: &Lab) -> Outcome<Transit> {
         "-config",
         "audit.hcl",
     ]);
-    command.args([
-        "-dev-root-token-id",
-        "bench",
-        "-dev-listen-address",
-        &address,
-    ]);
+    command.args(["-dev-root-token-id", TOKEN, "-dev-listen-address", &address]);
     command.arg("-dev-tls-cert-dir").arg(&folder);
     let server = Other::start(command.current_dir(&folder), &folder.join("log"))?;
     let ca = folder.join("vault-ca.pem");
     let transit = Transit {
         subject: Rc::new(with_tls(server, &address, &ca)),
-        token: "bench".to_owned(),
+        token: TOKEN.to_owned(),
         ca,
     };
     if !(0..LOOKS_MAX).any(|_| transit.bao("read sys/mounts/secret").is_ok()) {
