@@ -2,6 +2,7 @@
 
 use std::io;
 
+use strongroom_base::affinity;
 use tokio::sync::oneshot;
 
 /// Starts `work` at once on a thread of its own, because the runtime would wait for a blocking task
@@ -13,7 +14,7 @@ where
 {
     let (sender, receiver) = oneshot::channel();
     let thread = std::thread::Builder::new().name("backup".into());
-    let spawned = thread.spawn(move || drop(sender.send(work())));
+    let spawned = affinity::unpinned(|| thread.spawn(move || drop(sender.send(work()))));
     async move {
         drop(spawned?);
         receiver

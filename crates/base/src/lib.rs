@@ -3,6 +3,8 @@
 
 #[cfg_attr(windows, path = "access/windows.rs")]
 pub mod access;
+#[cfg(target_os = "linux")]
+pub mod affinity;
 mod calendar;
 pub mod csv;
 pub mod durable;

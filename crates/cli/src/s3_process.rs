@@ -11,6 +11,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_base::affinity;
 use strongroom_core::key_process::{Exit, Program};
 use strongroom_server::http::Gateway;
 use strongroom_server::http::service_sockets::{PATH_BYTES_MAX, Reach, keeps_others_out};
@@ -137,8 +138,8 @@ impl S3Process {
     }
 
     async fn start(&self) -> io::Result<Child> {
-        let mut child = Program::itself()
-            .command("s3")
+        let mut command = Program::itself().command("s3");
+        command
             .arg("--until-input-ends")
             .arg("--service")
             .arg(&self.service)
@@ -151,8 +152,8 @@ impl S3Process {
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
+            .kill_on_drop(true);
+        let mut child = affinity::unpinned(|| command.spawn())
             .map_err(|error| io::Error::other(format!("the S3 gateway cannot start: {error}")))?;
         let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
         let mut greeting = String::new();

@@ -12,9 +12,8 @@ use std::os::fd::BorrowedFd;
 use std::sync::{Arc, Barrier, OnceLock};
 
 use rustix::process::setpriority_process;
-use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use strongroom_base::env::SystemClock;
-use strongroom_base::{Clock, Random};
+use strongroom_base::{Clock, Random, affinity};
 use strongroom_crypto::kdf::Argon2Block;
 use strongroom_crypto::random::BackendRandom;
 use strongroom_crypto::self_test;
@@ -134,6 +133,11 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     let (mut arena, scratch) = memory::take(&Source::Secretmem, secret_memory, least)?;
     let budget_bytes = arena.budget_bytes(least);
     let crew = smallest.grown_within(budget_bytes, channels.count());
+    // Each worker of the service has a socket after the first. An HSM has no such sockets.
+    let workers = match R::CONTACTS {
+        Contacts::Service => channels.count() - 1,
+        Contacts::Applications => 0,
+    };
     arena.obtain(crew.working_set_bytes());
     let shelter = arena.shelter();
     channels.keep(crew.lanes);
@@ -164,7 +168,8 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
             if let Some(niceness) = R::POOL_NICENESS {
                 give_way(niceness);
             }
-            keep_to_processor(number, crew.pooled);
+            // The kernel lets two threads of low priority share a processor while another is idle.
+            affinity::pin(number, crew.pooled);
         };
         let run_pooled = |role: &R| role.run_pooled(leave_nothing);
         spawn_behind(heap, &name, &stage, settle, run_pooled)?;
@@ -188,6 +193,12 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     let mut begin = Some(begin);
     for lane in 0..crew.lanes {
         let (stage, begin) = (Arc::clone(&stage), begin.take());
+        let settle = move || {
+            // It shares the processor of its worker, so that neither has to wake another one.
+            if let Some(worker) = lane.checked_sub(1) {
+                affinity::pin(worker, workers);
+            }
+        };
         let serve = move || {
             // The first lane, and not the slow worker, which gives way: everybody waits for it.
             if let Some(begin) = begin {
@@ -196,8 +207,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
             }
             end(stage.role.wait().run_lane(lane, leave_nothing))
         };
-        let name = format!("lane{}", lane + 1);
-        threads::spawn(heap, &name, serve).map_err(StartError::Thread)?;
+        spawn_settled(heap, &format!("lane{}", lane + 1), settle, serve)?;
     }
     let protections = confined.seal_off().map_err(StartError::Jail)?;
     // Set once, by this thread alone.
@@ -286,12 +296,22 @@ fn spawn_behind<R: Role>(
     run: fn(&R) -> Ended,
 ) -> Result<(), StartError> {
     let stage = Arc::clone(stage);
+    spawn_settled(heap, name, settle, move || end(run(stage.role.wait())))
+}
+
+/// Starts a thread that does `settle` and then `work`, and returns between the two.
+fn spawn_settled(
+    heap: &'static Heap,
+    name: &str,
+    settle: impl FnOnce() + Send + 'static,
+    work: impl FnOnce() + Send + 'static,
+) -> Result<(), StartError> {
     let calmed = Arc::new(Barrier::new(2));
     let is_calm = Arc::clone(&calmed);
     let work = move || {
         settle();
         is_calm.wait();
-        end(run(stage.role.wait()))
+        work();
     };
     threads::spawn(heap, name, work).map_err(StartError::Thread)?;
     // The jail forbids what it does first.
@@ -303,25 +323,6 @@ fn spawn_behind<R: Role>(
 fn give_way(niceness: i32) {
     // Where it is refused, the thread competes with the lanes, and nothing else is lost.
     let _lowered = setpriority_process(None, niceness);
-}
-
-/// Keeps this thread, the one with this number of `count`, to a processor of its own: the kernel lets two that gave way
-/// share one for long while another has nothing to do. Where a quota or the arena leaves fewer threads than processors,
-/// they go where there is room.
-fn keep_to_processor(number: usize, count: usize) {
-    let Ok(all) = sched_getaffinity(None) else {
-        return;
-    };
-    let mut processors = (0..CpuSet::MAX_CPU).filter(|processor| all.is_set(*processor));
-    if usize::try_from(all.count()) != Ok(count) {
-        return;
-    }
-    if let Some(own) = processors.nth(number) {
-        let mut only = CpuSet::new();
-        only.set(own);
-        // Where it is refused, some throughput is lost.
-        let _kept = sched_setaffinity(None, &only);
-    }
 }
 
 fn passed_self_tests() -> Option<u32> {

@@ -11,8 +11,8 @@ mod tasks;
 use std::cell::Cell;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::thread::JoinHandle;
 
 use tokio::runtime::{Builder, Handle};
@@ -36,9 +36,11 @@ pub fn number() -> usize {
     NUMBER.get()
 }
 
-/// How many processors there are for workers.
+/// Returns the number of processors at the first call. A pinned thread would count only its own.
 pub fn processors() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
+    static COUNT: LazyLock<usize> =
+        LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
+    *COUNT
 }
 
 /// Who serves connections. Without any, the runtime of whoever has something to do does it.
@@ -73,7 +75,11 @@ impl Thread {
     /// When the thread or its runtime cannot be made.
     pub fn start(name: String, begin: impl FnOnce() + Send + 'static) -> io::Result<Self> {
         let (stop, mut stopped) = watch::channel(());
-        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let mut runtime = Builder::new_current_thread();
+        // Its threads for blocking work would inherit the processor of a pinned thread.
+        #[cfg(target_os = "linux")]
+        runtime.on_thread_start(strongroom_base::affinity::unpin);
+        let runtime = runtime.enable_all().build()?;
         let handle = runtime.handle().clone();
         let thread = std::thread::Builder::new().name(name).spawn(move || {
             begin();

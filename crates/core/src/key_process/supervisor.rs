@@ -14,7 +14,7 @@ use rustix::net::{
     AddressFamily, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketFlags,
     SocketType, recv, sendmsg, socketpair,
 };
-use strongroom_base::service_manager;
+use strongroom_base::{affinity, service_manager};
 use strongroom_hsm_api::command::Command as HsmCommand;
 use strongroom_hsm_api::frame::CHANNELS_MAX;
 use strongroom_hsm_api::launch::{REQUIRE_SECRET_MEMORY, SECRET_MEMORY, SecretMemory};
@@ -222,8 +222,8 @@ impl Program {
     /// Starts a process with this role, which has a new socket on its standard input, and those of `brought` that come through it.
     fn start_as(&self, role: &str, brought: &[BorrowedFd<'_>]) -> Result<Started, StartError> {
         let (ours, theirs) = pair()?;
-        let child = self
-            .command("hsm")
+        let mut command = self.command("hsm");
+        command
             .arg((1 + brought.len()).to_string())
             .arg(role)
             .args((self.secret_memory == SecretMemory::Required).then_some(REQUIRE_SECRET_MEMORY))
@@ -235,8 +235,8 @@ impl Program {
             // It closes this and says nothing there. There may be no /dev/null.
             .stdout(Stdio::from(io::stderr()))
             .stderr(Stdio::inherit())
-            .kill_on_drop(true)
-            .spawn()?;
+            .kill_on_drop(true);
+        let child = affinity::unpinned(move || command.spawn())?;
         if !brought.is_empty() {
             bring(&ours, brought)?;
         }

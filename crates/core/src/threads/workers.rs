@@ -2,6 +2,7 @@
 
 use std::io;
 
+use strongroom_base::affinity;
 use strongroom_hsm_api::frame::CHANNELS_MAX;
 use strongroom_workers::{Thread, processors};
 
@@ -21,16 +22,20 @@ pub struct Threads {
 }
 
 impl Threads {
-    /// One for each processor.
+    /// One for each processor, and pinned to it.
     ///
     /// # Errors
     /// When a thread or its runtime cannot be made.
     pub fn for_processors() -> io::Result<Self> {
         let beside = Thread::start("aside".to_owned(), aside::share_thread)?;
         let elsewhere = beside.runtime().clone();
-        let begin = move || aside::set(elsewhere.clone());
+        let count = processors().min(WORKERS_MAX);
+        let begin = move || {
+            aside::set(elsewhere.clone());
+            affinity::pin(number().saturating_sub(1), count);
+        };
         Ok(Self {
-            workers: strongroom_workers::Threads::start(processors().min(WORKERS_MAX), begin)?,
+            workers: strongroom_workers::Threads::start(count, begin)?,
             _beside: beside,
         })
     }
