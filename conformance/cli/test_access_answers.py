@@ -583,6 +583,25 @@ def test_unused_keeps_a_prefix_whose_names_were_listed(
     assert left == {(kind, "write"), (kind, "read")}
 
 
+def test_unused_credits_a_listing_to_its_member_and_prefix_alone(me: Workstation) -> None:
+    for command in ("group add team", "group join team dave", "user add erin --group team"):
+        me.run(command)
+    me.run("secret put shop/db", b"a")
+    me.run("allow team --secret shop/* --parameter /shop/* --future")
+    give(me, allow("*"))
+    assert call_as_dave(me, "ListOwnNames", {"Type": "secret", "Prefix": "shop/*"})["Names"] == ["shop/db"]
+    assert "Names" not in call_as_dave(me, "ListOwnNames", {"Type": "parameter", "Prefix": "//shop/*"})
+
+    def findings(user: str) -> dict[str, str]:
+        return {row["Permission"]: row["Finding"] for row in me.json(f"access {user} --unused 90d")["Findings"]}
+
+    of_dave = findings("dave")
+    assert of_dave["secret shop/* (read)"].startswith("used only to list its names;")
+    assert of_dave["parameter /shop/* (read)"] == "not used"
+    assert of_dave["statement 1 of written"].startswith("not used")
+    assert "and not by user/erin" in findings("erin")["secret shop/* (read)"]
+
+
 def test_unused_keeps_a_level_for_a_call_that_only_its_conditional_statement_allows(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     me.run("allow dave --secret shop/db --write")

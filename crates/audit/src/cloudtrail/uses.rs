@@ -121,10 +121,11 @@ impl Event<'_> {
         ))
     }
 
-    /// Returns the pattern by which `allow` gives the prefix of a ListOwnNames.
+    /// Returns the pattern by which `allow` gives the prefix of a successful ListOwnNames.
     fn listed_prefix(&self) -> Option<String> {
-        let (region, account) = (&self.record.region, self.record.account);
-        let member = |name| self.record.parameters.as_ref()?.get(name)?.as_text();
+        let record = Some(self.record).filter(|it| matches!(it.outcome, Outcome::Success))?;
+        let (region, account) = (&record.region, record.account);
+        let member = |name| record.parameters.as_ref()?.get(name)?.as_text();
         let (service, kind, prefix) = match member("type")? {
             "secret" => ("secretsmanager", "secret:", member("prefix")?),
             _ => (

@@ -161,9 +161,11 @@ impl Entry {
     }
 
     /// Notes that its holder listed the names of the prefix with this `pattern`.
-    pub(super) fn add_listing(&mut self, pattern: &str) {
-        self.is_listed |=
-            matches!(&self.source, Source::Generated(_, held) if held.pattern.as_str() == pattern);
+    pub(super) fn add_listing(&mut self, pattern: &str, is_member: bool) {
+        if matches!(&self.source, Source::Generated(_, held) if held.pattern.as_str() == pattern) {
+            self.is_listed = true;
+            self.is_used_by_member |= is_member;
+        }
     }
 
     /// Returns whether `action` stays allowed without a resource, whatever the advice for it is.
@@ -235,14 +237,14 @@ impl Entry {
         if let Some(reason) = &self.exemption {
             return Ok(Verdict::Undetermined(row(reason, Vec::new())));
         }
-        if self.is_listed && self.used.is_empty() {
-            return unused("used only to list its names; revoke it unless a program needs that");
-        }
         let idle = member.filter(|_| self.holder.starts_with("group/") && !self.is_used_by_member);
-        let partly = match idle {
-            Some(member) => format!("only partly used, and not by {member}"),
-            None => "only partly used".to_owned(),
-        };
+        let by_others = idle.map_or(String::new(), |member| format!(", and not by {member}"));
+        if self.is_listed && self.used.is_empty() {
+            return unused(&format!(
+                "used only to list its names{by_others}; revoke it unless a program needs that"
+            ));
+        }
+        let partly = format!("only partly used{by_others}");
         let mut is_narrowest = false;
         if let Source::Generated(right, held) = &self.source
             && let Some(needed) = self.replacement(call, right, held)?

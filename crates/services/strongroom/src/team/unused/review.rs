@@ -22,11 +22,12 @@ use crate::team::iam::Iam;
 use crate::team::orphans;
 use crate::team::rights::SHARE;
 
-const NOT_REVIEWED: [&str; 4] = [
+const NOT_REVIEWED: [&str; 5] = [
     "key policies, resource policies and grants",
     "who can assume a role",
     "single actions of a level, and which of several permissions for the same call is needed",
-    "who needs to see a single name in a list, calls of other services, and calls in other Regions",
+    "who needs a permission only to see a single name or an empty list",
+    "calls of other services, and calls in other Regions",
 ];
 const LIST_OWN_NAMES: &str = "strongroom:ListOwnNames";
 const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
@@ -202,17 +203,17 @@ impl Review {
             return Ok(());
         }
         let through = used.through.as_ref().map(|arn| arn.as_str());
+        if action == LIST_OWN_NAMES {
+            self.add_listing(used.principal_id.as_str(), through.unwrap_or_default());
+            return Ok(());
+        }
         self.add_need(call, used, (action, resource), through)?;
-        let listed = through.filter(|_| action == LIST_OWN_NAMES);
-        let is_change = is_change(call, action);
-        let own = self.by_caller.get(used.principal_id.as_str());
-        for index in own.into_iter().flatten() {
-            match (self.entries.get_mut(*index), listed) {
-                (Some(entry), Some(pattern)) => entry.add_listing(pattern),
-                (Some(entry), None) if is_change => {
+        if is_change(call, action) {
+            let own = self.by_caller.get(used.principal_id.as_str());
+            for index in own.into_iter().flatten() {
+                if let Some(entry) = self.entries.get_mut(*index) {
                     entry.spare_for_change(call, (action, resource))?;
                 }
-                _ => {}
             }
         }
         for check in needs.unrecorded.iter().filter(|it| it.recorded == action) {
@@ -222,6 +223,16 @@ impl Review {
             }
         }
         Ok(())
+    }
+
+    /// Counts a listing of the prefix with this `pattern` by the caller with this `id`.
+    fn add_listing(&mut self, id: &str, pattern: &str) {
+        let is_member = self.member.as_ref().is_some_and(|(member, _)| member == id);
+        for index in self.by_caller.get(id).into_iter().flatten() {
+            if let Some(entry) = self.entries.get_mut(*index) {
+                entry.add_listing(pattern, is_member);
+            }
+        }
     }
 
     /// Counts an action on a resource, or on its key `through` a secret or parameter.
