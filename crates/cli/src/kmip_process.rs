@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use strongroom_base::affinity;
 use strongroom_core::key_process::Program;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Child;
@@ -69,12 +70,12 @@ impl KmipProcess {
             command.env("STRONGROOM_LOG", "error");
         }
         // Its own group keeps the terminal's signals away, so that the server stops first.
-        let mut child = command
+        command
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()?;
+            .kill_on_drop(true);
+        let mut child = affinity::unpinned(|| command.spawn())?;
         let output = child
             .stdout
             .take()
