@@ -1,11 +1,10 @@
 //! The KMIP gateway of `strongroom dev`: a child process that exits together with the server.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{PathBuf, absolute};
 use std::process::Stdio;
 use std::time::Duration;
 
-use strongroom_base::affinity;
 use strongroom_core::key_process::Program;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Child;
@@ -54,28 +53,28 @@ impl KmipProcess {
     }
 
     async fn spawn(&mut self) -> Result<Child, Failed> {
-        let mut command = Program::itself().command("kmip");
-        command.args(["--child", "--listen", &self.address.to_string()]);
-        for (option, path) in [
-            ("--service", &self.service),
-            ("--certificate", &self.certificate),
-            ("--key", &self.key),
-        ] {
-            command.arg(option).arg(std::path::absolute(path)?);
-        }
-        if self.log_format == LogFormat::Json {
-            command.arg("--log-format=json");
-        }
-        if self.is_quiet && std::env::var_os("STRONGROOM_LOG").is_none() {
-            command.env("STRONGROOM_LOG", "error");
-        }
-        // Its own group keeps the terminal's signals away, so that the server stops first.
-        command
-            .process_group(0)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .kill_on_drop(true);
-        let mut child = affinity::unpinned(|| command.spawn())?;
+        let (service, certificate, key) = (
+            absolute(&self.service)?,
+            absolute(&self.certificate)?,
+            absolute(&self.key)?,
+        );
+        let mut child = Program::itself().spawn("kmip", |command| {
+            command.args(["--child", "--listen", &self.address.to_string()]);
+            command.arg("--service").arg(service);
+            command.arg("--certificate").arg(certificate);
+            command.arg("--key").arg(key);
+            if self.log_format == LogFormat::Json {
+                command.arg("--log-format=json");
+            }
+            if self.is_quiet && std::env::var_os("STRONGROOM_LOG").is_none() {
+                command.env("STRONGROOM_LOG", "error");
+            }
+            // Its own group keeps the terminal's signals away, so that the server stops first.
+            command
+                .process_group(0)
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+        })?;
         let output = child
             .stdout
             .take()

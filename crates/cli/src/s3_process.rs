@@ -11,7 +11,6 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strongroom_base::affinity;
 use strongroom_core::key_process::{Exit, Program};
 use strongroom_server::http::Gateway;
 use strongroom_server::http::service_sockets::{PATH_BYTES_MAX, Reach, keeps_others_out};
@@ -138,22 +137,22 @@ impl S3Process {
     }
 
     async fn start(&self) -> io::Result<Child> {
-        let mut command = Program::itself().command("s3");
-        command
-            .arg("--until-input-ends")
-            .arg("--service")
-            .arg(&self.service)
-            .arg("--folder")
-            .arg(&self.folder)
-            .arg("--socket")
-            .arg(self.socket())
-            .args(["--domain", DOMAIN])
-            // What a terminal sends to the server's group is not meant for it: requests under way end first.
-            .process_group(0)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .kill_on_drop(true);
-        let mut child = affinity::unpinned(|| command.spawn())
+        let spawned = Program::itself().spawn("s3", |command| {
+            command
+                .arg("--until-input-ends")
+                .arg("--service")
+                .arg(&self.service)
+                .arg("--folder")
+                .arg(&self.folder)
+                .arg("--socket")
+                .arg(self.socket())
+                .args(["--domain", DOMAIN])
+                // What a terminal sends to the server's group is not meant for it: requests under way end first.
+                .process_group(0)
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+        });
+        let mut child = spawned
             .map_err(|error| io::Error::other(format!("the S3 gateway cannot start: {error}")))?;
         let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
         let mut greeting = String::new();

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use strongroom_admin::proof::{from_hex, to_hex};
-use strongroom_base::{Secret, affinity, hex};
+use strongroom_base::{Secret, hex};
 use strongroom_core::key_process::{Exit, Program};
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm_api::command::PURPOSE_UNSEAL;
@@ -143,12 +143,9 @@ impl Answer {
 }
 
 async fn send(errand: &Errand) -> io::Result<Answer> {
-    let mut command = Program::itself().command(COMMAND);
-    command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .kill_on_drop(true);
-    let mut child = affinity::unpinned(|| command.spawn())?;
+    let mut child = Program::itself().spawn(COMMAND, |command| {
+        command.stdin(Stdio::piped()).stdout(Stdio::piped())
+    })?;
     let pipes = child.stdin.take().zip(child.stdout.take());
     let (mut input, output) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
     input.write_all(&serde_json::to_vec(errand)?).await?;

@@ -199,12 +199,16 @@ impl Program {
         }
     }
 
-    /// Another process of the same program, which does `what`.
-    pub fn command(&self, what: &str) -> Command {
+    /// Starts the subcommand `what` of this program, on all processors. Dropping the child kills it.
+    pub fn spawn(
+        &self,
+        what: &str,
+        configure: impl FnOnce(&mut Command) -> &mut Command,
+    ) -> io::Result<Child> {
         let mut command = Command::new(&self.path);
-        command.arg0("strongroom").arg(what);
-        command.env_remove(service_manager::SOCKET_VARIABLE);
-        command
+        command.arg0("strongroom").arg(what).kill_on_drop(true);
+        configure(command.env_remove(service_manager::SOCKET_VARIABLE));
+        affinity::unpinned(|| command.spawn())
     }
 
     /// Starts a key process whose whole world are `sockets` sockets, at most [`CHANNELS_MAX`]: one on its standard
@@ -222,21 +226,22 @@ impl Program {
     /// Starts a process with this role, which has a new socket on its standard input, and those of `brought` that come through it.
     fn start_as(&self, role: &str, brought: &[BorrowedFd<'_>]) -> Result<Started, StartError> {
         let (ours, theirs) = pair()?;
-        let mut command = self.command("hsm");
-        command
-            .arg((1 + brought.len()).to_string())
-            .arg(role)
-            .args((self.secret_memory == SecretMemory::Required).then_some(REQUIRE_SECRET_MEMORY))
-            .env_clear()
-            .current_dir("/")
-            // What a terminal sends to the service's group is not meant for it: requests under way end first.
-            .process_group(0)
-            .stdin(Stdio::from(theirs))
-            // It closes this and says nothing there. There may be no /dev/null.
-            .stdout(Stdio::from(io::stderr()))
-            .stderr(Stdio::inherit())
-            .kill_on_drop(true);
-        let child = affinity::unpinned(move || command.spawn())?;
+        let child = self.spawn("hsm", |command| {
+            command
+                .arg((1 + brought.len()).to_string())
+                .arg(role)
+                .args(
+                    (self.secret_memory == SecretMemory::Required).then_some(REQUIRE_SECRET_MEMORY),
+                )
+                .env_clear()
+                .current_dir("/")
+                // What a terminal sends to the service's group is not meant for it: requests under way end first.
+                .process_group(0)
+                .stdin(Stdio::from(theirs))
+                // It closes this and says nothing there. There may be no /dev/null.
+                .stdout(Stdio::from(io::stderr()))
+                .stderr(Stdio::inherit())
+        })?;
         if !brought.is_empty() {
             bring(&ours, brought)?;
         }
