@@ -583,6 +583,43 @@ def test_unused_keeps_a_prefix_whose_names_were_listed(
     assert left == {(kind, "write"), (kind, "read")}
 
 
+@pytest.mark.parametrize("holder", ["dave", "team"])
+@pytest.mark.parametrize(("kind", "other", "root"), [("secret", "parameter", ""), ("parameter", "secret", "/")])
+@pytest.mark.parametrize(
+    ("start", "kept"), [("", {"a/db", "b/*", "c/db"}), ("a/", {"a/db"}), ("b/empty/", {"b/*"}), ("d/", set())]
+)
+def test_unused_keeps_exactly_the_permissions_on_which_a_listing_depends(
+    me: Workstation, holder: str, kind: str, other: str, root: str, start: str, kept: set[str]
+) -> None:
+    for command in ("group add team", "group join team dave", f"allow {holder} --{other} a/db --future"):
+        me.run(command)
+    for name in ("a/db", "b/db", "c/db"):
+        me.run(f"{kind} put {root}{name}", b"a")
+    me.run(f"allow {holder} --{kind} {root}a/db --{kind} {root}b/* --{kind} {root}c/db")
+    listing = f"{kind} list {start and root + start}".strip()
+    status, names, _ = me.attempt(listing, **settings(me))
+    # Without a permission on any of these names, an empty list would be a false all-clear.
+    assert (status == 0, b"a/db" in names) == (bool(kept), "a/db" in kept)
+
+    for row in me.json("access dave --unused 90d")["Findings"]:
+        for command in (command for line in row["Commands"] for command in line.split(" && ")):
+            me.run(command.removeprefix("strongroom "))
+    left = call_as_dave(me, "DescribeOwnAccess", {})["Permissions"]
+    assert {(row["Type"], row["Name"]) for row in left} == {(kind, root + name) for name in kept}
+    assert me.attempt(listing, **settings(me))[:2] == (status, names)
+
+
+def test_own_access_has_only_the_names_that_are_asked_for(me: Workstation) -> None:
+    me.run("allow dave --secret shop/* --secret web/* --parameter /shop/* --future")
+    for request, expected in [
+        ({"Type": "secret"}, ["shop/*", "web/*"]),
+        ({"Type": "key"}, []),
+        ({"Prefix": "shop/d"}, ["/shop/*", "shop/*"]),
+        ({"Type": "secret", "Prefix": "w"}, ["web/*"]),
+    ]:
+        assert sorted(row["Name"] for row in call_as_dave(me, "DescribeOwnAccess", request)["Permissions"]) == expected
+
+
 def test_unused_credits_a_listing_to_its_member_and_prefix_alone(me: Workstation) -> None:
     for command in ("group add team", "group join team dave", "user add erin --group team"):
         me.run(command)

@@ -168,7 +168,8 @@ def test_lists_fall_back_to_ones_own_names(me: Workstation) -> None:
     me.run("allow dave --key orders --secret billing/* --parameter /billing/*")
     dave = settings(me, "dave")
     assert names(me, "secret list", dave) == ["billing/api-key", "billing/db"]
-    assert names(me, "parameter list", dave) == ["/billing/deep/url", "/billing/url"]
+    for path in ("", " /", " /billing/", " billing"):
+        assert names(me, f"parameter list{path}", dave) == ["/billing/deep/url", "/billing/url"]
     [key] = me.json("key list", **dave)
     assert (key["Aliases"], key["KeyState"]) == (["alias/orders"], "Enabled")
     assert me.run("run --prefix billing/ -- printenv db", **dave) == b"billing/db\n"

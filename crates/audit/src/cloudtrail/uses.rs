@@ -9,13 +9,11 @@ use crate::synonyms::texts;
 
 /// Operations that can need a permission on a key or secret which their record does not name. Their
 /// use has the resource `*`.
-const WITHOUT_RESOURCE: [(&str, &str); 4] = [
+const WITHOUT_RESOURCE: [(&str, &str); 3] = [
     ("acm-pca", "CreateCertificateAuthority"),
     ("secretsmanager", "BatchGetSecretValue"),
     ("secretsmanager", "GetRandomPassword"),
-    LIST_OWN_NAMES,
 ];
-const LIST_OWN_NAMES: (&str, &str) = ("strongroom", "ListOwnNames");
 
 /// An authorized call on a resource, apart from its time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -32,8 +30,8 @@ pub struct Use {
     /// The ARN of the resource.
     #[n(3)]
     pub resource: String,
-    /// The ARN of the secret or parameter for which its service used a key, or the pattern of the
-    /// prefix whose names the caller listed.
+    /// The ARN of the secret or parameter for which its service used a key, or the type and
+    /// beginning of the own names that the caller listed, such as `secret:shop/`.
     #[n(4)]
     pub through: Option<String>,
     /// The person behind the session of a role, if the event shows one.
@@ -50,9 +48,10 @@ impl Event<'_> {
     pub fn uses(&self) -> Vec<Use> {
         let record = self.record;
         let operation = (record.service.as_str(), record.operation.as_str());
-        let any = WITHOUT_RESOURCE
-            .contains(&operation)
-            .then(|| "*".to_owned());
+        let listed = self.listed_names();
+        let any =
+            (WITHOUT_RESOURCE.contains(&operation) || listed.is_some()).then(|| "*".to_owned());
+        let through = listed.as_deref().or(self.served_resource());
         // Among the calls of KMIP and ACM, only these leave their caller with a stored key.
         let has_resources = matches!(
             operation,
@@ -94,10 +93,7 @@ impl Event<'_> {
                     principal: principal.to_owned(),
                     action: format!("{}:{operation}", record.service),
                     resource: resource.clone(),
-                    through: match (record.service.as_str(), operation) == LIST_OWN_NAMES {
-                        true => self.listed_prefix(),
-                        false => self.served_resource().map(str::to_owned),
-                    },
+                    through: through.map(str::to_owned),
                     person: self.person_in_role().map(str::to_owned),
                     service: self.identity().and(self.invoked_by()).map(str::to_owned),
                 })
@@ -121,23 +117,19 @@ impl Event<'_> {
         ))
     }
 
-    /// Returns the pattern by which `allow` gives the prefix of a successful ListOwnNames.
-    fn listed_prefix(&self) -> Option<String> {
-        let record = Some(self.record).filter(|it| matches!(it.outcome, Outcome::Success))?;
-        let (region, account) = (&record.region, record.account);
+    /// Returns the type and beginning of the names in a successful listing of the caller's own.
+    fn listed_names(&self) -> Option<String> {
+        let record = Some(self.record).filter(|record| {
+            record.service == "strongroom"
+                && matches!(
+                    record.operation.as_str(),
+                    "DescribeOwnAccess" | "ListOwnNames"
+                )
+                && matches!(record.outcome, Outcome::Success)
+        })?;
         let member = |name| record.parameters.as_ref()?.get(name)?.as_text();
-        let (service, kind, prefix) = match member("type")? {
-            "secret" => ("secretsmanager", "secret:", member("prefix")?),
-            _ => (
-                "ssm",
-                "parameter/",
-                member("prefix")?.trim_start_matches('/'),
-            ),
-        };
-        let partition = region.partition();
-        Some(format!(
-            "arn:{partition}:{service}:{region}:{account}:{kind}{prefix}"
-        ))
+        let start = member("prefix").unwrap_or_default().trim_end_matches('*');
+        Some(format!("{}:{start}", member("type")?))
     }
 
     fn served_resource(&self) -> Option<&str> {

@@ -73,7 +73,7 @@ structure! {
 }
 
 structure! {
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
     ChangeAccessResponse {
         principal: Text = "Principal", required;
         policy_name: Text = "PolicyName", required;
@@ -140,8 +140,10 @@ structure! {
 }
 
 structure! {
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
     DescribeOwnAccessRequest {
+        kind: AssetType = "Type";
+        prefix: ResourceName = "Prefix";
         resource: ResourceName = "Resource";
         actions: ActionList = "Actions";
     }
@@ -370,6 +372,23 @@ structure! {
         permission: Text = "Permission", required;
         finding: Text = "Finding", required;
         commands: TextList = "Commands", required;
+    }
+}
+
+impl HeldPermission {
+    /// Returns whether it can give a name that begins with `start`.
+    pub fn has_names_in(&self, start: &str) -> bool {
+        let (name, start) = match self.kind {
+            AssetType::Parameter => (
+                self.name.as_str().trim_start_matches('/'),
+                start.trim_start_matches('/'),
+            ),
+            AssetType::Key | AssetType::Secret => (self.name.as_str(), start),
+        };
+        name.starts_with(start)
+            || name
+                .strip_suffix('*')
+                .is_some_and(|folder| start.starts_with(folder))
     }
 }
 

@@ -201,7 +201,9 @@ fn list(List { path, api, json }: &List) -> Result<(), Failed> {
     let input = json!({ "ParameterFilters": filters, "MaxResults": 50 });
     let folder = path
         .as_ref()
-        .map(|path| format!("{}/", path.trim_end_matches('/')));
+        .map(|path| path.trim_matches('/'))
+        .filter(|path| !path.is_empty())
+        .map(|path| format!("/{path}/"));
     let own = (AssetType::Parameter, folder.as_deref().unwrap_or_default());
     let found = api.open_parameters()?.list_or_own(
         ("DescribeParameters", "Parameters"),

@@ -66,7 +66,8 @@ impl Customer {
         }
     }
 
-    /// Returns the caller's own names if `error` is a denial and it has any of this kind.
+    /// Returns the caller's own names if `error` is a denial, and `allow` gave it a permission
+    /// on names of this kind that begin with `start`.
     pub(crate) fn own_after(
         &mut self,
         error: &NotDone,
@@ -89,16 +90,23 @@ impl Customer {
     }
 
     fn own_names(&mut self, kind: AssetType, start: &str) -> Result<Option<Vec<OwnName>>, Failed> {
+        // The audit log thus tells `access --unused` on which permissions this listing depends.
         let request = DescribeOwnAccessRequest {
-            resource: None,
-            actions: None,
+            kind: Some(kind),
+            prefix: (!start.is_empty()).then(|| start.into()),
+            ..DescribeOwnAccessRequest::default()
         };
         // AWS has no such operation.
         let Ok(own) = self.call_shape::<DescribeOwnAccessResponse>("DescribeOwnAccess", &request)
         else {
             return Ok(None);
         };
-        let permissions = own.permissions.0.iter().filter(|held| held.kind == kind);
+        // Version 0.6.0 ignores both filters.
+        let permissions = own
+            .permissions
+            .0
+            .iter()
+            .filter(|held| held.kind == kind && held.has_names_in(start));
         let held = BTreeSet::from_iter(
             permissions.map(|held| (held.name.as_str(), held.pattern.as_str())),
         );
@@ -109,10 +117,7 @@ impl Customer {
                     name: (*name).to_owned(),
                     key_arn: (kind == AssetType::Key).then(|| (*pattern).to_owned()),
                 }]),
-                Some(folder) if folder.starts_with(start) || start.starts_with(folder) => {
-                    names.extend(self.names_below(kind, name)?);
-                }
-                Some(_) => {}
+                Some(_) => names.extend(self.names_below(kind, name)?),
             }
         }
         names.retain(|own| own.name.starts_with(start));

@@ -120,10 +120,7 @@ fn label_in(entry: &InventoryKey) -> &str {
 }
 
 fn own_access(api: &Api) -> Result<Option<DescribeOwnAccessResponse>> {
-    let request = DescribeOwnAccessRequest {
-        resource: None,
-        actions: None,
-    };
+    let request = DescribeOwnAccessRequest::default();
     ask(api, Service::STRONGROOM, "DescribeOwnAccess", &request)
 }
 
@@ -193,6 +190,7 @@ fn may_use(api: &Api, entry: &InventoryKey) -> Result<bool> {
     let request = DescribeOwnAccessRequest {
         resource: Some(entry.arn.as_str().into()),
         actions: Some(ActionList(vec![action.into(), "kms:GetPublicKey".into()])),
+        ..DescribeOwnAccessRequest::default()
     };
     let access: Option<DescribeOwnAccessResponse> =
         ask(api, Service::STRONGROOM, "DescribeOwnAccess", &request)?;

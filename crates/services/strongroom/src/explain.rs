@@ -113,13 +113,9 @@ impl Explainer {
         let Some((on_key, is_own)) = denial else {
             return Ok(());
         };
-        explanation.allowed = false;
-        explanation.reason = format!(
-            "the action itself is allowed, but its value needs {} on {}",
-            on_key.action, on_key.resource
-        );
-        explanation.statements.clear();
-        "implicit-deny".clone_into(&mut explanation.decision);
+        let (action, key) = (&on_key.action, &on_key.resource);
+        let reason = format!("the action itself is allowed, but its value needs {action} on {key}");
+        deny(explanation, "implicit-deny", &reason);
         if is_own {
             explanation.reason += &format!(", and {}", on_key.reason);
             (explanation.decision, explanation.missing) = (on_key.decision, on_key.missing);
@@ -191,13 +187,18 @@ fn note_not_principal(explanation: &mut Explanation) {
 /// KMS Developer Guide, "Allowing users in other accounts to use a KMS key": whatever policies say, other
 /// operations do not reach there.
 fn out_of_reach(explanation: &mut Explanation, posed: &Posed, requester: &Requester<'_>) {
-    explanation.allowed = false;
-    "implicit-deny".clone_into(&mut explanation.decision);
-    "this action cannot be used on keys of other accounts".clone_into(&mut explanation.reason);
+    let reason = "this action cannot be used on keys of other accounts";
+    deny(explanation, "implicit-deny", reason);
     explanation.missing = None;
     explanation.grant = None;
-    explanation.statements.clear();
     explanation.message = Some(posed.unseen(requester));
+}
+
+/// Overrules the decision, and drops the statements that made it.
+fn deny(explanation: &mut Explanation, decision: &str, reason: &str) {
+    explanation.allowed = false;
+    (explanation.decision, explanation.reason) = (decision.to_owned(), reason.to_owned());
+    explanation.statements.clear();
 }
 
 fn name_of(decision: &Decision) -> &'static str {

@@ -22,21 +22,19 @@ mod readers;
 mod roles;
 mod values;
 
-use std::ops::ControlFlow;
-
 use serde::{Deserialize, Serialize};
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{GetKeyReportRequest, GetKeyReportResponse, ReportCount};
-use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::page_tokens;
 use strongroom_core::storage::records::{KeyRecord, UserRecord};
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
-use strongroom_store::{Cursor, Table};
+use strongroom_store::Table;
 
-use super::permissions::may;
+use super::permissions::may_in_account;
 use listing::After;
 use model::{Scope, Section, Summary};
 use page::Page;
@@ -44,7 +42,7 @@ use page::Page;
 pub(super) struct GetKeyReport;
 
 /// The content of a marker.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct Position {
     section: Section,
     after: Option<After>,
@@ -62,14 +60,12 @@ impl Operation for GetKeyReport {
     async fn run(request: Authorized<'_, Self>) -> Result<GetKeyReportResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let (scope, list) = (Scope::new(call, input), list_name(call, input));
-        let (section, after, summary) = match &input.marker {
-            Some(marker) => parse_marker(&list, marker.as_str()).ok_or_else(|| {
-                let text = "Marker must be the NextMarker of a report with the same options.";
-                refuse_with(KmsException::InvalidMarker, text)
-            })?,
-            None => (Section::Keys, None, Summary::default()),
+        let position = match &input.marker {
+            Some(marker) => parse_marker(&list, marker.as_str())?,
+            None => Position::default(),
         };
-        let mut page = Page::new(request.env(), input, &scope, summary);
+        let (section, after) = (position.section, position.after.as_ref());
+        let mut page = Page::new(request.env(), input, &scope, position.summary);
         let mut keys_total = None;
         if input.marker.is_none() && input.format.is_some() {
             keys_total = Some(count_keys(call).await?);
@@ -78,31 +74,15 @@ impl Operation for GetKeyReport {
         if after.is_none() {
             page.begin_section(section);
         }
-        let after = after.as_ref();
-        let (rest, following) = match section {
-            Section::Keys => (
-                keys::add(call, &mut page, after).await?,
-                Some(Section::Credentials),
-            ),
-            Section::Credentials => (
-                add_credentials(call, &mut page, after.and_then(After::cursor)).await?,
-                Some(Section::Secrets),
-            ),
-            Section::Secrets => (
-                values::add_secrets(call, &mut page, after).await?,
-                Some(Section::Parameters),
-            ),
-            Section::Parameters => (
-                values::add_parameters(call, &mut page, after).await?,
-                Some(Section::KmipSpaces),
-            ),
-            Section::KmipSpaces => (
-                kmip_spaces::add(call, &mut page, after).await?,
-                Some(Section::OpenRoles),
-            ),
-            Section::OpenRoles => (roles::add(call, &mut page, after).await?, None),
+        let rest = match section {
+            Section::Keys => keys::add(call, &mut page, after).await?,
+            Section::Credentials => add_credentials(call, &mut page, after).await?,
+            Section::Secrets => values::add_secrets(call, &mut page, after).await?,
+            Section::Parameters => values::add_parameters(call, &mut page, after).await?,
+            Section::KmipSpaces => kmip_spaces::add(call, &mut page, after).await?,
+            Section::OpenRoles => roles::add(call, &mut page, after).await?,
         };
-        let next = rest.as_ref().map_or(following, |_| Some(section));
+        let next = rest.as_ref().map_or(section.following(), |_| Some(section));
         if next.is_none() {
             page.end();
         }
@@ -138,37 +118,34 @@ fn list_name(call: &Call<'_>, input: &GetKeyReportRequest) -> String {
     ))
 }
 
-fn parse_marker(list: &str, marker: &str) -> Option<(Section, Option<After>, Summary)> {
-    let position: Position = serde_json::from_str(&page_tokens::position(list, marker)?).ok()?;
-
-    Some((position.section, position.after, position.summary))
+fn parse_marker(list: &str, marker: &str) -> Result<Position, Failure> {
+    let text = page_tokens::position(list, marker);
+    let position = text.and_then(|text| serde_json::from_str(&text).ok());
+    let message = "Marker must be the NextMarker of a report with the same options.";
+    position.ok_or_else(|| refuse_with(KmsException::InvalidMarker, message))
 }
 
 async fn count_keys(call: &Call<'_>) -> Result<usize, Failure> {
     let leading = [call.caller.account.as_str(), call.region.as_str()].map(str::as_bytes);
-    let (records, mut count) = (&call.kms.records, 0);
-    let read = |after: Option<&Cursor>, limit| {
+    let records = &call.kms.records;
+    let keys = scan::all(|after, limit| {
         let listed = records.list_readable::<KeyRecord>(Table::Keys, &leading, after, limit)?;
-        Ok(listed.without_versions())
-    };
-    scan::each(None, read, |_| {
-        count += 1;
-        ControlFlow::Continue(())
-    })
-    .await?;
-    Ok(count)
+        Ok(listed.without_versions().map(drop))
+    });
+    Ok(keys.await?.len())
 }
 
 /// Fills `page` with credentials, and returns the cursor of the remaining users.
 async fn add_credentials(
     call: &Call<'_>,
     page: &mut Page<'_>,
-    mut after: Option<Cursor>,
+    after: Option<&After>,
 ) -> Result<Option<After>, Failure> {
-    if !may(call, "iam:GetCredentialReport", &Thing::Own("*", &[]))? {
+    if !may_in_account(call, "iam:GetCredentialReport")? {
         page.summary.credentials_denied = true;
         return Ok(None);
     }
+    let mut after = after.and_then(After::cursor);
     if after.is_none() {
         page.add_credentials(&credentials::read(call, page.scope, None).await?);
     }

@@ -57,13 +57,13 @@ impl Operation for ListAccess {
             input.marker.clone(),
             limit.unwrap_or(PAGE_SIZE_DEFAULT),
         )?;
-        let mut evaluator = Evaluator::new(call, Sight::All)?;
+        let stated = |key: &str| stated(input.context.as_ref()?, key);
+        let mut evaluator = Evaluator::new(call, Sight::All)?.stating(&stated);
         let others = match input.include_others.is_some_and(|includes| includes.0) {
-            true => Some(others(&mut evaluator, &resource).await?),
+            true => Some(others(call, &resource).await?),
             false => None,
         };
         let mut question = Question::new(call, input.resource.as_str(), input.context.as_ref());
-        let stated = |key: &str| stated(input.context.as_ref()?, key);
         let mut evaluated: Option<String> = None;
         let mut principals = Vec::with_capacity(candidates.len());
         'candidates: for (kind, id) in candidates {
@@ -82,11 +82,9 @@ impl Operation for ListAccess {
                 evaluated.get_or_insert_with(|| explanation.resource.clone());
                 let on_key = Actions::named(&explanation.action).iter().next();
                 let level = match (&resource, on_key) {
-                    (Resource::Key(..), Some((_, action))) => Some(
-                        evaluator
-                            .level(&subject, &resource, action, &stated)
-                            .await?,
-                    ),
+                    (Resource::Key(..), Some((_, action))) => {
+                        Some(evaluator.level(&subject, &resource, action).await?)
+                    }
                     _ => None,
                 };
                 results.push(result(explanation, level));
@@ -143,35 +141,29 @@ fn page(
 }
 
 /// Returns the rest of the report's access list, which reveals the key's policy and grants.
-async fn others(
-    evaluator: &mut Evaluator<'_>,
-    key: &Resource,
-) -> Result<OtherPrincipalList, Failure> {
+async fn others(call: &Call<'_>, key: &Resource) -> Result<OtherPrincipalList, Failure> {
     if !matches!(key, Resource::Key(..)) {
         let text = "IncludeOthers needs an existing KMS key as the Resource.";
         return Err(refuse_with(KmsException::Validation, text));
     }
     for action in ["kms:GetKeyPolicy", "kms:ListGrants"] {
-        permissions::require(evaluator.call, action, &key.thing(), key.arn())?;
+        permissions::require(call, action, &key.thing(), key.arn())?;
     }
-    let directory = Directory::read(evaluator.call, Sight::OfCaller).await?;
-    let List { mut rows, unlisted } = List::read(evaluator, &directory, key, &[]).await?;
-    rows.retain(|row| !directory.members.contains_key(&row.principal));
-    let other = |subject: Subject, operations: Vec<&str>, depends_on| OtherPrincipal {
+    let directory = Directory::read(call, Sight::OfCaller).await?;
+    let evaluator = &mut Evaluator::new(call, Sight::All)?;
+    let mut list = List::read(evaluator, &directory, key, &[]).await?;
+    list.rows
+        .retain(|row| !directory.members.contains_key(&row.principal));
+    let unknown = || ["any conditions, and their own policies".to_owned()].into();
+    let other = |(subject, operations, open): (Subject, _, Option<_>)| OtherPrincipal {
         kind: subject.kind.label().into(),
         principal: subject.name.into(),
-        actions: text_list(operations.into_iter().map(str::to_owned).collect()),
-        depends_on: text_list(depends_on),
+        actions: text_list(operations),
+        depends_on: text_list(open.unwrap_or_else(unknown)),
     };
-    let listed = rows.into_iter().map(|row| {
-        let operations = [row.uses, row.administer.unwrap_or_default()].concat();
-        other(row.subject, operations, Vec::from_iter(row.depends_on))
-    });
-    let unknown = "any conditions, and their own policies";
-    let unlisted = unlisted
-        .into_iter()
-        .map(|(subject, operations)| other(subject, operations, vec![unknown.to_owned()]));
-    Ok(OtherPrincipalList(listed.chain(unlisted).collect()))
+    Ok(OtherPrincipalList(
+        list.into_operations().map(other).collect(),
+    ))
 }
 
 fn stated(context: &ContextEntryList, key: &str) -> Option<Values<'static>> {

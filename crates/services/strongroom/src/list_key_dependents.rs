@@ -40,19 +40,14 @@ impl Operation for ListKeyDependents {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, key) = (request.call(), request.key()?);
-
-        let requester = Requester::of_call(call)?;
-        let found = dependents::find(call.kms, Some(&requester), std::slice::from_ref(key))
-            .await?
-            .remove(&key.arn)
-            .unwrap_or_default();
+        let (requester, keys) = (Requester::of_call(call)?, std::slice::from_ref(key));
+        let mut found = dependents::find(call.kms, Some(&requester), keys).await?;
+        let found = found.remove(&key.arn).unwrap_or_default();
         let mut groups: Vec<_> = found.groups.into_iter().map(describe).collect();
         let (mut gaps, mut not_checked) = (found.gaps, NOT_CHECKED);
         if key.name.account == call.caller.account {
-            let all = dependents::find(call.kms, None, std::slice::from_ref(key))
-                .await?
-                .remove(&key.arn)
-                .unwrap_or_default();
+            let mut all = dependents::find(call.kms, None, keys).await?;
+            let all = all.remove(&key.arn).unwrap_or_default();
             groups.extend(of_other_accounts(key, &all.groups));
             gaps.extend(all.gaps);
             not_checked = NOT_CHECKED_FOR_OWNER;
@@ -60,7 +55,7 @@ impl Operation for ListKeyDependents {
         Ok(ListKeyDependentsResponse {
             key_arn: key.arn.as_str().into(),
             dependents: DependentGroupList(groups),
-            incomplete_reasons: text_list(Vec::from_iter(gaps)),
+            incomplete_reasons: text_list(gaps),
             not_checked: not_checked.into(),
         })
     }

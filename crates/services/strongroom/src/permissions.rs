@@ -9,7 +9,6 @@ use strongroom_core::access::authorize::{
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Bound, Caller, Identity, bound};
-
 use strongroom_core::storage::records::decisions::HolderRecord;
 use strongroom_policy::{Arn, Denial, PolicyType, Principal};
 
@@ -37,7 +36,7 @@ pub(super) fn require_on_resource(
         && let Verdict::Denied(Denied(Denial::Missing(PolicyType::Identity))) =
             Requester::of_call(call)?.decide(&action, &thing, &|_| {})?
         && missing_reads(call, resource)?.is_empty()
-        && may(call, "kms:ListKeys", &Thing::Own("*", &[]))?
+        && may_in_account(call, "kms:ListKeys")?
     {
         return Ok(());
     }
@@ -52,7 +51,7 @@ pub(super) fn missing_reads(
     let mut missing = Vec::new();
     for &read in call.kms.catalog.needs(resource.service()).reads {
         let is_allowed = match read {
-            "kms:ListAliases" => may(call, read, &Thing::Own("*", &[]))?,
+            "kms:ListAliases" => may_in_account(call, read)?,
             _ => may_on(call, read, resource)?,
         };
         missing.extend((!is_allowed).then_some(read));
@@ -132,17 +131,18 @@ pub(super) fn may_read_policy(call: &Call<'_>, resource: &Resource) -> Result<bo
 
 /// No operation returns a guardrail, but a decoded denial quotes its statements.
 pub(super) fn may_read_guardrail(call: &Call<'_>) -> Result<bool, Failure> {
-    may(
-        call,
-        "sts:DecodeAuthorizationMessage",
-        &Thing::Own("*", &[]),
-    )
+    may_in_account(call, "sts:DecodeAuthorizationMessage")
 }
 
 /// Returns whether the caller has `action` on `thing`.
 pub(super) fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
     let verdict = Requester::of_call(call)?.decide(action, thing, &|_| {})?;
     Ok(matches!(verdict, Verdict::Allowed))
+}
+
+/// As [`may`], for an action that has no resource.
+pub(super) fn may_in_account(call: &Call<'_>, action: &str) -> Result<bool, Failure> {
+    may(call, action, &Thing::Own("*", &[]))
 }
 
 /// As [`may`], with the condition keys of a secret.

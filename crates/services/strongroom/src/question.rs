@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use strongroom_aws::error::{KmsException, Refusal};
-use strongroom_aws::strongroom::{ContextEntry, ContextEntryList, TextList};
+use strongroom_aws::strongroom::{ContextEntry, ContextEntryList, Text, TextList};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Bound, bound};
@@ -104,7 +104,7 @@ pub(super) fn check_context(context: Option<&ContextEntryList>) -> Result<(), Re
     Ok(())
 }
 
-pub(super) fn text_list(texts: Vec<String>) -> TextList {
+pub(super) fn text_list(texts: impl IntoIterator<Item = impl Into<Text>>) -> TextList {
     TextList(texts.into_iter().map(Into::into).collect())
 }
 

@@ -2,12 +2,10 @@
 
 use std::collections::BTreeSet;
 use strongroom_audit::cloudtrail::is_form_of;
-
 use strongroom_aws::error::Refusal;
 use strongroom_aws::strongroom::{SearchEventsRequest, SearchEventsResponse};
 use strongroom_core::access::authorize::secrets::look_up;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
-
 use strongroom_core::access::resolve::{Naming, Reference};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
@@ -16,7 +14,6 @@ use strongroom_service_certificates::acm::certificates::names;
 use strongroom_service_cloudtrail::search;
 
 use super::search_keys::Aliases;
-
 use crate::explain::Resource;
 use crate::question::text_list;
 
@@ -49,7 +46,7 @@ impl Operation for SearchEvents {
                 arns.extend(replica_arns(call, name.as_str())?);
             }
             arns.extend(replica_arns(call, name.as_str())?);
-            page.replica_arns = (!arns.is_empty()).then(|| text_list(Vec::from_iter(arns)));
+            page.replica_arns = (!arns.is_empty()).then(|| text_list(arns));
         }
         Ok(page)
     }

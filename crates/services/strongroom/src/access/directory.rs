@@ -12,12 +12,11 @@ use strongroom_core::identity::{
     show,
 };
 use strongroom_core::storage::records::{RoleRecord, UserRecord};
-
 use strongroom_core::storage::scan::{self, Listed, RECORDS_AT_ONCE};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{
-    Case, CompiledPolicy, Grammar, IdentityKind, Policy, Principal, Resource, ResourcePolicy,
-    Values, public_trust,
+    Case, CompiledPolicy, Grammar, IdentityKind, Policy, Principal, ResourcePolicy, Values,
+    public_trust,
 };
 use strongroom_service_kms::actions::Actions;
 use strongroom_store::Cursor;
@@ -210,12 +209,7 @@ fn assumption(
         Some(("aws" | "iam", name)) => Some(Values::named(tags(), name)),
         _ => (key == "aws:resourceaccount").then(|| one(owner.as_str())),
     };
-
-    let resource = Resource {
-        arn: Some(&arn),
-        owner,
-    };
-    subject.with_case(resource, ResourcePolicy::Sole(trust), |case| {
+    subject.with_case((&arn, owner), ResourcePolicy::Sole(trust), |case| {
         let action = "sts:AssumeRole";
         Level::of(&Case { action, ..case }, &[], from_now(call), &values)
     })

@@ -35,7 +35,7 @@ pub(crate) struct Evaluator<'e> {
     sight: Sight,
     ignores_deletions: bool,
     setting: Setting<'e>,
-
+    stated: Stated<'e>,
     rules: BTreeMap<String, Arc<Rules>>,
     needs: BTreeMap<(String, &'static str), Option<Arc<KeyNeed>>>,
 }
@@ -59,7 +59,7 @@ impl<'e> Evaluator<'e> {
                 period: from_now(call),
                 last_policy: None,
             },
-
+            stated: &|_| None,
             rules: BTreeMap::new(),
             needs: BTreeMap::new(),
             ignores_deletions: false,
@@ -70,6 +70,11 @@ impl<'e> Evaluator<'e> {
     pub(crate) fn during(mut self, period: Period) -> Self {
         self.setting.period = period;
         self
+    }
+
+    /// Considers only the requests that have the `stated` values.
+    pub(crate) fn stating(self, stated: Stated<'e>) -> Self {
+        Self { stated, ..self }
     }
 
     /// Judges only policies: a deleted secret or key then limits nobody.
@@ -84,10 +89,11 @@ impl<'e> Evaluator<'e> {
         subject: &Subject,
         resource: &Resource,
         action: &'static str,
-        stated: Stated<'_>,
     ) -> Result<Level, Failure> {
         let rules = self.rules(resource).await?;
-        let level = self.permission(subject, &rules, action, stated).await?;
+        let level = self
+            .permission(subject, &rules, action, self.stated)
+            .await?;
         if level == Level::Never {
             return Ok(level);
         }
@@ -102,10 +108,7 @@ impl<'e> Evaluator<'e> {
         Ok(match self.need(resource, action)? {
             None => level,
             Some(_) if rules.hidden.contains(&LIST_VERSIONS) => level.and(unknown_key()),
-            Some(need) => level.and(
-                self.key_use(subject, resource.service(), &need, stated)
-                    .await?,
-            ),
+            Some(need) => level.and(self.key_use(subject, resource.service(), &need).await?),
         })
     }
 
@@ -159,7 +162,6 @@ impl<'e> Evaluator<'e> {
         subject: &Subject,
         service: &str,
         need: &KeyNeed,
-        stated: Stated<'_>,
     ) -> Result<Level, Failure> {
         let mut levels = Vec::new();
         for keys in &need.versions {
@@ -170,11 +172,9 @@ impl<'e> Evaluator<'e> {
             };
             for arn in keys {
                 let key = self.needed_key(arn).await?;
-                level = level.or(self
-                    .on_key(subject, &key, Some(service), need, stated)
-                    .await?);
+                level = level.or(self.on_key(subject, &key, Some(service), need).await?);
                 if need.returns_ciphertext {
-                    let direct = self.on_key(subject, &key, None, need, stated).await?;
+                    let direct = self.on_key(subject, &key, None, need).await?;
                     level =
                         level.or(direct.and(Level::depending_on("a direct call of kms:Decrypt")));
                 }
@@ -288,7 +288,6 @@ impl<'e> Evaluator<'e> {
         key: &NeededKey,
         service: Option<&str>,
         need: &KeyNeed,
-        stated: Stated<'_>,
     ) -> Result<Level, Failure> {
         let rules = match key {
             NeededKey::Known(rules) => rules,
@@ -296,7 +295,7 @@ impl<'e> Evaluator<'e> {
             NeededKey::Deleted if self.ignores_deletions => return Ok(Level::Always),
             NeededKey::Deleted => return Ok(Level::Never),
         };
-        let catalog = self.call.kms.catalog;
+        let (catalog, stated) = (self.call.kms.catalog, self.stated);
         let on_route = |name: &str| {
             if let Some(wanted) = name.strip_prefix("kms:encryptioncontext:") {
                 return match need.context.iter().find(|(key, _)| folds_to(key, wanted)) {
@@ -314,15 +313,11 @@ impl<'e> Evaluator<'e> {
                 _ => route_values(catalog, service, &rules.region, name).or_else(|| stated(name)),
             }
         };
-        Ok(
-            match self
-                .permission(subject, rules, need.action, &on_route)
-                .await?
-            {
-                Level::Conditional(_) if rules.owner != self.call.caller.account => unknown_key(),
-                level => level,
-            },
-        )
+        let level = self.permission(subject, rules, need.action, &on_route);
+        Ok(match level.await? {
+            Level::Conditional(_) if rules.owner != self.call.caller.account => unknown_key(),
+            level => level,
+        })
     }
 
     /// Returns the reads of `resource` that the answer must do without.

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use strongroom_base::id::AccountId;
-
 use strongroom_core::identity::root_arn;
 use strongroom_policy::{CompiledPolicy, Effect, Listed, Policy, Principal, folded, folds_to};
 

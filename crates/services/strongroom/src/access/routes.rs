@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use strongroom_aws::kmip;
 use strongroom_base::id::Region;
-use strongroom_core::access::authorize::Thing;
 use strongroom_core::access::needs::Needs;
 use strongroom_core::call::{Call, Via};
 use strongroom_core::catalog::Catalog;
@@ -19,7 +18,7 @@ use super::key_policy::admitted;
 use super::level::{Level, one};
 use super::subject::{Kind, Subject};
 use crate::explain::Resource;
-use crate::permissions::{may, may_read_policy};
+use crate::permissions::{may_in_account, may_read_policy};
 
 /// The condition keys that tell routes apart.
 const ROUTE_KEYS: [&str; 5] = [
@@ -64,7 +63,7 @@ impl Routes {
             let service = definition.service.name;
             // A policy that the caller cannot read may admit anyone.
             if let Some(action) = definition.needs.lists_policies
-                && (!may(call, action, &Thing::Own("*", &[]))?
+                && (!may_in_account(call, action)?
                     || skip_damage(self.add_policies(call, service).await)? != Some(true))
             {
                 self.admitted.insert((service, "*".to_owned()));

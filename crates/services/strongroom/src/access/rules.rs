@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use strongroom_base::id::{AccountId, Region};
-
 use strongroom_core::access::authorize::{Keys, Requester, secrets};
 use strongroom_core::access::needs::Needs;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-
 use strongroom_policy::{
     self as policy, Case, Context, Effect, PolicyType, ResourcePolicy, Values,
 };
@@ -119,10 +117,7 @@ impl Rules {
         actions: &[&str],
         stated: Stated<'_>,
     ) -> Result<Vec<Level>, Failure> {
-        let resource = policy::Resource {
-            arn: Some(self.resource.arn()),
-            owner: self.owner,
-        };
+        let resource = (self.resource.arn(), self.owner);
         subject.with_case(resource, ResourcePolicy::None, |case| {
             let levels = actions.iter().map(|&action| {
                 let level = self.permission(setting, subject, &Case { action, ..case }, stated);

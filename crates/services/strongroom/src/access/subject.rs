@@ -164,7 +164,7 @@ impl Subject {
     /// Calls `evaluate` with a case that lacks only its action and grants.
     pub(crate) fn with_case<T>(
         &self,
-        resource: Resource<'_>,
+        (arn, owner): (&str, AccountId),
         resource_policy: ResourcePolicy<'_>,
         evaluate: impl FnOnce(Case<'_>) -> T,
     ) -> Result<T, Failure> {
@@ -181,9 +181,10 @@ impl Subject {
         let boundary = policies.and_then(|policies| policies.own.boundary.as_ref());
         let session = policies.and_then(|policies| policies.own.session.as_ref());
         let session = session.map(|all| Vec::from_iter(all.iter().map(|named| &*named.policy)));
+        let arn = Some(arn);
         Ok(evaluate(Case {
             action: "",
-            resource,
+            resource: Resource { arn, owner },
             caller: &self.caller(),
             context: self,
             guardrails: guardrail.as_slice(),

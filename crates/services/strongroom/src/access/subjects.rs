@@ -96,6 +96,17 @@ impl Access {
 }
 
 impl List {
+    /// Returns each subject with all its operations, and the unknowns that decide, if it has a row.
+    pub(crate) fn into_operations(
+        self,
+    ) -> impl Iterator<Item = (Subject, Vec<&'static str>, Option<BTreeSet<String>>)> {
+        let rows = self.rows.into_iter().map(|row| {
+            let operations = [row.uses, row.administer.unwrap_or_default()].concat();
+            (row.subject, operations, Some(row.depends_on))
+        });
+        rows.chain(self.unlisted.into_iter().map(|(who, all)| (who, all, None)))
+    }
+
     /// Finds who can use or administer a key, or call one of `reads` on another resource.
     pub(crate) async fn read(
         evaluator: &mut Evaluator<'_>,
@@ -213,12 +224,7 @@ async fn access(
         levels.extend(names.into_iter().zip(found));
     }
     for &read in reads {
-        levels.push((
-            read,
-            evaluator
-                .level(subject, &rules.resource, read, &|_| None)
-                .await?,
-        ));
+        levels.push((read, evaluator.level(subject, &rules.resource, read).await?));
     }
     Ok(Access::new(subject, levels))
 }
@@ -245,16 +251,11 @@ fn named(
             IdentityKind::FederatedUserSession => (Kind::FederatedUser, account),
         },
         // A grant can name a user or role by its ID, although its path has a wildcard character.
-        _ => literal_account(name).map_or((Kind::Service, call.caller.account), |account| {
-            (
-                if name.contains(":role/") {
-                    Kind::Role
-                } else {
-                    Kind::User
-                },
-                account,
-            )
-        }),
+        _ => match literal_account(name) {
+            Some(account) if name.contains(":role/") => (Kind::Role, account),
+            Some(account) => (Kind::User, account),
+            None => (Kind::Service, call.caller.account),
+        },
     };
     let mut subject = Subject::new(kind, name.to_owned(), account);
     if kind == Kind::Session

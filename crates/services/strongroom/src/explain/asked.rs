@@ -31,7 +31,6 @@ use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::parameter;
 
 use super::CONTEXT_VALUES_MAX;
-
 use super::{ExplainQuestion, Unexplained};
 
 /// The name of the session that a role is asked about as.

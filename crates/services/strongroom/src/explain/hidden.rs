@@ -5,9 +5,9 @@ use strongroom_core::failure::Failure;
 use strongroom_policy::{Coverage, ResourcePolicy};
 use strongroom_service_ssm::hiding;
 
-use super::Explanation;
 use super::asked::Posed;
 use super::weighed::Weighed;
+use super::{Explanation, deny};
 
 const NOTES_MAX: usize = 5;
 
@@ -32,11 +32,9 @@ pub(super) fn add(
         hiding::denials_below,
     );
     if let Some((at, _)) = denials.iter().find(|(_, all)| *all == Coverage::Whole) {
-        explanation.allowed = false;
-        "explicit-deny".clone_into(&mut explanation.decision);
-        "the call itself is allowed, but a Deny hides every parameter of this path"
-            .clone_into(&mut explanation.reason);
-        explanation.statements = vec![weighed.at(*at)?];
+        let reason = "the call itself is allowed, but a Deny hides every parameter of this path";
+        deny(explanation, "explicit-deny", reason);
+        explanation.statements.push(weighed.at(*at)?);
         return Ok(());
     }
     for (at, _) in denials.into_iter().take(NOTES_MAX) {

@@ -1,7 +1,5 @@
 //! Lets an operator, who belongs to no account, name a user or role.
 
-use std::ops::ControlFlow;
-
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{Entity, RoleRecord, UserRecord};
@@ -60,22 +58,13 @@ pub async fn resolve_name(kms: &Kms, question: &mut ExplainQuestion) -> Result<(
 
 /// Reads all records of the kind, because the accounts of a development server have no list.
 async fn named<R: EntityRecord>(kms: &Kms, name: &str) -> Result<Vec<Entity>, Failure> {
-    let mut found = Vec::new();
-    let keep = |record: R| {
-        let entity = record.entity();
-        found.extend(
-            entity
-                .name
-                .eq_ignore_ascii_case(name)
-                .then(|| entity.clone()),
-        );
-        ControlFlow::Continue(())
-    };
-    scan::each(
-        None,
-        |after, limit| kms.records.list_all_entities(after, limit),
-        keep,
-    )
-    .await?;
-    Ok(found)
+    let keep =
+        |record: R| Some(record.entity().clone()).filter(|it| it.name.eq_ignore_ascii_case(name));
+    scan::all(|after, limit| {
+        Ok(kms
+            .records
+            .list_all_entities(after, limit)?
+            .filter_map(keep))
+    })
+    .await
 }

@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use strongroom_aws::strongroom::InventoryKey;
 use strongroom_aws::time::iso8601;
-use strongroom_core::access::authorize::{Requester, Thing};
+use strongroom_core::access::authorize::Requester;
 use strongroom_core::call::Call;
 use strongroom_core::dependents::{self, Dependents};
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::storage::key::{Key, KeyName};
-use strongroom_core::storage::records::{KeyRecord, KeyState};
+use strongroom_core::storage::records::{KeyRecord, KeyState, Stored};
 use strongroom_core::threads::aside::aside;
-use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_kms::actions::Actions;
 use strongroom_store::Table;
 
@@ -23,8 +22,8 @@ use super::page::Page;
 use super::readers::Readers;
 use crate::explain::Resource;
 use crate::needed_keys::{deletion_time, is_pending};
-use crate::permissions::may;
-use crate::search_keys;
+use crate::permissions::may_in_account;
+use crate::search_keys::{self, first_alias};
 
 /// The most dependents of one kind that an entry names.
 const DEPENDENTS_MAX: usize = 10;
@@ -35,26 +34,17 @@ pub(super) async fn add(
     page: &mut Page<'_>,
     after: Option<&After>,
 ) -> Result<Option<After>, Failure> {
-    let has_aliases = may(call, "kms:ListAliases", &Thing::Own("*", &[]))?;
+    let has_aliases = may_in_account(call, "kms:ListAliases")?;
     let sort_key = |key: &KeyRecord| {
-        let alias = has_aliases.then(|| first_alias(call, key)).flatten();
-        format!(
-            "{} {}",
-            alias.as_deref().unwrap_or("~").to_lowercase(),
-            key.id.as_str()
-        )
+        // The entry of the key reports a failure to read its aliases.
+        let alias = has_aliases.then(|| first_alias(call, &KeyName::of(key)).ok()?);
+        let alias = alias.flatten().unwrap_or("~".into()).to_lowercase();
+        format!("{alias} {}", key.id.as_str())
     };
     let items = listing::read(call, page, Table::Keys, after, sort_key).await?;
-    let items: Vec<_> = items
-        .into_iter()
-        .map(|item| {
-            let key = item.record.map(|stored| {
-                call.kms
-                    .as_of_now(Key::new(stored.record, stored.version).into())
-            });
-            (key, item.skipped, item.next)
-        })
-        .collect();
+    let load = |it: Stored<KeyRecord>| call.kms.as_of_now(Key::new(it.record, it.version).into());
+    let items = items.into_iter();
+    let items = Vec::from_iter(items.map(|it| (it.record.map(load), it.skipped, it.next)));
     let keys: Vec<_> = items.iter().filter_map(|(key, ..)| key.clone()).collect();
     let mut dependents =
         dependents::find(call.kms, Some(&Requester::of_call(call)?), &keys).await?;
@@ -139,16 +129,6 @@ async fn read_intact(
         )));
     }
     Ok(entry)
-}
-
-/// The entry of the key reports a failure to read its aliases.
-fn first_alias(call: &Call<'_>, key: &KeyRecord) -> Option<String> {
-    let aliases = call
-        .kms
-        .records
-        .list_key_aliases(&KeyName::of(key), None, ALIASES_PER_KEY_MAX)
-        .ok()?;
-    aliases.records.into_iter().map(|alias| alias.name).min()
 }
 
 fn add_dependents(page: &mut Page<'_>, key: &Key, dependents: Dependents, entry: &mut KeyEntry) {

@@ -123,13 +123,11 @@ async fn levels(
             .0
         {
             let on_key = evaluator
-                .key_use(subject, "kmip", &object.key_need(), &|_| None)
+                .key_use(subject, "kmip", &object.key_need())
                 .await?;
             let resource = Resource::Own(object.arn, Vec::new());
             for (index, action) in READS.into_iter().enumerate() {
-                let level = evaluator
-                    .level(subject, &resource, action, &|_| None)
-                    .await?;
+                let level = evaluator.level(subject, &resource, action).await?;
                 let level = level.and(on_key.clone());
                 match levels.get_mut(index) {
                     Some((_, known)) => *known = known.clone().beside(level, "the object"),

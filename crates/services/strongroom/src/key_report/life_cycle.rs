@@ -2,7 +2,6 @@
 
 use strongroom_aws::strongroom::InventoryKey;
 use strongroom_aws::time::iso8601;
-use strongroom_core::access::authorize::Thing;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::gathering;
@@ -19,7 +18,7 @@ use super::findings::{
 };
 use super::model::Scope;
 use crate::needed_keys::{deletion_time, is_pending};
-use crate::permissions::may;
+use crate::permissions::may_in_account;
 
 /// The longest waiting period of a deletion.
 const PENDING_DAYS_MAX: i64 = 30;
@@ -88,9 +87,8 @@ async fn calls_while_pending(
         )))
     };
     // Either action reveals these calls.
-    let account = Thing::Own("*", &[]);
-    if !may(call, "cloudtrail:LookupEvents", &account)?
-        && !may(call, "cloudwatch:GetMetricData", &account)?
+    if !may_in_account(call, "cloudtrail:LookupEvents")?
+        && !may_in_account(call, "cloudwatch:GetMetricData")?
     {
         return Ok(unknown("without cloudtrail:LookupEvents"));
     }

@@ -111,8 +111,9 @@ pub(super) struct DependentGroup {
 }
 
 /// The sections of a report, in their order.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Section {
+    #[default]
     Keys,
     Credentials,
     Secrets,
@@ -163,6 +164,19 @@ pub(super) struct Summary {
     pub causes: Vec<Cause>,
     /// The number of findings, by the ID of their kind.
     pub findings: BTreeMap<String, usize>,
+}
+
+impl Section {
+    pub(super) fn following(self) -> Option<Self> {
+        match self {
+            Self::Keys => Some(Self::Credentials),
+            Self::Credentials => Some(Self::Secrets),
+            Self::Secrets => Some(Self::Parameters),
+            Self::Parameters => Some(Self::KmipSpaces),
+            Self::KmipSpaces => Some(Self::OpenRoles),
+            Self::OpenRoles => None,
+        }
+    }
 }
 
 impl Scope {

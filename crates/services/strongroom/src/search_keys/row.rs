@@ -1,18 +1,21 @@
 //! One key of a response, read and authorized as the KMS operations would, without the index.
 
+use std::collections::BTreeSet;
+
 use strongroom_aws::kms::{BooleanType, RotationPeriodInDaysType, Tag, TagList};
 use strongroom_aws::strongroom::{InventoryKey, Text, TextList};
 use strongroom_core::access::authorize::key_reads::{KeyRead, KeyReads};
 use strongroom_core::access::authorize::{Requester, Thing, Verdict};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::storage::key::{Key, wire_date};
+use strongroom_core::storage::key::{Key, KeyName, wire_date};
 use strongroom_core::storage::scan;
 use strongroom_core::usage::last_use;
+use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_kms::key_metadata;
-use strongroom_store::Cursor;
 
 use super::summary::material_date;
+use crate::question::text_list;
 
 const LIST_ALIASES: &str = "kms:ListAliases";
 
@@ -55,16 +58,18 @@ pub(super) fn text_bytes(row: &InventoryKey) -> usize {
         .sum()
 }
 
+/// Returns the alias by which lists and reports name a key.
+pub(crate) fn first_alias(call: &Call<'_>, key: &KeyName) -> Result<Option<String>, Failure> {
+    let records = &call.kms.records;
+    let aliases = records.list_key_aliases(key, None, ALIASES_PER_KEY_MAX)?;
+    Ok(aliases.records.into_iter().map(|alias| alias.name).min())
+}
+
 async fn aliases(call: &Call<'_>, key: &Key) -> Result<TextList, Failure> {
     let records = &call.kms.records;
-    let read = |after: Option<&Cursor>, limit| records.list_key_aliases(&key.name, after, limit);
-    let mut names: Vec<Text> = scan::all(read)
-        .await?
-        .into_iter()
-        .map(|alias| alias.name.into())
-        .collect();
-    names.sort();
-    Ok(TextList(names))
+    let all = scan::all(|after, limit| records.list_key_aliases(&key.name, after, limit)).await?;
+    let names = BTreeSet::from_iter(all.into_iter().map(|alias| alias.name));
+    Ok(text_list(names))
 }
 
 fn add_details(

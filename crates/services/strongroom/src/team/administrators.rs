@@ -7,7 +7,6 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{self, Identity, documents_of, iam_arn};
 use strongroom_core::storage::records::UserRecord;
 use strongroom_core::threads::aside::aside;
-
 use strongroom_service_iam::credential_report::Credentials;
 
 use super::holder::Holder;

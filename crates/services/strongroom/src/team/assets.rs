@@ -6,7 +6,6 @@ use strongroom_aws::strongroom::{AssetType, EventTime, HeldPermission, kind_and_
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::secrets::{UNKNOWN_SUFFIX, look_up};
 use strongroom_core::access::authorize::{Requester, Thing, Verdict};
-
 use strongroom_core::access::needs::Relation;
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::access::spelling::nearest;
@@ -20,7 +19,6 @@ use strongroom_core::threads::aside::aside;
 use strongroom_policy::{ArnParts, matches_pattern};
 use strongroom_service_kms::actions::Actions;
 use strongroom_service_ssm::name::{ParameterName, relative};
-
 use strongroom_store::Cursor;
 
 use super::iam::Iam;
@@ -29,7 +27,8 @@ use super::rights::{Right, SHARE, list_action};
 use super::{invalid, not_found};
 use crate::access::subject::label_of;
 use crate::explain::{Resource, caller_with_id};
-use crate::permissions::may;
+use crate::permissions::may_in_account;
+use crate::search_keys::first_alias;
 
 /// A key, secret or parameter, which need not exist.
 pub(super) struct Asset {
@@ -52,6 +51,14 @@ pub(super) struct Scope {
 }
 
 impl Asset {
+    pub(super) fn new(kind: AssetType, name: String, resource: Resource) -> Self {
+        Self {
+            kind,
+            name,
+            resource,
+        }
+    }
+
     /// Reads those in a part of the Region's resources whose ARNs match `pattern`.
     pub(super) fn list(
         call: &Call<'_>,
@@ -72,11 +79,7 @@ impl Asset {
                     (Resource::Key(key, _), _) => key_name(call, &key.name)?,
                     (_, named) => named.map_or(arn.as_str(), |(_, name)| name).to_owned(),
                 };
-                records.push(Self {
-                    kind,
-                    name,
-                    resource,
-                });
+                records.push(Self::new(kind, name, resource));
             }
         }
         Ok(Listed { records, next })
@@ -129,12 +132,8 @@ impl Scope {
                 if let Some(thing) = thing
                     && let Verdict::Allowed = requester.decide(action, &thing, &|_| {})?
                 {
-                    let (kind, name) = (asset.kind, format!("{} in {region}", asset.name));
-                    replicas.push(Asset {
-                        kind,
-                        name,
-                        resource,
-                    });
+                    let name = format!("{} in {region}", asset.name);
+                    replicas.push(Asset::new(asset.kind, name, resource));
                 } else {
                     let name = &self.name;
                     omissions.insert(format!(
@@ -184,11 +183,8 @@ impl Scope {
             _ => Some(scope.pattern.clone()),
         };
         let resource = resource.or(stand_in.map(|arn| Resource::Own(arn, Vec::new())));
-        scope.assets.extend(resource.map(|resource| Asset {
-            kind,
-            name: text.to_owned(),
-            resource,
-        }));
+        let asset = resource.map(|resource| Asset::new(kind, text.to_owned(), resource));
+        scope.assets.extend(asset);
         Ok(scope)
     }
 
@@ -272,7 +268,11 @@ impl Scope {
     }
 
     /// Returns what affects the use of these resources, apart from permissions in this Region.
-    pub(super) fn notes(&self, call: &Call<'_>) -> Result<Vec<String>, Failure> {
+    pub(super) fn notes(
+        &self,
+        call: &Call<'_>,
+        is_giving: bool,
+    ) -> Result<BTreeSet<String>, Failure> {
         let (name, mut notes) = (&self.name, Vec::new());
         if self.is_listed && !self.exists {
             notes.push(format!(
@@ -287,27 +287,20 @@ impl Scope {
             {
                 notes.push(format!("{} is {:?}.", asset.name, key.state()));
             }
-            let relatives = asset.resource.relatives(call.kms)?;
-            if relatives
-                .iter()
-                .any(|(_, it)| matches!(it, Relation::ForeignCopy))
-            {
-                notes.push(format!(
-                    "Another account has a copy of {}, whose readers were not checked.",
-                    asset.name
-                ));
+            for (_, relation) in asset.resource.relatives(call.kms)? {
+                match relation {
+                    Relation::ForeignCopy => notes.push(format!(
+                        "Another account has a copy of {}, whose readers were not checked.",
+                        asset.name
+                    )),
+                    Relation::Replica if is_giving => notes.push(format!(
+                        "The replicas of {name} have permissions of their own. Repeat this with each --region."
+                    )),
+                    _ => {}
+                }
             }
         }
-        Ok(notes)
-    }
-
-    pub(super) fn is_replicated(&self, call: &Call<'_>) -> Result<bool, Failure> {
-        for asset in &self.assets {
-            if !asset.resource.replicas(call.kms)?.is_empty() {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        Ok(BTreeSet::from_iter(notes))
     }
 
     /// Returns a stand-in for the future names in this folder that a policy's `pattern` singles out,
@@ -324,15 +317,10 @@ impl Scope {
             true => rest == "*" || matches_pattern(pattern, &self.pattern),
             false => arns.any(|arn| matches_pattern(pattern, arn)),
         };
-        (!is_covered).then(|| Asset {
-            kind: self.kind,
-            name: format!(
-                "{}{}",
-                self.name.trim_end_matches('*'),
-                rest.replace(&format!("-{UNKNOWN_SUFFIX}"), "")
-            ),
-            resource: Resource::Own(format!("{stem}{rest}"), Vec::new()),
-        })
+        let resource = Resource::Own(format!("{stem}{rest}"), Vec::new());
+        let rest = rest.replace(&format!("-{UNKNOWN_SUFFIX}"), "");
+        let name = format!("{}{rest}", self.name.trim_end_matches('*'));
+        Some(Asset::new(self.kind, name, resource)).filter(|_| !is_covered)
     }
 }
 
@@ -342,19 +330,16 @@ fn is_among(action: &str, supported: Actions) -> bool {
 }
 
 pub(super) fn may_list(call: &Call<'_>, kind: AssetType) -> Result<bool, Failure> {
-    may(call, list_action(kind), &Thing::Own("*", &[]))
+    may_in_account(call, list_action(kind))
 }
 
 /// Describes a permission with the name that selects it in its Region.
 pub(super) fn describe(
     call: &Call<'_>,
-    Permission {
-        right,
-        pattern,
-        giver,
-    }: &Permission,
+    held: &Permission,
     end: Option<UnixMillis>,
 ) -> Result<HeldPermission, Failure> {
+    let (right, pattern, giver) = (held.right, &held.pattern, &held.giver);
     let name = match right.kind {
         AssetType::Key => {
             match Reference::parse(pattern, Naming::Key, &call.caller, &call.region) {
@@ -396,14 +381,9 @@ fn giver_name(call: &Call<'_>, id: &str) -> Result<String, Failure> {
 
 fn key_name(call: &Call<'_>, key: &KeyName) -> Result<String, Failure> {
     match first_alias(call, key)? {
-        Some(alias) if may(call, "kms:ListAliases", &Thing::Own("*", &[]))? => Ok(alias),
+        Some(alias) if may_in_account(call, "kms:ListAliases")? => Ok(alias),
         _ => Ok(key.id.as_str().to_owned()),
     }
-}
-
-pub(super) fn first_alias(call: &Call<'_>, key: &KeyName) -> Result<Option<String>, Failure> {
-    let mut aliases = call.kms.records.list_key_aliases(key, None, 1)?.records;
-    Ok(aliases.pop().map(|alias| alias.name))
 }
 
 /// Parses the name of a key in the caller's account and Region. An alias may lack its prefix.

@@ -3,7 +3,7 @@
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
     AllowAccessRequest, AssetList, AssetType, ChangeAccessResponse, HeldPermissionList, HolderType,
-    PermissionLevel, PrincipalName, RevokeAccessRequest,
+    PermissionLevel, PrincipalName, RevokeAccessRequest, Switch,
 };
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
@@ -59,11 +59,8 @@ impl Operation for AllowAccess {
     async fn run(request: Authorized<'_, Self>) -> Result<ChangeAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let (iam, is_dry_run) = (Iam::new(call)?, is_on(input.is_dry_run));
-        if is_own_access_key(
-            &input.resources,
-            is_on(input.own_access_key),
-            input.duration_seconds.is_some(),
-        )? {
+        let has_options = input.duration_seconds.is_some();
+        if is_own_access_key(&input.resources, input.own_access_key, has_options)? {
             return own_access_key::change(&iam, &input.principal, Goal::Access, is_dry_run).await;
         }
         let mut change = Change::begin(iam, &input.principal, Goal::Access, is_dry_run).await?;
@@ -101,11 +98,8 @@ impl Operation for RevokeAccess {
     async fn run(request: Authorized<'_, Self>) -> Result<ChangeAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let (iam, is_dry_run) = (Iam::new(call)?, is_on(input.is_dry_run));
-        if is_own_access_key(
-            &input.resources,
-            is_on(input.own_access_key),
-            input.shared_by.is_some(),
-        )? {
+        let has_options = input.shared_by.is_some();
+        if is_own_access_key(&input.resources, input.own_access_key, has_options)? {
             return own_access_key::change(&iam, &input.principal, Goal::NoAccess, is_dry_run)
                 .await;
         }
@@ -222,14 +216,8 @@ impl<'c> Change<'c> {
             }
             _ => self.new.0.retain(|held, _| !is_replaced(held)),
         }
-        self.new.0.insert(
-            Permission {
-                right,
-                pattern: scope.pattern.clone(),
-                giver,
-            },
-            end,
-        );
+        let permission = Permission::new(right, &scope.pattern, giver);
+        self.new.0.insert(permission, end);
         Ok(())
     }
 
@@ -339,13 +327,8 @@ impl<'c> Change<'c> {
         }
         self.guard = None;
         for (scope, _) in &selections {
-            self.remarks.notes.extend(scope.notes(call)?);
-            if self.goal == Goal::Access && scope.is_replicated(call)? {
-                self.remarks.notes.push(format!(
-                    "The replicas of {} have permissions of their own. Repeat this with each --region.",
-                    scope.name
-                ));
-            }
+            let notes = scope.notes(call, self.goal == Goal::Access)?;
+            self.remarks.notes.extend(notes);
         }
         self.remarks.notes.dedup();
         let mut orphaned = None;
@@ -477,10 +460,10 @@ impl<'c> Change<'c> {
 /// Returns whether the request is about the holder's own access key, and refuses any mixture.
 fn is_own_access_key(
     resources: &AssetList,
-    is_asked: bool,
+    is_asked: Option<Switch>,
     has_options: bool,
 ) -> Result<bool, Failure> {
-    match (resources.0.is_empty(), is_asked) {
+    match (resources.0.is_empty(), is_on(is_asked)) {
         (false, false) => Ok(false),
         (true, true) if !has_options => Ok(true),
         _ => Err(invalid(

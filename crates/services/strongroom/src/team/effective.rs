@@ -102,12 +102,8 @@ impl Operation for ListEffectiveAccess {
                 } else if owner.is_some() {
                     owner::find(&iam, owner.as_ref(), reference).await?;
                 }
-                arns.extend(
-                    scope
-                        .assets
-                        .iter()
-                        .map(|asset| asset.resource.arn().to_owned()),
-                );
+                let resources = scope.assets.iter().map(|asset| &asset.resource);
+                arns.extend(resources.map(|resource| resource.arn().to_owned()));
                 page.add_resources(&scope).await?
             }
             _ => {
@@ -120,7 +116,7 @@ impl Operation for ListEffectiveAccess {
             access: EffectiveAccessList(page.rows),
             resource_arns: text_list(arns),
             is_owner: owner.map(|_| Switch(true)),
-            notes: text_list(Vec::from_iter(page.notes)),
+            notes: text_list(page.notes),
             next_marker,
         })
     }
@@ -175,7 +171,7 @@ impl Page<'_> {
     async fn add_resources(&mut self, scope: &Scope) -> Result<Option<Marker>, Failure> {
         let (iam, call) = (self.iam, self.iam.call);
         if self.marker.is_none() {
-            self.notes.extend(scope.notes(call)?);
+            self.notes.extend(scope.notes(call, false)?);
             self.notes.extend(relatives::omissions(iam, scope).await?);
             let mut of_caller = Evaluator::new(call, Sight::OfCaller)?;
             for asset in &scope.assets {
@@ -256,11 +252,10 @@ impl Page<'_> {
     /// Repeats the rows from `first` on, which are those of the role `arn`, for each who can assume it.
     async fn add_assumers(&mut self, arn: &str, first: usize) -> Result<(), Failure> {
         let (call, label) = (self.iam.call, label_of(arn));
-        let sight = self
-            .iam
-            .owned
-            .as_ref()
-            .map_or(Sight::OfCaller, |_| Sight::All);
+        let sight = match self.iam.owned {
+            Some(_) => Sight::All,
+            None => Sight::OfCaller,
+        };
         let directory = match &mut self.directory {
             Some(directory) => directory,
             unread => unread.insert(Directory::read(call, sight).await?),
@@ -334,9 +329,7 @@ impl<'p> Part<'p> {
     ) -> Result<Self, Failure> {
         let (mut actions, mut reasons, resource) = (Vec::new(), Vec::new(), &asset.resource);
         for action in broad.evidence() {
-            let level = evaluator
-                .level(&actor.subject, resource, action, &|_| None)
-                .await?;
+            let level = evaluator.level(&actor.subject, resource, action).await?;
             if level == Level::Never {
                 continue;
             }
@@ -402,7 +395,7 @@ impl<'p> Part<'p> {
             name: asset.name.as_str().into(),
             arn: asset.resource.arn().into(),
             level: right.level,
-            actions: text_list(actions.into_iter().map(str::to_owned).collect()),
+            actions: text_list(actions),
             reason: reason.into(),
             permissions: (!sources.is_empty()).then_some(HeldPermissionList(sources)),
             role: None,

@@ -10,7 +10,7 @@ use strongroom_service_iam::ACCESS_POLICY;
 use super::assets::describe;
 use super::holder;
 use super::iam::Iam;
-use super::policy::{AccessPolicy, Permission};
+use super::policy::{AccessPolicy, Permission, covers};
 use super::rights::Right;
 
 /// A permission that has not ended. Another policy may still deny it.
@@ -67,7 +67,7 @@ impl Given {
         own.giver.owner().is_none()
             && own.right.kind == right.kind
             && own.right.includes(right)
-            && own.covers(pattern)
+            && covers(&own.pattern, pattern)
     }
 
     /// Returns whether it lasts until `end`, or for ever if there is none.

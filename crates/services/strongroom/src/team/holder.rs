@@ -1,6 +1,8 @@
 //! A user, group or role of the caller's account.
 
+use strongroom_aws::query::Form;
 use strongroom_aws::strongroom::HolderType;
+use strongroom_aws::xml;
 use strongroom_core::access::authorize::Thing;
 use strongroom_core::access::spelling::nearest;
 use strongroom_core::call::Call;
@@ -16,7 +18,6 @@ use strongroom_store::Cursor;
 
 use super::iam::{Iam, PARTITION, Step};
 use super::policy::AccessPolicy;
-
 use super::{invalid, not_found};
 use crate::permissions::SIMULATE;
 
@@ -61,12 +62,8 @@ impl Holder {
         let mut names = Vec::new();
         for kind in &kinds {
             if may_list(iam, *kind)? {
-                names.extend(
-                    Self::all(call, *kind)
-                        .await?
-                        .iter()
-                        .map(|holder| holder.entity().name.clone()),
-                );
+                let all = Self::all(call, *kind).await?;
+                names.extend(all.iter().map(|holder| holder.entity().name.clone()));
             }
         }
         Err(match kinds.as_slice() {
@@ -127,9 +124,7 @@ impl Holder {
             return Ok(vec![self.clone()]);
         };
         let mut users = Self::all(call, HolderType::User).await?;
-        users.retain(
-            |user| matches!(user, Self::User(user) if user.group_ids.contains(&group.entity.id)),
-        );
+        users.retain(|user| user.group_ids().contains(&group.entity.id));
         Ok(users)
     }
 
@@ -151,11 +146,14 @@ impl Holder {
 
     /// Returns the unique IDs of the holders whose policies apply to it: its groups, and itself.
     pub(super) fn source_ids(&self) -> Vec<String> {
-        let groups = match self {
-            Self::User(user) => user.group_ids.as_slice(),
+        [self.group_ids(), std::slice::from_ref(&self.entity().id)].concat()
+    }
+
+    fn group_ids(&self) -> &[String] {
+        match self {
+            Self::User(user) => &user.group_ids,
             Self::Group(_) | Self::Role(_) => &[],
-        };
-        groups.iter().chain([&self.entity().id]).cloned().collect()
+        }
     }
 
     /// Returns a name such as `user/dave`.
@@ -164,17 +162,9 @@ impl Holder {
     }
 
     pub(super) fn arn(&self) -> String {
-        let Entity {
-            account,
-            path,
-            name,
-            ..
-        } = self.entity();
-        iam_arn(
-            PARTITION,
-            account,
-            &format!("{}{path}{name}", self.kind().as_str()),
-        )
+        let entity = self.entity();
+        let resource = format!("{}{}{}", self.kind().as_str(), entity.path, entity.name);
+        iam_arn(PARTITION, &entity.account, &resource)
     }
 
     /// Returns the permissions in its generated policy, or `None` if somebody has edited that.
@@ -192,15 +182,9 @@ impl Holder {
 
     pub(super) fn group_names(&self, call: &Call<'_>) -> Result<Vec<String>, Failure> {
         let mut names = Vec::new();
-        if let Self::User(user) = self {
-            for id in &user.group_ids {
-                names.extend(
-                    call.kms
-                        .records
-                        .group_with_id(id)?
-                        .map(|group| group.record.entity.name.clone()),
-                );
-            }
+        for id in self.group_ids() {
+            let group = call.kms.records.group_with_id(id)?;
+            names.extend(group.map(|group| group.record.entity.name.clone()));
         }
         Ok(names)
     }
@@ -263,9 +247,14 @@ pub(super) fn step(
     parameters: &[(&str, &str)],
 ) -> Step {
     let member = format!("{}Name", title(kind));
-    let mut all = vec![(member.as_str(), name)];
-    all.extend_from_slice(parameters);
-    Step::new(&action.replace("{}", title(kind)), &all)
+    let all = [(member.as_str(), name)]
+        .into_iter()
+        .chain(parameters.iter().copied());
+    Step(Form {
+        action: action.replace("{}", title(kind)),
+        version: xml::IAM.version.to_owned(),
+        parameters: Vec::from_iter(all.map(|(name, value)| (name.into(), value.into()))),
+    })
 }
 
 pub(super) fn may_list(iam: &Iam<'_>, kind: HolderType) -> Result<bool, Failure> {

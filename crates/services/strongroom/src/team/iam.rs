@@ -6,7 +6,6 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::query::Form;
 use strongroom_aws::text::Where;
-use strongroom_aws::xml;
 use strongroom_base::id::{Region, uuid};
 use strongroom_core::access::authorize::{Requester, Thing};
 use strongroom_core::call::Call;
@@ -27,7 +26,7 @@ const REGION_IN_PARTITION: &str = "us-east-1";
 const LOCK: LockClass = LockClass("team");
 
 /// One call of IAM.
-pub(super) struct Step(Form);
+pub(super) struct Step(pub Form);
 
 pub(super) struct Iam<'i> {
     pub call: &'i Call<'i>,
@@ -36,19 +35,6 @@ pub(super) struct Iam<'i> {
     /// The patterns that the caller may share, if it acts as their owner. An owner learns the names
     /// of all principals, and their access to those resources.
     pub owned: Option<Vec<String>>,
-}
-
-impl Step {
-    pub(super) fn new(action: &str, parameters: &[(&str, &str)]) -> Self {
-        Self(Form {
-            action: action.to_owned(),
-            version: xml::IAM.version.to_owned(),
-            parameters: parameters
-                .iter()
-                .map(|&(name, value)| (name.to_owned(), value.to_owned()))
-                .collect(),
-        })
-    }
 }
 
 impl<'i> Iam<'i> {
@@ -97,7 +83,7 @@ impl<'i> Iam<'i> {
 
     /// Returns whether the caller has the action of the operation itself on the whole account.
     pub(super) fn may_call(&self) -> Result<bool, Failure> {
-        permissions::may(self.call, self.action(), &Thing::Own("*", &[]))
+        permissions::may_in_account(self.call, self.action())
     }
 
     /// Requires what [`Self::may_call`] asks for.

@@ -3,7 +3,8 @@
 use strongroom_aws::strongroom::{
     AccessKeySummary, AccessKeySummaryList, AssetType, EventTime, HeldPermissionList, HolderType,
     LevelDefinition, LevelDefinitionList, ListPrincipalsRequest, ListPrincipalsResponse,
-    PrincipalSummary, PrincipalSummaryList, Switch, WrittenStatement, WrittenStatementList,
+    PrincipalSummary, PrincipalSummaryList, Switch, TextList, WrittenStatement,
+    WrittenStatementList,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
 use strongroom_core::failure::{Failure, Unreadable};
@@ -106,7 +107,7 @@ fn definition(right: &Right) -> LevelDefinition {
     LevelDefinition {
         kind: right.kind,
         level: right.level,
-        actions: text_list(actions.map(str::to_owned).collect()),
+        actions: text_list(actions),
     }
 }
 
@@ -143,10 +144,10 @@ fn names(holder: &Holder, access_keys: Option<AccessKeySummaryList>) -> Principa
         arn: holder.arn().into(),
         id: entity.id.as_str().into(),
         created: EventTime(entity.created.into()),
-        groups: text_list(Vec::new()),
-        trusts: text_list(Vec::new()),
+        groups: TextList::default(),
+        trusts: TextList::default(),
         access_keys,
-        policies: text_list(Vec::new()),
+        policies: TextList::default(),
         permissions: HeldPermissionList(Vec::new()),
         statements: WrittenStatementList(Vec::new()),
     }

@@ -45,11 +45,7 @@ pub(super) async fn notes(
             list.add(evaluator, &rules, subject, &[]).await?;
         }
     }
-    let rows = list.rows.into_iter().map(|row| {
-        let operations = [row.uses, row.administer.unwrap_or_default()].concat();
-        (row.subject, operations)
-    });
-    for (subject, operations) in rows.chain(list.unlisted) {
+    for (subject, operations, _) in list.into_operations() {
         let (who, operations) = (subject.name, operations.join(", "));
         notes.push(format!(
             "The policy or a grant of {name} also admits {who} for {operations}, subject to any conditions."

@@ -20,7 +20,7 @@ use strongroom_service_secretsmanager::names_with_prefix;
 use strongroom_service_ssm::index::NameIndex;
 use strongroom_service_ssm::name::relative;
 
-use super::assets::{Scope, first_alias};
+use super::assets::Scope;
 use super::given::Given;
 use super::holder;
 use super::iam::Iam;
@@ -30,8 +30,9 @@ use crate::access::level::Level;
 use crate::access::subject::Subject;
 use crate::describe_cluster_status::is_account_listed;
 use crate::explain::Resource;
-use crate::permissions::{may, may_on};
+use crate::permissions::{may, may_in_account, may_on};
 use crate::question::text_list;
+use crate::search_keys::first_alias;
 
 const NAMES_PER_PAGE: usize = 100;
 const LIST_ALARMS: &str = "cloudwatch:DescribeAlarms";
@@ -95,9 +96,12 @@ impl Operation for DescribeOwnAccess {
                 _ => permissions.extend(in_effect(call, &given)?),
             }
         }
+        let start = input.prefix.as_ref().map_or("", |start| start.as_str());
+        permissions
+            .retain(|it| input.kind.is_none_or(|kind| kind == it.kind) && it.has_names_in(start));
         Ok(DescribeOwnAccessResponse {
             permissions: HeldPermissionList(permissions),
-            other_regions: text_list(Vec::from_iter(regions)),
+            other_regions: text_list(regions),
             denied_actions: text_list(denied),
         })
     }
@@ -287,10 +291,7 @@ fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {
     for action in ACCOUNT_ACTIONS {
         let is_withheld =
             is_unserved(action) || (action == READ_STATUS && !is_account_listed(call));
-        if is_withheld
-            || !may(call, action, &Thing::Own("*", &[]))?
-            || !can_write_policies(call, action)?
-        {
+        if is_withheld || !may_in_account(call, action)? || !can_write_policies(call, action)? {
             denied.push(action.to_owned());
         }
     }

@@ -1,9 +1,7 @@
 //! Lets a user, or each member of a group, replace their own access key.
 
 use serde_json::json;
-use strongroom_aws::strongroom::{
-    ChangeAccessResponse, HeldPermissionList, HolderType, PrincipalName,
-};
+use strongroom_aws::strongroom::{ChangeAccessResponse, HolderType, PrincipalName};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::iam_arn;
 
@@ -67,10 +65,7 @@ pub(super) async fn change(
         principal: holder.label().into(),
         policy_name: POLICY_NAME.into(),
         policy: (goal == Goal::Access).then(|| document.into()),
-        added: HeldPermissionList(Vec::new()),
-        removed: HeldPermissionList(Vec::new()),
-        orphaned: None,
         problems: text_list(problems),
-        notes: text_list(Vec::new()),
+        ..ChangeAccessResponse::default()
     })
 }

@@ -42,9 +42,12 @@ pub(super) enum Giver {
 pub(super) struct AccessPolicy(pub BTreeMap<Permission, Option<UnixMillis>>);
 
 impl Permission {
-    /// Returns whether its pattern matches every ARN that `other` does.
-    pub(super) fn covers(&self, other: &str) -> bool {
-        covers(&self.pattern, other)
+    pub(super) fn new(right: &'static Right, pattern: &str, giver: Giver) -> Self {
+        Self {
+            right,
+            pattern: pattern.to_owned(),
+            giver,
+        }
     }
 
     pub(super) fn region(&self) -> &str {
@@ -88,15 +91,8 @@ impl AccessPolicy {
                 rights.find(|right| sid(right, "", end, &giver).as_deref() == Some(name))
             {
                 for pattern in statement.get("Resource")?.as_array()? {
-                    let (pattern, giver) = (pattern.as_str()?.to_owned(), giver.clone());
-                    policy.0.insert(
-                        Permission {
-                            right,
-                            pattern,
-                            giver,
-                        },
-                        end,
-                    );
+                    let permission = Permission::new(right, pattern.as_str()?, giver.clone());
+                    policy.0.insert(permission, end);
                 }
             }
         }
@@ -106,19 +102,9 @@ impl AccessPolicy {
     /// Returns the policy, unless it would be empty.
     pub(super) fn document(&self) -> Option<Value> {
         let mut groups: BTreeMap<_, Vec<&str>> = BTreeMap::new();
-        for (
-            Permission {
-                right,
-                pattern,
-                giver,
-            },
-            end,
-        ) in &self.0
-        {
-            groups
-                .entry((*right, *end, giver))
-                .or_default()
-                .push(pattern);
+        for (held, end) in &self.0 {
+            let group = groups.entry((held.right, *end, &held.giver));
+            group.or_default().push(&held.pattern);
         }
         let mut all = Vec::new();
         for ((right, end, giver), patterns) in &groups {

@@ -69,11 +69,10 @@ impl<'a> Actor<'a> {
             let listed = policy.statements().iter().flat_map(|it| &it.resources);
             patterns.extend(listed.flat_map(Listed::values).cloned());
         }
-        Ok(Vec::from_iter(
-            patterns
-                .iter()
-                .filter_map(|pattern| scope.stand_in(pattern)),
-        ))
+        Ok(patterns
+            .iter()
+            .filter_map(|it| scope.stand_in(it))
+            .collect())
     }
 
     /// Returns a warning for each unknown action in the policies that its account wrote for it.

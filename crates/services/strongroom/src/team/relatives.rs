@@ -2,6 +2,7 @@
 //! outlasts a move of the alias, and each version of a transit key can have permissions of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use strongroom_aws::strongroom::AssetType;
 use strongroom_core::access::needs::Relation;
@@ -9,6 +10,7 @@ use strongroom_core::access::resolve::Reference;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::harm::enumerate;
+use strongroom_core::storage::key::Key;
 use strongroom_service_cloudtrail::search::{HistoryGap, former_keys};
 
 use super::assets::{Asset, Scope, key_reference};
@@ -55,6 +57,11 @@ pub(super) async fn find(
         return Ok(Vec::new());
     };
     let mut found = BTreeMap::new();
+    let mut add = |other: Arc<Key>, relation: String| {
+        let name = format!("{} ({relation})", other.name.id.as_str());
+        let (arn, resource) = (other.arn.clone(), Resource::Key(other, None));
+        found.insert(arn, Asset::new(AssetType::Key, name, resource));
+    };
     if let Reference::Alias(alias) = key_reference(call, &scope.name)? {
         let kept = kept
             .0
@@ -67,10 +74,7 @@ pub(super) async fn find(
             (former.known, "formerly"),
         ] {
             for key in keys {
-                found.insert(
-                    key.name.id.as_str().to_owned(),
-                    (key, format!("{when} {name}")),
-                );
+                add(key, format!("{when} {name}"));
             }
         }
         match former.gap {
@@ -92,14 +96,9 @@ pub(super) async fn find(
             }
         };
         if let Resource::Key(other, _) = relative {
-            found.insert(other.name.id.as_str().to_owned(), (other, relation));
+            add(other, relation);
         }
     }
-    found.remove(key.name.id.as_str());
-    let assets = found.into_iter().map(|(id, (key, relation))| Asset {
-        kind: AssetType::Key,
-        name: format!("{id} ({relation})"),
-        resource: Resource::Key(key, None),
-    });
-    Ok(assets.collect())
+    found.remove(&key.arn);
+    Ok(found.into_values().collect())
 }

@@ -8,7 +8,7 @@ use strongroom_audit::cloudtrail::session_name;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::strongroom::{
-    AssetType, EventTime, HolderType, RemovePrincipalRequest, RemovePrincipalResponse,
+    AssetType, EventTime, HolderType, RemovePrincipalRequest, RemovePrincipalResponse, TextList,
 };
 use strongroom_base::UnixMillis;
 use strongroom_base::id::uuid;
@@ -97,7 +97,7 @@ impl Operation for RemovePrincipal {
             id: entity.id.as_str().into(),
             created: EventTime(entity.created.into()),
             holdings: text_list(plan.holdings),
-            regions: text_list(Vec::from_iter(plan.regions)),
+            regions: text_list(plan.regions),
             orphaned,
             notes: text_list(notes),
         })
@@ -115,47 +115,37 @@ impl Plan {
                 &[("PermissionsBoundary", DENY_ALL)],
             ));
         }
+        let mut add = |title: &str, action: &str, parameter: &[(&str, &str)]| {
+            let value = String::from_iter(parameter.iter().map(|(_, value)| format!(" {value}")));
+            plan.holdings.push(format!("{title}{value}"));
+            plan.steps.push(holder.step(action, parameter));
+        };
         match holder {
             Holder::User(user) => {
                 for belonging in holdings::of_user(call, user)? {
-                    plan.add_belonging(holder, &belonging);
+                    let (title, action, parameter) = deletion(&belonging);
+                    add(title, action, parameter.as_slice());
                 }
             }
             Holder::Group(_) => {
-                for member in members {
-                    plan.add(
-                        holder,
-                        "member",
-                        "RemoveUserFromGroup",
-                        ("UserName", &member.entity().name),
-                    );
+                for name in members.iter().map(|member| &member.entity().name) {
+                    add("member", "RemoveUserFromGroup", &[("UserName", name)]);
                 }
             }
             Holder::Role(role) => holdings::require_no_profile(call, role).await?,
         }
-        for group in holder.group_names(call)? {
-            plan.add(
-                holder,
+        for name in &holder.group_names(call)? {
+            add(
                 "membership in",
                 "RemoveUserFromGroup",
-                ("GroupName", &group),
+                &[("GroupName", name)],
             );
         }
-        for arn in holder.attached_arns(iam)? {
-            plan.add(
-                holder,
-                "attached policy",
-                "Detach{}Policy",
-                ("PolicyArn", &arn),
-            );
+        for arn in &holder.attached_arns(iam)? {
+            add("attached policy", "Detach{}Policy", &[("PolicyArn", arn)]);
         }
-        for policy in &holder.policies().inline {
-            plan.add(
-                holder,
-                "inline policy",
-                "Delete{}Policy",
-                ("PolicyName", &policy.name),
-            );
+        for name in holder.policies().inline.iter().map(|policy| &policy.name) {
+            add("inline policy", "Delete{}Policy", &[("PolicyName", name)]);
         }
         for (permission, end) in &holder.access_policy().unwrap_or_default().0 {
             let region = permission.region();
@@ -169,37 +159,6 @@ impl Plan {
             ));
         }
         Ok(plan)
-    }
-
-    fn add(
-        &mut self,
-        holder: &Holder,
-        title: &str,
-        action: &str,
-        (parameter, value): (&str, &str),
-    ) {
-        self.holdings.push(format!("{title} {value}"));
-        self.steps.push(holder.step(action, &[(parameter, value)]));
-    }
-
-    fn add_belonging(&mut self, user: &Holder, belonging: &Belonging) {
-        let (title, action, parameter, id) = match belonging {
-            Belonging::AccessKey(id) => ("access key", "DeleteAccessKey", "AccessKeyId", id),
-            Belonging::MfaDevice(id) => ("MFA device", "DeactivateMFADevice", "SerialNumber", id),
-            Belonging::Certificate(id) => (
-                "signing certificate",
-                "DeleteSigningCertificate",
-                "CertificateId",
-                id,
-            ),
-            Belonging::SshKey(id) => ("SSH key", "DeleteSSHPublicKey", "SSHPublicKeyId", id),
-            Belonging::Password => {
-                self.holdings.push("password".to_owned());
-                self.steps.push(user.step("DeleteLoginProfile", &[]));
-                return;
-            }
-        };
-        self.add(user, title, action, (parameter, id));
     }
 
     /// Adds the key policies that name it and its grants in all Regions, as far as the caller may
@@ -269,6 +228,23 @@ impl Plan {
     }
 }
 
+/// Returns the title of a belonging, and the action and parameter that delete it.
+fn deletion(belonging: &Belonging) -> (&str, &str, Option<(&str, &str)>) {
+    let (title, action, parameter, id) = match belonging {
+        Belonging::AccessKey(id) => ("access key", "DeleteAccessKey", "AccessKeyId", id),
+        Belonging::MfaDevice(id) => ("MFA device", "DeactivateMFADevice", "SerialNumber", id),
+        Belonging::Certificate(id) => (
+            "signing certificate",
+            "DeleteSigningCertificate",
+            "CertificateId",
+            id,
+        ),
+        Belonging::SshKey(id) => ("SSH key", "DeleteSSHPublicKey", "SSHPublicKeyId", id),
+        Belonging::Password => return ("password", "DeleteLoginProfile", None),
+    };
+    (title, action, Some((parameter, id)))
+}
+
 /// Ends the sessions of a person who signs in through an identity provider, and so has no user.
 async fn remove_person(
     iam: &Iam<'_>,
@@ -286,10 +262,10 @@ async fn remove_person(
         arn: name.into(),
         id: name.into(),
         created: EventTime(UnixMillis(0)),
-        holdings: text_list(Vec::new()),
+        holdings: TextList::default(),
         regions: text_list(vec![call.region.to_string()]),
         orphaned: None,
-        notes: text_list(Vec::new()),
+        notes: TextList::default(),
     })
 }
 

@@ -11,9 +11,7 @@ use strongroom_core::access::authorize::{Requester, Thing};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
-use strongroom_policy::{
-    Case, CompiledPolicy, Context, Coverage, Effect, Resource, ResourcePolicy, Values,
-};
+use strongroom_policy::{Case, CompiledPolicy, Context, Coverage, Effect, ResourcePolicy, Values};
 use strongroom_service_ssm::hiding::BY_PATH;
 
 use super::assets::Scope;
@@ -57,10 +55,7 @@ pub(super) async fn restriction(
         _ => of_request(&requester, key),
     };
     let restricted = |prefix: &str, actions: &[&'static str], stated: Stated<'_>, is_guarded| {
-        let resource = Resource {
-            arn: Some(prefix),
-            owner: call.caller.account,
-        };
+        let resource = (prefix, call.caller.account);
         owner.with_case(resource, ResourcePolicy::None, |case| {
             actions.iter().copied().find(|action| {
                 let guardrails = if is_guarded { case.guardrails } else { &[] };
@@ -103,14 +98,13 @@ pub(super) async fn restriction(
     }
     let mut evaluator = Evaluator::new(call, Sight::All)?
         .during(period)
+        .stating(&stated)
         .ignoring_deletions();
     // The first resource is then a stand-in.
     for asset in scope.assets.iter().skip(is_open.into()) {
         aside().await;
         for action in right.actions().filter(|action| asset.supports(action)) {
-            let level = evaluator
-                .level(&owner, &asset.resource, action, &stated)
-                .await?;
+            let level = evaluator.level(&owner, &asset.resource, action).await?;
             if level != Level::Always {
                 return Ok(Some((action, Some(asset.name.clone()))));
             }

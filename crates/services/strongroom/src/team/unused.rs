@@ -6,7 +6,7 @@
 mod advice;
 mod review;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use strongroom_aws::error::KmsException;
@@ -15,6 +15,7 @@ use strongroom_base::Instant;
 use strongroom_base::id::{AccountId, uuid};
 use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::threads::sharded::locked;
 
 use super::iam::Iam;
 use review::Review;
@@ -73,7 +74,7 @@ impl Operation for ListUnusedAccess {
         }
         let response = review.progress(Some(marker));
         let since = clock.monotonic();
-        reviews.lock().push(Waiting {
+        locked(&reviews.0).push(Waiting {
             account,
             question,
             since,
@@ -91,7 +92,7 @@ impl Reviews {
         question: &str,
         now: Instant,
     ) -> Result<Option<Review>, Failure> {
-        let mut all = self.lock();
+        let mut all = locked(&self.0);
         all.retain(|waiting| now.since(waiting.since) < IDLE_MAX);
         if let Some(index) = all.iter().position(|waiting| waiting.question == question) {
             return Ok(Some(all.swap_remove(index).review));
@@ -102,9 +103,5 @@ impl Reviews {
         }
         let message = "Too many reviews of unused access are running. Try again in a minute.";
         Err(refuse_with(KmsException::LimitExceeded, message))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Waiting>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -80,10 +80,8 @@ impl Operation for ListResourceUses {
             let arns = Vec::from_iter(replicas.map(|replica| replica.resource.arn().to_owned()));
             page.replica_arns = (!arns.is_empty()).then(|| text_list(arns));
             if !omissions.is_empty() {
-                let reasons = page
-                    .incomplete_reasons
-                    .get_or_insert_with(|| text_list(Vec::new()));
-                reasons.0.extend(text_list(Vec::from_iter(omissions)).0);
+                let reasons = page.incomplete_reasons.get_or_insert_default();
+                reasons.0.extend(text_list(omissions).0);
             }
         }
         Ok(page)

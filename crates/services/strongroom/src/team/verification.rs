@@ -237,7 +237,7 @@ impl<'c> Check<'c> {
     ) -> Result<bool, Failure> {
         let level = self
             .evaluator
-            .level(&actor.subject, resource, action, &|_| None)
+            .level(&actor.subject, resource, action)
             .await?;
         let answer = actor.explain(&mut self.evaluator, level, action, resource)?;
         let verb = self.goal.defeat(&answer.level);

@@ -14,12 +14,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_aws::strongroom::{
-    AssetType, HeldPermission, PermissionLevel, UnusedPermission, WrittenStatement, is_use,
-    kind_and_name,
+    AssetType, HeldPermission, PermissionLevel, TextList, UnusedPermission, WrittenStatement,
+    is_use, kind_and_name,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_policy::{Case, Resource, ResourcePolicy, matches_pattern};
+use strongroom_policy::{Case, ResourcePolicy, matches_pattern};
 use strongroom_service_ssm::hiding::BY_PATH;
 
 use crate::access::level::{Level, from_now, one};
@@ -57,7 +57,7 @@ pub(super) struct Entry {
     /// The actions on each resource, for at most one more than [`NAMES_MAX`]. An action of KMS on a
     /// secret or parameter is the use of its key.
     used: BTreeMap<String, BTreeSet<String>>,
-    /// Whether its names were listed, which takes a permission on exactly its prefix.
+    /// Whether its names were listed. The names below a prefix need a permission on exactly that.
     is_listed: bool,
     /// Whether it was used by the user that the review is about.
     pub is_used_by_member: bool,
@@ -122,9 +122,17 @@ impl Entry {
         Ok(entries.collect())
     }
 
+    /// Returns the permission, if `allow` gave it.
+    fn held(&self) -> Option<&HeldPermission> {
+        match &self.source {
+            Source::Generated(_, held) => Some(held),
+            Source::Written(_) | Source::Policy => None,
+        }
+    }
+
     /// Returns whether `allow` gave it without an end.
     pub(super) fn lasts(&self) -> bool {
-        matches!(&self.source, Source::Generated(_, held) if held.expires.is_none())
+        self.held().is_some_and(|held| held.expires.is_none())
     }
 
     /// Returns whether it can allow `action` on `arn`, or `on_key` of that secret or parameter.
@@ -160,9 +168,12 @@ impl Entry {
         }
     }
 
-    /// Notes that its holder listed the names of the prefix with this `pattern`.
-    pub(super) fn add_listing(&mut self, pattern: &str, is_member: bool) {
-        if matches!(&self.source, Source::Generated(_, held) if held.pattern.as_str() == pattern) {
+    /// Counts a listing of the caller's own names, if it can give one of those that were `listed`.
+    pub(super) fn add_listing(&mut self, listed: &str, is_member: bool) {
+        if let Some((held, (kind, start))) = self.held().zip(listed.split_once(':'))
+            && held.kind.as_str() == kind
+            && held.has_names_in(start)
+        {
             self.is_listed = true;
             self.is_used_by_member |= is_member;
         }
@@ -201,7 +212,7 @@ impl Entry {
 
     /// Exempts it if an owner of the `shared` pattern can give a part of it, and could not without it.
     pub(super) fn spare_for_owner(&mut self, shared: &str) {
-        if let Source::Generated(_, held) = &self.source
+        if let Some(held) = self.held()
             && held.shared_by.is_none()
             && (covers(held.pattern.as_str(), shared) || covers(shared, held.pattern.as_str()))
         {
@@ -219,7 +230,7 @@ impl Entry {
         Ok(match (self.by_uses(call, member)?, &self.change) {
             (Verdict::Unused(row), Some(change)) => Verdict::Undetermined(UnusedPermission {
                 finding: unrecorded(change).as_str().into(),
-                commands: text_list(Vec::new()),
+                commands: TextList::default(),
                 ..row
             }),
             (verdict, _) => verdict,
@@ -227,7 +238,7 @@ impl Entry {
     }
 
     fn by_uses(&self, call: &Call<'_>, member: Option<&str>) -> Result<Verdict, Failure> {
-        let row = |finding: &str, commands| UnusedPermission {
+        let row = |finding: &str, commands: Vec<String>| UnusedPermission {
             principal: self.holder.as_str().into(),
             permission: self.name.as_str().into(),
             finding: finding.into(),
@@ -464,19 +475,8 @@ fn level(
     action: &str,
     arn: &str,
 ) -> Result<Level, Failure> {
-    let (pattern, giver, owner) = (pattern.to_owned(), Giver::Unrecorded, call.caller.account);
-    let policy = AccessPolicy(
-        [(
-            Permission {
-                right,
-                pattern,
-                giver,
-            },
-            None,
-        )]
-        .into(),
-    )
-    .compile();
+    let permission = Permission::new(right, pattern, Giver::Unrecorded);
+    let policy = AccessPolicy([(permission, None)].into()).compile();
     let policy = policy.ok_or(Cause::Invariant("a generated policy does not compile"))?;
     let service = arn.split(':').nth(2).unwrap_or_default();
     let known = |key: &str| match key {
@@ -485,18 +485,9 @@ fn level(
         "secretsmanager:forcedeletewithoutrecovery" => Some(one("false")),
         _ => None,
     };
-    let (user, arn) = (Subject::new(Kind::User, String::new(), owner), Some(arn));
-    user.with_case(Resource { arn, owner }, ResourcePolicy::None, |case| {
-        let identity = &[&policy];
-        Level::of(
-            &Case {
-                action,
-                identity,
-                ..case
-            },
-            &[],
-            from_now(call),
-            &known,
-        )
+    let user = Subject::new(Kind::User, String::new(), call.caller.account);
+    user.with_case((arn, user.account), ResourcePolicy::None, |case| {
+        let (case, identity) = (Case { action, ..case }, &[&policy]);
+        Level::of(&Case { identity, ..case }, &[], from_now(call), &known)
     })
 }

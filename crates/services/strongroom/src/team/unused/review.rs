@@ -2,10 +2,11 @@
 //! checked, to the permissions of its caller.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::{replace, take};
 
 use strongroom_aws::strongroom::{
     EventTime, HolderType, ListUnusedAccessRequest, ListUnusedAccessResponse, Marker, RecordCount,
-    ResourceUse, SearchEventsRequest, Switch, UnusedPermissionList, is_use,
+    ResourceUse, SearchEventsRequest, Switch, TextList, UnusedPermissionList, is_use,
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
@@ -22,14 +23,12 @@ use crate::team::iam::Iam;
 use crate::team::orphans;
 use crate::team::rights::SHARE;
 
-const NOT_REVIEWED: [&str; 5] = [
+const NOT_REVIEWED: [&str; 4] = [
     "key policies, resource policies and grants",
     "who can assume a role",
     "single actions of a level, and which of several permissions for the same call is needed",
-    "who needs a permission only to see a single name or an empty list",
     "calls of other services, and calls in other Regions",
 ];
-const LIST_OWN_NAMES: &str = "strongroom:ListOwnNames";
 const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
 
 #[derive(Default)]
@@ -40,7 +39,7 @@ pub(super) struct Review {
     member: Option<(String, String)>,
     entries: Vec<Entry>,
     /// The entries of each user and role by its ID. Those of a group count for all its members.
-    by_caller: BTreeMap<String, Vec<usize>>,
+    by_caller: BTreeMap<String, BTreeSet<usize>>,
     /// The callers that needed an action on a resource that no record names, and for which call.
     unnamed: BTreeSet<(String, String, String)>,
     warnings: BTreeSet<String>,
@@ -92,22 +91,21 @@ impl Review {
                 }
                 let sources = holder.source_ids();
                 let groups = sources.iter().filter_map(|id| review.by_caller.get(id));
-                let own =
-                    Vec::from_iter(groups.flatten().copied().chain(first..review.entries.len()));
+                let own = BTreeSet::from_iter(
+                    groups.flatten().copied().chain(first..review.entries.len()),
+                );
                 let owned = Given::of(call, &holder, SHARE)
                     .into_iter()
                     .filter(Given::is_share);
                 shares.insert(id.clone(), owned.map(|it| it.permission.pattern).collect());
-                for pattern in sources.iter().filter_map(|id| shares.get(id)).flatten() {
-                    for index in &own {
-                        if let Some(entry) = review.entries.get_mut(*index) {
-                            entry.spare_for_owner(pattern);
-                        }
-                    }
-                }
                 review
                     .by_caller
                     .extend((!own.is_empty()).then(|| (id.clone(), own)));
+                for pattern in sources.iter().filter_map(|id| shares.get(id)).flatten() {
+                    review
+                        .of_caller(id)
+                        .for_each(|entry| entry.spare_for_owner(pattern));
+                }
             }
         }
         Ok(review)
@@ -146,10 +144,10 @@ impl Review {
     pub(super) fn progress(&self, marker: Option<Marker>) -> ListUnusedAccessResponse {
         ListUnusedAccessResponse {
             record_count: RecordCount(self.record_count),
-            warnings: text_list(Vec::new()),
-            not_reviewed: text_list(Vec::new()),
-            findings: UnusedPermissionList(Vec::new()),
-            undetermined: UnusedPermissionList(Vec::new()),
+            warnings: TextList::default(),
+            not_reviewed: TextList::default(),
+            findings: UnusedPermissionList::default(),
+            undetermined: UnusedPermissionList::default(),
             next_marker: marker,
         }
     }
@@ -158,17 +156,13 @@ impl Review {
         mut self,
         call: &Call<'_>,
     ) -> Result<ListUnusedAccessResponse, Failure> {
-        for (caller, action, cause) in &self.unnamed {
-            let own = self.by_caller.get(caller).map_or(&[][..], Vec::as_slice);
-            let mut entries = own.iter().filter_map(|index| self.entries.get(*index));
-            if entries.any(|entry| entry.keeps_anywhere(action)) {
-                continue;
-            }
-            for index in own {
-                self.entries
-                    .get_mut(*index)
-                    .into_iter()
-                    .for_each(|entry| entry.spare(action, cause));
+        for (id, action, cause) in take(&mut self.unnamed) {
+            if !self
+                .of_caller(&id)
+                .any(|entry| entry.keeps_anywhere(&action))
+            {
+                self.of_caller(&id)
+                    .for_each(|entry| entry.spare(&action, &cause));
             }
         }
         let mut response = self.progress(None);
@@ -184,36 +178,32 @@ impl Review {
         let omitted = NOT_REVIEWED
             .into_iter()
             .chain(member.is_none().then_some(MEMBERS));
-        response.not_reviewed = text_list(omitted.map(str::to_owned).collect());
-        response.warnings = text_list(Vec::from_iter(self.warnings));
+        response.not_reviewed = text_list(omitted);
+        response.warnings = text_list(self.warnings);
         Ok(response)
     }
 
     fn add_use(&mut self, call: &Call<'_>, used: &ResourceUse) -> Result<(), Failure> {
         let (action, resource) = (used.action.as_str(), used.resource.as_str());
-        let caller = used
-            .service
-            .as_ref()
-            .map_or(action, |service| service.as_str());
-        let needs = call
-            .kms
-            .catalog
-            .needs(caller.split(['.', ':']).next().unwrap_or_default());
+        let caller = used.service.as_ref().map_or(action, |name| name.as_str());
+        let service = caller.split(['.', ':']).next().unwrap_or_default();
+        let needs = call.kms.catalog.needs(service);
         if used.time.0.plus(needs.cache_time).seconds() < self.start {
             return Ok(());
         }
         let through = used.through.as_ref().map(|arn| arn.as_str());
-        if action == LIST_OWN_NAMES {
-            self.add_listing(used.principal_id.as_str(), through.unwrap_or_default());
+        let id = used.principal_id.as_str();
+        if let Some(listed) = through.filter(|_| action.starts_with("strongroom:")) {
+            let is_member = self.is_member(id);
+            for entry in self.of_caller(id) {
+                entry.add_listing(listed, is_member);
+            }
             return Ok(());
         }
         self.add_need(call, used, (action, resource), through)?;
         if is_change(call, action) {
-            let own = self.by_caller.get(used.principal_id.as_str());
-            for index in own.into_iter().flatten() {
-                if let Some(entry) = self.entries.get_mut(*index) {
-                    entry.spare_for_change(call, (action, resource))?;
-                }
+            for entry in self.of_caller(id) {
+                entry.spare_for_change(call, (action, resource))?;
             }
         }
         for check in needs.unrecorded.iter().filter(|it| it.recorded == action) {
@@ -225,14 +215,16 @@ impl Review {
         Ok(())
     }
 
-    /// Counts a listing of the prefix with this `pattern` by the caller with this `id`.
-    fn add_listing(&mut self, id: &str, pattern: &str) {
-        let is_member = self.member.as_ref().is_some_and(|(member, _)| member == id);
-        for index in self.by_caller.get(id).into_iter().flatten() {
-            if let Some(entry) = self.entries.get_mut(*index) {
-                entry.add_listing(pattern, is_member);
-            }
-        }
+    /// Returns the entries of the user or role with this `id`, and those of its groups.
+    fn of_caller(&mut self, id: &str) -> impl Iterator<Item = &mut Entry> {
+        let (mut entries, mut next) = (self.entries.iter_mut(), 0);
+        let own = self.by_caller.get(id).into_iter().flatten();
+        // The indices ascend, so each step skips to the next.
+        own.filter_map(move |index| entries.nth(index - replace(&mut next, index + 1)))
+    }
+
+    fn is_member(&self, id: &str) -> bool {
+        self.member.as_ref().is_some_and(|(member, _)| member == id)
     }
 
     /// Counts an action on a resource, or on its key `through` a secret or parameter.
@@ -244,21 +236,13 @@ impl Review {
         through: Option<&str>,
     ) -> Result<(), Failure> {
         let id = used.principal_id.as_str();
-        let Some(own) = self.by_caller.get(id) else {
-            return Ok(());
-        };
-        let is_member = self.member.as_ref().is_some_and(|(member, _)| member == id);
+        let is_member = self.is_member(id);
+        let through = through.map(|arn| (arn, true));
         // A key's own permission is not needed while that of the secret or parameter gives the key.
-        for (arn, is_through) in through
-            .map(|arn| (arn, true))
-            .into_iter()
-            .chain([(resource, false)])
-        {
+        for (arn, is_through) in through.into_iter().chain([(resource, false)]) {
             let mut is_settled = false;
-            for index in own {
-                if let Some(entry) = self.entries.get_mut(*index)
-                    && entry.gives(call, (action, arn), is_through)?
-                {
+            for entry in self.of_caller(id) {
+                if entry.gives(call, (action, arn), is_through)? {
                     entry.add(action, arn);
                     entry.is_used_by_member |= is_member && is_use(action);
                     is_settled |= is_through && entry.lasts();
@@ -268,7 +252,7 @@ impl Review {
                 return Ok(());
             }
         }
-        if resource == "*" {
+        if resource == "*" && self.by_caller.contains_key(id) {
             let cause = used.action.as_str().to_owned();
             self.unnamed
                 .insert((id.to_owned(), action.to_owned(), cause));
