@@ -61,8 +61,11 @@ def test_finalizing_names_an_old_stopped_or_sealed_node(nodes: Joiners) -> None:
     assert nodes.leader() is a
     check_refusal({a: older, b: older})
     switch(b, NEW)
+    # A leader that restarts at once can win the next election itself.
+    a.stop()
+    successor = nodes.leader()
     switch(a, PREVIOUS_FORMAT.program())
-    assert nodes.leader() is not a
+    assert nodes.leader() is successor
     check_refusal({a: older})
 
     switch(a, NEW)
