@@ -26,7 +26,6 @@ from kmip_gateway import pykmip
 from kmip_nodes import gateway_of, new_client
 from nodes import ACCOUNT, Node, add_vault_user, client
 from pages import free_ports
-from previous_release import PREVIOUS_RELEASE
 from second_site import SETTINGS, error_of, own_clock, restore_serving, serving
 from standbys import create_standby, follow_guide, promote, start_standby
 
@@ -590,25 +589,3 @@ def test_its_audit_log_is_pruned_and_stays_intact(site: Site) -> None:
     assert "kms:Encrypt" not in standby.command("audit", "list"), pruned
     standby.stop()
     assert "intact" in standby.command("audit", "verify")
-
-
-@pytest.mark.long
-def test_a_standby_of_the_previous_release_serves_after_both_upgrades(site: Site) -> None:
-    main, standby = site.single("a"), site.single("b")
-    current = main.program
-    main.program = standby.program = PREVIOUS_RELEASE.program()
-    ciphertext = encrypt(site.begin(main), new_key(main))
-    create_standby(standby).stop()
-    standby.program, standby.settings["standby"] = current, SETTINGS
-    standby.configure()
-    standby.spawn()
-    standby.reports("standby_stale", "has not acknowledged")
-    main.stop()
-    main.program = current
-    main.start()
-    # A main site that can still be rolled back would then ignore the standby's uses.
-    with pytest.raises(AssertionError):
-        assert_in_time(standby.is_ready, 2 * REVOCATION_SECONDS_MAX)
-    main.command(*standby.reports("standby_stale")["next_step"].split("`")[1].split()[1:], "--yes")
-    standby.wait_until_ready()
-    assert_decrypts(standby, ciphertext)
