@@ -10,7 +10,7 @@ from machines import build_package
 from pages import ROOT
 
 # The stored version of the program under test.
-NEWEST_STORE_VERSION = 4
+NEWEST_STORE_VERSION = 5
 
 
 @dataclasses.dataclass(frozen=True)

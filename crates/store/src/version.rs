@@ -19,8 +19,10 @@ pub enum StoreVersion {
     V2 = 2,
     /// Strongroom 0.6.0.
     V3 = 3,
-    /// Later releases.
+    /// Strongroom 0.7.0.
     V4 = 4,
+    /// Later releases.
+    V5 = 5,
 }
 
 /// A row that makes programs older than its version refuse the store. It is never removed.
@@ -34,7 +36,7 @@ pub enum Marker {
 
 impl StoreVersion {
     /// The newest version that this program supports.
-    pub const NEWEST: Self = Self::V4;
+    pub const NEWEST: Self = Self::V5;
 
     /// Returns the version with this number, if this program supports it.
     pub fn from_number(number: impl TryInto<u8>) -> Option<Self> {
@@ -43,6 +45,7 @@ impl StoreVersion {
             2 => Some(Self::V2),
             3 => Some(Self::V3),
             4 => Some(Self::V4),
+            5 => Some(Self::V5),
             _ => None,
         }
     }
@@ -71,11 +74,12 @@ impl fmt::Display for StoreVersion {
 }
 
 impl Marker {
-    pub(crate) const ALL: [Self; 4] = [
+    pub(crate) const ALL: [Self; 5] = [
         Self::Finalized(StoreVersion::V2),
         Self::Restored,
         Self::Finalized(StoreVersion::V3),
         Self::Finalized(StoreVersion::V4),
+        Self::Finalized(StoreVersion::V5),
     ];
 
     /// Returns the version that a program needs to open a store with this marker.
@@ -110,7 +114,7 @@ mod tests {
     fn markers_have_fixed_keys() {
         assert_eq!(
             Marker::ALL.map(Marker::key),
-            [[63, 2, 0], [63, 2, 1], [63, 3, 0], [63, 4, 0]]
+            [[63, 2, 0], [63, 2, 1], [63, 3, 0], [63, 4, 0], [63, 5, 0]]
         );
     }
 

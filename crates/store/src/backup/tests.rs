@@ -187,8 +187,8 @@ fn another_format_is_refused_in_words() {
     check(b"", "this file is not a Strongroom backup");
     check(b"SRBACKUP\0\0", "this file is not a Strongroom backup");
     check(
-        b"SRBACKUP\0\x05",
-        "this backup was created by a newer version of Strongroom (format 5; this version supports 4); use that version",
+        b"SRBACKUP\0\x06",
+        "this backup was created by a newer version of Strongroom (format 6; this version supports 5); use that version",
     );
     check(
         b"SRBACKUP\0\x01\x01",
