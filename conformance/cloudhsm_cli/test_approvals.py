@@ -6,6 +6,8 @@ from collections.abc import Iterator
 import pytest
 from ceremony import Ceremony
 from command_line import PASSWORD
+from cryptoki import Application, Rv, Session, fails
+from pkcs11 import UserType
 
 PEOPLE = ("admin2", "admin3")
 
@@ -98,6 +100,39 @@ def test_users_of_a_key_approve_its_uses(hsm: Ceremony) -> None:
         hsm.approve("cu2.token", "cu2", "cu3", role="crypto-user")
         assert shell.send(f"{sign} --approval cu2.token\n")["data"]["key-reference"] == made["key-reference"]
         shell.refused(f"{sign} --approval cu2.token\n")
+
+
+def test_no_single_person_deletes_a_key_with_a_quorum(hsm: Ceremony) -> None:
+    people, owner = ("keeper1", "keeper2", "keeper3"), "crypto-user keeper1:password"
+    for name in people:
+        hsm.admin(f"user create --username {name} --role crypto-user --password password")
+        hsm.register(name, "crypto-user", "password")
+    make = """key generate-symmetric aes --label guarded --key-length-bytes 32 --share-crypto-users keeper2 keeper3 \\
+        --manage-key-quorum-value 2 --use-key-quorum-value 2"""
+    reset = "user change-password --username keeper2 --role crypto-user --password password"
+    for name, role, password, approvers, refusal in [
+        ("keeper1", "crypto-user", "password", people[1:], "Quorum Failed"),
+        ("admin", "admin", PASSWORD, PEOPLE, "two admins with registered keys must approve"),
+    ]:
+        reference = hsm.answer(make, owner)["key"]["key-reference"]
+        key = f"--filter key-reference={reference}"
+        assert "could defeat the quorum of a key" in hsm.admin(reset, status=1)
+        application = Application(hsm)
+        session = Session(application)
+        session.call("Login", UserType.USER, b"keeper1:password")
+        with fails(Rv.FUNCTION_REJECTED):
+            session.call("DestroyObject", int(reference, 16))
+        application.call("Finalize", 0)
+        with hsm.typing() as shell:
+            shell.send(f"login --username {name} --role {role} --password {password}\n")
+            assert refusal in shell.refused(f"key delete {key}\n")
+            shell.send(f"quorum token-sign generate --service key-management --token delete.token {key}\n")
+            hsm.approve("delete.token", approvers[0])
+            assert "currently 1 approvals, but 2" in shell.refused(f"key delete {key} --approval delete.token\n")
+            hsm.approve("delete.token", *approvers)
+            shell.send(f"key delete {key} --approval delete.token\n")
+        assert hsm.answer(f"key list {key}", owner)["total_key_count"] == 0
+    hsm.admin(reset)
 
 
 def test_a_shared_key_is_used_and_not_changed(hsm: Ceremony) -> None:

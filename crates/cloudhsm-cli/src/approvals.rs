@@ -22,7 +22,7 @@ pub(super) fn submit(connection: &Connection, path: Option<&Path>) -> Result<(),
     let Some(path) = path else {
         return Ok(());
     };
-    let SignedToken { data, approvals } = tokens::read_token(path)?;
+    let SignedToken { data, approvals } = tokens::read_token(path, key_role(connection))?;
     // One at a time, because the HSM does not say which signature of a list is invalid.
     for approval in &approvals {
         let command = api::ApproveToken {
@@ -43,6 +43,14 @@ pub(super) fn submit(connection: &Connection, path: Option<&Path>) -> Result<(),
         }
     }
     Ok(())
+}
+
+/// Returns the role of those who approve this login's commands on keys.
+fn key_role(connection: &Connection) -> Role {
+    match connection.is_admin() {
+        true => Role::Admin,
+        false => Role::CryptoUser,
+    }
 }
 
 fn invalid(cause: &str) -> CommandError {
@@ -88,7 +96,7 @@ fn diagnose_signer(
     let expected = if key == 0 {
         Role::Admin
     } else {
-        Role::CryptoUser
+        key_role(connection)
     };
     if *role != expected {
         return Ok(format!(
@@ -107,7 +115,7 @@ fn diagnose_signer(
             "{name} has not registered a key; see user change-quorum"
         ));
     }
-    if key != 0 {
+    if expected == Role::CryptoUser {
         let access = connection.call(&api::GetAccess { key })?;
         if access.owner != signer.name && !access.shared_with.0.contains(&signer.name) {
             return Ok(format!("the key is not shared with {name}"));

@@ -22,6 +22,10 @@ impl Approval {
     pub(super) fn submit(&self, connection: &Connection) -> Result<(), CommandError> {
         approvals::submit(connection, self.approval.as_deref())
     }
+
+    pub(super) fn is_given(&self) -> bool {
+        self.approval.is_some()
+    }
 }
 
 /// Selects a key.
@@ -33,15 +37,23 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    /// Returns the handle of the only matching key. Admins can select keys only by reference.
+    /// See [`find_handle`].
     pub(super) fn find_handle(&self, connection: &Connection) -> Result<u64, CommandError> {
-        match self.filter.as_slice() {
-            [Condition::Reference(key)] if connection.is_admin() => Ok(*key),
-            _ if connection.is_admin() => Err(CommandError::new(
-                "Admins can select keys only by key-reference=0x…",
-            )),
-            filter => Ok(filter::find_one(&connection.hsm, filter)?.handle),
-        }
+        find_handle(connection, &self.filter)
+    }
+}
+
+/// Returns the handle of the only matching key. Admins can select keys only by reference.
+pub(super) fn find_handle(
+    connection: &Connection,
+    conditions: &[Condition],
+) -> Result<u64, CommandError> {
+    match conditions {
+        [Condition::Reference(key)] if connection.is_admin() => Ok(*key),
+        _ if connection.is_admin() => Err(CommandError::new(
+            "Admins can select keys only by key-reference=0x…: use that, or log in as a crypto user",
+        )),
+        _ => Ok(filter::find_one(&connection.hsm, conditions)?.handle),
     }
 }
 

@@ -8,6 +8,10 @@ use strongroom_hsm_api::error::ErrorCode;
 pub(super) const FIPS_MECHANISM: &str = "The cluster's FIPS mode or the key's rules refuse this \
     algorithm: ed25519, and rsa-pkcs except for signatures, need a NON_FIPS cluster";
 
+/// Why an admin needs approvals in a cluster whose policies ask for none.
+pub(super) const KEY_QUORUM: &str = "Quorum approval is required for this operation, because it \
+    could defeat the quorum of a key: two admins with registered keys must approve";
+
 /// Returns the cause and remedy of `code` if they are specific to the command `C`.
 pub(super) fn find<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
     user_cause::<C>(code)
@@ -19,7 +23,9 @@ pub(super) fn find<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> 
 pub(super) fn approving_service<'a, C: Command<'a>>(role: api::Role) -> &'static str {
     match (role, C::NUMBER) {
         (api::Role::CryptoUser, api::Sign::NUMBER | api::InitOperation::NUMBER) => "key-usage",
-        (api::Role::CryptoUser, _) => "key-management",
+        (api::Role::CryptoUser, _) | (_, api::DestroyObject::NUMBER | api::SetTrusted::NUMBER) => {
+            "key-management"
+        }
         (
             _,
             api::SetQuorumValue::NUMBER
@@ -144,6 +150,9 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         }
         (api::DestroyObject::NUMBER, ErrorCode::ActionProhibited) => {
             "The key has destroyable=false"
+        }
+        (api::DestroyObject::NUMBER, ErrorCode::ObjectHandleInvalid) => {
+            "There is no such key, or it is not yours: admins can delete only keys that have a quorum"
         }
         (api::SetAttributes::NUMBER, ErrorCode::ActionProhibited) => "The key has modifiable=false",
         (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ActionProhibited) => {

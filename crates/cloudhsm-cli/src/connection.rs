@@ -128,6 +128,11 @@ impl Connection {
             {
                 Some(causes::FIPS_MECHANISM)
             }
+            ClientError::Refused(ErrorCode::QuorumRequired)
+                if self.is_admin() && self.has_no_admin_quorum() =>
+            {
+                Some(causes::KEY_QUORUM)
+            }
             ClientError::Refused(code) if !self.lacks_trust_anchor(code) => causes::find::<C>(code),
             _ => None,
         };
@@ -165,6 +170,11 @@ impl Connection {
             }
             _ => return code.into(),
         })
+    }
+
+    fn has_no_admin_quorum(&self) -> bool {
+        let policies = self.hsm.call(&api::GetPolicies {});
+        policies.is_ok_and(|policies| [policies.user, policies.quorum, policies.cluster] == [0; 3])
     }
 
     fn is_unactivated(&self) -> bool {

@@ -10,7 +10,6 @@ mod unwrap;
 mod wrap;
 mod wrap_algorithm;
 
-use super::arguments::Filter;
 use super::replicate;
 use super::response::CommandResult;
 use super::session::Session;
@@ -32,11 +31,8 @@ pub(super) enum Command {
     /// Import a public key
     #[command(subcommand)]
     Import(change::Import),
-    /// Delete a key
-    Delete {
-        #[command(flatten)]
-        filter: Filter,
-    },
+    /// Delete a key; admins can delete only one that has a quorum
+    Delete(change::Delete),
     /// Share a key with another crypto user
     Share(sharing::Share),
     /// Stop sharing a key with a crypto user
@@ -64,7 +60,7 @@ impl Command {
             Self::GenerateAsymmetricPair(command) => command.run(session),
             Self::GenerateFile(arguments) => arguments.run(session),
             Self::Import(command) => command.run(session),
-            Self::Delete { filter } => change::delete(session, filter),
+            Self::Delete(arguments) => arguments.run(session),
             Self::Share(arguments) => arguments.share(session),
             Self::Unshare(arguments) => arguments.unshare(session),
             Self::Replicate(arguments) => arguments.run(session),

@@ -7,9 +7,9 @@ use serde::Serialize;
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::application as api;
 
-use super::arguments::Approval;
+use super::arguments::{Approval, find_handle};
 use super::attributes::reference;
-use super::filter::{self, Condition};
+use super::filter::Condition;
 use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
 use super::tokens::{self, Service};
@@ -198,7 +198,7 @@ fn generate(
                 "Tokens of this service apply to a key: add --filter",
             ));
         }
-        (true, filter) => filter::find_one(&connection.hsm, filter)?.handle,
+        (true, filter) => find_handle(connection, filter)?,
         (false, []) => 0,
         (false, _) => {
             return Err(CommandError::new(

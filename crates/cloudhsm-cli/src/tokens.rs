@@ -214,8 +214,9 @@ pub(super) struct Approval {
     pub(super) signature: Vec<u8>,
 }
 
-/// Reads a file that [`write_token`] wrote, with at least one signature.
-pub(super) fn read_token(path: &Path) -> Result<SignedToken, CommandError> {
+/// Reads a file that [`write_token`] wrote, with at least one signature. `key_role` is the role of
+/// those who approve a key's token.
+pub(super) fn read_token(path: &Path, key_role: Role) -> Result<SignedToken, CommandError> {
     let mut file: ApprovalFile = read(path)?;
     // A prepared file may list officers who have not signed.
     file.signatures
@@ -224,7 +225,7 @@ pub(super) fn read_token(path: &Path) -> Result<SignedToken, CommandError> {
         return Err(CommandError::new("No token signatures provided"));
     }
     let default_role = match file.key_reference {
-        Some(_) => Role::CryptoUser,
+        Some(_) => key_role,
         None => Role::Admin,
     };
     let approvals = file

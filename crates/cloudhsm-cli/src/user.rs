@@ -119,7 +119,7 @@ impl Command {
                 let connection = session.logged_in()?;
                 let removes_key = *deregister_mfa || *deregister_quorum;
                 if removes_key {
-                    mfa::check_single_approval_suffices(connection, target)?;
+                    mfa::check_single_approval_suffices(connection, target, approval)?;
                 }
                 let password = credentials::new_password(password.password.as_ref())?;
                 approval.submit(connection)?;

@@ -246,7 +246,7 @@ const RULES: &[Rule] = &[
         Action::Destroy,
         Grantee::Owner,
         Some(cka::DESTROYABLE),
-        None,
+        MANAGEMENT,
         ObjectHandleInvalid,
         ActionProhibited,
     ),
@@ -293,13 +293,14 @@ pub(crate) fn authorize<'o>(
         .filter(|object| is_visible(caller, object))
         .ok_or(rule.not_found)?;
     let relation = Relation::between(caller, object);
+    // Closing a session destroys its objects, even after a logout, and needs no approval.
+    let ends_session_object = action == Action::Destroy && object.is_session_object();
     if action != Action::Read && relation != Relation::Owner {
         let is_public = object.class() == class::PUBLIC_KEY;
         match (rule.grantee, relation) {
             (Grantee::Anyone, _) if is_public => {}
             (Grantee::Anyone | Grantee::Sharer, Relation::Sharer) => {}
-            // Closing a session destroys its objects, even after a logout.
-            _ if action == Action::Destroy && object.is_session_object() => {}
+            _ if ends_session_object => {}
             (Grantee::Owner, Relation::Sharer) => return Err(rule.forbidden),
             _ if caller == Caller::Anonymous => return Err(ErrorCode::UserNotLoggedIn),
             _ => return Err(rule.not_found),
@@ -315,7 +316,7 @@ pub(crate) fn authorize<'o>(
     if action == Action::Reveal && object.flag(cka::SENSITIVE) {
         return Err(rule.forbidden);
     }
-    if let Some(service) = rule.approval {
+    if let Some(service) = rule.approval.filter(|_| !ends_session_object) {
         let needed = object.quorum(service);
         if needed > 0 {
             requester.use_approval(service, object.handle, needed)?;

@@ -12,7 +12,6 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock};
 
 use strongroom_base::{Clock, Random};
 use strongroom_hsm_api::Code;
-use strongroom_hsm_api::application::Service;
 use strongroom_hsm_api::control as api;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::Malformed;
@@ -93,7 +92,7 @@ impl Edit {
 
     /// Whether the edit writes a key whose quorum relies on other users.
     pub(crate) fn writes_quorum_key(&self) -> bool {
-        matches!(&self.record, Some(Record::Object(key)) if key.quorum(Service::KeyManagement) > 0)
+        matches!(&self.record, Some(Record::Object(key)) if key.is_quorum_key())
     }
 
     /// Whether the edit creates an object or enlarges one.

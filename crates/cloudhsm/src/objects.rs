@@ -147,6 +147,11 @@ impl Object {
         u8::try_from(needed).unwrap_or(u8::MAX)
     }
 
+    /// Whether this is a token key that no single user may manage.
+    pub(crate) fn is_quorum_key(&self) -> bool {
+        !self.is_session_object() && self.quorum(Service::KeyManagement) > 0
+    }
+
     /// Whether the attributes themselves are confidential, as for a private object that is not a
     /// key.
     pub(crate) fn has_confidential_attributes(&self) -> bool {

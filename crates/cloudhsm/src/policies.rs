@@ -7,6 +7,8 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader};
 
 const FORMAT: u8 = 1;
+/// The fewest admins who may override the quorum of a key, whatever the policies say.
+pub(crate) const OVERRIDE_QUORUM_MIN: u8 = 2;
 
 /// The policies of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,13 +66,17 @@ impl Policies {
         self.user.max(self.quorum).max(self.cluster)
     }
 
+    /// Returns the number of admins whose approval replaces the quorum of a key. The `user` quorum
+    /// can replace the key's approvers, so a higher number would protect nothing.
+    pub(crate) fn needed_to_override(&self) -> u8 {
+        self.user.max(OVERRIDE_QUORUM_MIN)
+    }
+
     /// The approvals needed to replace these policies with `new`. Weakening a quorum takes at least
     /// that quorum.
     pub(crate) fn needed_to_adopt(&self, new: &Self) -> u8 {
-        let extends_tokens = new.lifetimes.generated > self.lifetimes.generated
-            || new.lifetimes.approved > self.lifetimes.approved;
-        // Wrong passwords could then zeroize an HSM, an action that the `cluster` quorum protects.
-        let enables_zeroize = new.zeroizes_for(Role::Admin) && !self.zeroizes_for(Role::Admin);
+        let extends_tokens = self.extends_tokens(new);
+        let enables_zeroize = self.enables_zeroize(new);
         let mut needed = self.quorum;
         if new.user < self.user || extends_tokens {
             needed = needed.max(self.user);
@@ -81,13 +87,19 @@ impl Policies {
         needed
     }
 
-    /// The approvals needed to choose the credentials of another user with this role. An admin's
-    /// credentials are a vote in every quorum.
-    pub(crate) fn needed_for_credentials(&self, role: Role) -> u8 {
-        match role {
-            Role::Admin => self.most_needed(),
-            Role::CryptoUser => self.user,
-        }
+    /// Whether replacing these policies with `new` weakens the quorums of keys.
+    pub(crate) fn weakens_keys(&self, new: &Self) -> bool {
+        self.extends_tokens(new) || self.enables_zeroize(new)
+    }
+
+    fn extends_tokens(&self, new: &Self) -> bool {
+        new.lifetimes.generated > self.lifetimes.generated
+            || new.lifetimes.approved > self.lifetimes.approved
+    }
+
+    /// Wrong passwords could then zeroize an HSM, which otherwise needs approval.
+    fn enables_zeroize(&self, new: &Self) -> bool {
+        new.zeroizes_for(Role::Admin) && !self.zeroizes_for(Role::Admin)
     }
 
     /// Returns a copy with a new quorum for `service`, or `None` if it is not a cluster-wide

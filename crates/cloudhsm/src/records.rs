@@ -14,7 +14,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use crate::memory::has_room_for_objects;
 use crate::objects::index::Index;
 use crate::objects::{Object, is_key};
-use crate::policies::Policies;
+use crate::policies::{OVERRIDE_QUORUM_MIN, Policies};
 use crate::sealing::{IDENTITY_LENGTH, SealingKey};
 use crate::trust_anchors::TrustAnchors;
 use crate::users::User;
@@ -254,14 +254,48 @@ impl Records {
         admins.filter(|user| user.mfa_key.is_some()).count()
     }
 
-    /// Checks that every cluster quorum stays reachable without `user` as an approver.
+    /// Whether any key has a quorum.
+    pub(crate) fn has_quorum_key(&self) -> bool {
+        self.objects.values().any(|key| key.is_quorum_key())
+    }
+
+    /// Returns the fewest admins who must approve a command that endangers every key.
+    pub(crate) fn needed_for_all_keys(&self) -> u8 {
+        match self.has_quorum_key() {
+            true => OVERRIDE_QUORUM_MIN,
+            false => 0,
+        }
+    }
+
+    /// Returns the approvals needed to change or delete another user, given by its id if it has
+    /// one. A user's signing key is a vote in the quorums of the keys that it uses.
+    pub(crate) fn needed_for_user(&self, user: Option<u32>) -> u8 {
+        let mut keys = self.objects.values();
+        match user.is_some_and(|user| keys.any(|key| key.is_quorum_key() && key.is_used_by(user))) {
+            true => self.policies.needed_to_override(),
+            false => self.policies.needed(Service::User),
+        }
+    }
+
+    /// Returns the approvals needed to choose the credentials of another admin, which are a vote in
+    /// every quorum of admins. Keys count only once enough admins can approve, because a cluster
+    /// could otherwise never get there.
+    pub(crate) fn needed_for_admin(&self) -> u8 {
+        let needed = self.policies.most_needed();
+        match self.approvers() >= OVERRIDE_QUORUM_MIN.into() {
+            true => needed.max(self.needed_for_all_keys()),
+            false => needed,
+        }
+    }
+
+    /// Checks that every quorum of admins stays reachable without `user` as an approver.
     ///
     /// # Errors
     /// [`ErrorCode::TooFewApprovers`] if one does not.
     pub(crate) fn check_approvers_without(&self, user: &User) -> Result<(), ErrorCode> {
         let is_approver = user.role == Role::Admin && user.mfa_key.is_some();
         let remaining = self.approvers_except(user.id);
-        if is_approver && remaining < self.policies.most_needed().into() {
+        if is_approver && remaining < self.needed_for_admin().into() {
             return Err(ErrorCode::TooFewApprovers);
         }
         Ok(())

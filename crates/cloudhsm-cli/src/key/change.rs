@@ -19,6 +19,14 @@ use crate::session::Session;
 use crate::template::{self, Setting};
 
 #[derive(clap::Args)]
+pub(crate) struct Delete {
+    #[command(flatten)]
+    filter: Filter,
+    #[command(flatten)]
+    approval: Approval,
+}
+
+#[derive(clap::Args)]
 pub(crate) struct SetAttribute {
     #[command(flatten)]
     filter: Filter,
@@ -64,11 +72,14 @@ struct Imported {
     message: &'static str,
 }
 
-pub(super) fn delete(session: &mut Session, filter: &Filter) -> CommandResult {
-    let connection = session.crypto_user()?;
-    let object = filter::find_one(&connection.hsm, &filter.filter)?.handle;
-    connection.call_as_owner(object, &api::DestroyObject { object })?;
-    Response::message("Key deleted successfully")
+impl Delete {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        let connection = session.logged_in()?;
+        let object = self.filter.find_handle(connection)?;
+        self.approval.submit(connection)?;
+        connection.call_as_owner(object, &api::DestroyObject { object })?;
+        Response::message("Key deleted successfully")
+    }
 }
 
 impl SetAttribute {
@@ -101,7 +112,9 @@ impl SetAttribute {
         };
         let is_trusted = is_trusted
             .ok_or_else(|| CommandError::new("The attribute trusted must be true or false"))?;
-        set_trusted(connection, self.filter.find_handle(connection)?, is_trusted)?;
+        let key = self.filter.find_handle(connection)?;
+        self.approval.submit(connection)?;
+        set_trusted(connection, key, is_trusted)?;
         Response::message("Attribute set successfully")
     }
 }

@@ -107,6 +107,7 @@ impl ChangeMfa {
 pub(super) fn check_single_approval_suffices(
     connection: &Connection,
     target: &UserArguments,
+    approval: &Approval,
 ) -> Result<(), CommandError> {
     let is_self = connection.is(target.role, &target.username);
     let policies = connection.call(&api::GetPolicies {})?;
@@ -114,7 +115,8 @@ pub(super) fn check_single_approval_suffices(
         Role::Admin => policies.user.max(policies.quorum).max(policies.cluster),
         Role::CryptoUser => policies.user,
     };
-    match is_self || needed == 0 {
+    // The quorum of a key also calls for approvals, and the policies do not show it.
+    match is_self || needed == 0 && !approval.is_given() {
         true => Ok(()),
         false => Err(CommandError::new(
             "Each approval covers one change: change this user's password and key with separate commands",

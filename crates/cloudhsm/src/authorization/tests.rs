@@ -122,7 +122,9 @@ fn only_the_owner_can_access_a_private_object() {
 
 #[test]
 fn session_objects_can_be_destroyed_after_logout() {
-    let mut object = key(class::PUBLIC_KEY, |_| {});
+    let mut object = key(class::PUBLIC_KEY, |set| {
+        set.set_number(cka::MANAGE_QUORUM, 2);
+    });
     for (handle, error) in [
         (1, Some(ErrorCode::UserNotLoggedIn)),
         (crate::objects::handle([1; 8], false), None),
@@ -222,7 +224,7 @@ fn a_key_quorum_requires_approvals() {
     for action in ACTIONS {
         // Written independently of the table under test.
         let expected = match action {
-            Action::Read | Action::Verify | Action::Encapsulate | Action::Destroy => None,
+            Action::Read | Action::Verify | Action::Encapsulate => None,
             Action::Encrypt
             | Action::Decrypt
             | Action::Sign

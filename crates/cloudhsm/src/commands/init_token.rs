@@ -37,6 +37,10 @@ impl Hsm {
     ) -> Result<(), ErrorCode> {
         require_development(context)?;
         let records = context.state.records();
+        // No approval covers all keys at once, so each must be destroyed first.
+        if records.has_quorum_key() {
+            return Err(ErrorCode::QuorumRequired);
+        }
         let objects = records.matching(Attributes::empty(), 0);
         let objects = objects.filter(|object| object.flag(cka::DESTROYABLE));
         let users = records.users_after(0).into_iter();

@@ -218,7 +218,15 @@ impl Hsm {
     ) -> Result<(), ErrorCode> {
         let object = context.object(command.object);
         let object = object.ok_or(ErrorCode::ObjectHandleInvalid)?;
-        authorize(context, Action::Destroy, Some(&object))?;
+        // The admins can destroy a key whose approvers are lost, and no other key of a user.
+        if context.is_admin() && object.is_quorum_key() {
+            if !object.flag(cka::DESTROYABLE) {
+                return Err(ErrorCode::ActionProhibited);
+            }
+            context.require_override(&object)?;
+        } else {
+            authorize(context, Action::Destroy, Some(&object))?;
+        }
         if object.is_session_object() {
             context.application.destroy_object(object.handle);
             pending.connection.reply(pending.id, Ok(()));

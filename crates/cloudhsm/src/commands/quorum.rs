@@ -18,14 +18,6 @@ use crate::quorum::{Subject, Token};
 use crate::records::{Record, Records};
 use crate::users::{MfaKey, User, name};
 
-/// Whether `user` may approve commands on `key`, or on the cluster if there is no key.
-fn may_approve(user: &User, key: Option<&Object>) -> bool {
-    match key {
-        None => user.role == Role::Admin,
-        Some(key) => user.role == Role::CryptoUser && key.is_used_by(user.id),
-    }
-}
-
 impl Requester for RequestContext<'_> {
     fn caller(&self) -> Caller {
         self.caller
@@ -39,7 +31,9 @@ impl Requester for RequestContext<'_> {
         let still_approves = |user| {
             let records = self.state.records();
             let user = records.user(user);
-            user.is_some_and(|user| user.mfa_key.is_some() && may_approve(user, object.as_deref()))
+            user.is_some_and(|user| {
+                user.mfa_key.is_some() && self.may_approve(user, object.as_deref())
+            })
         };
         let subject = (service, key);
         let tokens = &self.application.tokens;
@@ -63,19 +57,76 @@ impl RequestContext<'_> {
         self.require_quorum(service, needed)
     }
 
-    /// Consumes the approval to choose the credentials of another user with this role.
+    /// Consumes the approval to choose the credentials of another user, who has this role and, unless
+    /// it is new, this id.
     ///
     /// # Errors
     /// [`ErrorCode::QuorumRequired`] or [`ErrorCode::QuorumNotMet`] without enough approvals.
-    pub(super) fn require_approval_of_credentials(&self, role: Role) -> Result<(), ErrorCode> {
-        let needed = self.state.records().policies().needed_for_credentials(role);
+    pub(super) fn require_approval_of_credentials(
+        &self,
+        role: Role,
+        user: Option<u32>,
+    ) -> Result<(), ErrorCode> {
+        let needed = match role {
+            Role::Admin => self.state.records().needed_for_admin(),
+            Role::CryptoUser => self.state.records().needed_for_user(user),
+        };
         self.require_quorum(Service::User, needed)
+    }
+
+    /// Consumes the approval to delete another user, or its signing key.
+    ///
+    /// # Errors
+    /// The same as [`Requester::use_approval`].
+    pub(super) fn require_approval_of_removal(&self, user: Option<u32>) -> Result<(), ErrorCode> {
+        let needed = self.state.records().needed_for_user(user);
+        self.require_quorum(Service::User, needed)
+    }
+
+    /// Consumes the approval to zeroize this HSM, which may be the last one that has the keys.
+    ///
+    /// # Errors
+    /// The same as [`Requester::use_approval`].
+    pub(super) fn require_approval_of_zeroization(&self) -> Result<(), ErrorCode> {
+        let records = self.state.records();
+        let needed = records.policies().needed(Service::Cluster);
+        let needed = needed.max(records.needed_for_all_keys());
+        drop(records);
+        self.require_quorum(Service::Cluster, needed)
+    }
+
+    /// Consumes the approval with which an admin manages `key` in place of its users, if it has a
+    /// quorum. The token names the key, so that it cannot destroy another.
+    ///
+    /// # Errors
+    /// The same as [`Requester::use_approval`].
+    pub(super) fn require_override(&self, key: &Object) -> Result<(), ErrorCode> {
+        if !key.is_quorum_key() {
+            return Ok(());
+        }
+        let needed = self.state.records().policies().needed_to_override();
+        self.use_approval(Service::KeyManagement, key.handle, needed)
+    }
+
+    /// Returns the id of the user with this role and name.
+    pub(super) fn id_of(&self, role: Role, name: &str) -> Option<u32> {
+        let records = self.state.records();
+        records.user_named(role, name).map(|user| user.id)
     }
 
     fn require_quorum(&self, service: Service, needed: u8) -> Result<(), ErrorCode> {
         match needed {
             0 => Ok(()),
             _ => self.use_approval(service, 0, needed),
+        }
+    }
+
+    /// Whether `user` may approve the caller's commands on `key`, or on the cluster if there is no
+    /// key. Admins approve an admin's commands, and the key's users those of a crypto user.
+    fn may_approve(&self, user: &User, key: Option<&Object>) -> bool {
+        match key.filter(|_| !self.is_admin()) {
+            None => user.role == Role::Admin,
+            Some(key) => user.role == Role::CryptoUser && key.is_used_by(user.id),
         }
     }
 
@@ -96,7 +147,7 @@ impl RequestContext<'_> {
             let mfa_key = user
                 .mfa_key
                 .as_ref()
-                .filter(|_| may_approve(user, object.as_deref()))?;
+                .filter(|_| self.may_approve(user, object.as_deref()))?;
             let verified = mfa_key.verify(&token.digest, approval.signature);
             verified.is_ok().then_some(user.id)
         };
@@ -128,6 +179,12 @@ impl Hsm {
         let api::NewToken { service, key } = *command;
         context.user_id()?;
         match service {
+            Service::KeyManagement if context.is_admin() => {
+                let object = context.object(key).ok_or(ErrorCode::ObjectHandleInvalid)?;
+                if !object.is_quorum_key() {
+                    return Err(ErrorCode::ActionProhibited);
+                }
+            }
             Service::KeyUsage | Service::KeyManagement => {
                 let object = context.object(key);
                 let authorized = authorize(context, Action::Read, object.as_deref())?;
@@ -211,7 +268,7 @@ impl Hsm {
                     user: login.name.to_string(),
                     service: token.service,
                     key: token.key,
-                    needed: context.needed(token).max(token.required),
+                    needed: context.needed(token, login.role).max(token.required),
                     approvals: u8::try_from(token.approvers.len()).unwrap_or(u8::MAX),
                     seconds,
                 })
@@ -291,7 +348,11 @@ impl Hsm {
         let records = context.state.records();
         let current = records.policies();
         let changed = change(&records);
-        let needed = current.needed_to_adopt(changed.as_ref().unwrap_or(&current));
+        let new = changed.unwrap_or(current);
+        let mut needed = current.needed_to_adopt(&new);
+        if current.weakens_keys(&new) {
+            needed = needed.max(records.needed_for_all_keys());
+        }
         let edit = changed.map(|changed| Edit::put(&records, Record::Policies(changed)));
         drop(records);
         context.require_quorum(Service::Quorum, needed)?;
@@ -313,11 +374,12 @@ impl Hsm {
             let records = context.state.records();
             records.user_named(command.role, &name).cloned()
         };
-        if found.as_ref().is_none_or(|user| user.id != caller) {
+        let id = found.as_ref().map(|user| user.id);
+        if id != Some(caller) {
             require_admin(context)?;
             match command.public {
-                [] => context.require_approval(Service::User)?,
-                _ => context.require_approval_of_credentials(command.role)?,
+                [] => context.require_approval_of_removal(id)?,
+                _ => context.require_approval_of_credentials(command.role, id)?,
             }
         }
         let user = found.ok_or(ErrorCode::ArgumentsBad)?;
@@ -350,9 +412,11 @@ impl Hsm {
 }
 
 impl RequestContext<'_> {
-    fn needed(&self, token: &Token) -> u8 {
+    /// Returns the usual quorum for a token of a user with this role.
+    fn needed(&self, token: &Token, role: Role) -> u8 {
         match token.key {
             0 => self.state.records().policies().needed(token.service),
+            _ if role == Role::Admin => self.state.records().policies().needed_to_override(),
             key => self
                 .object(key)
                 .map_or(0, |object| object.quorum(token.service)),

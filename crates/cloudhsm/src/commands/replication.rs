@@ -125,7 +125,8 @@ impl Hsm {
         require_admin(context)?;
         let content = self.open_replica(context, USER, command.sealed)?;
         let user = User::decode(&content).map_err(|Malformed| ErrorCode::DataInvalid)?;
-        context.require_approval_of_credentials(user.role)?;
+        // Keys still name a deleted user, who becomes their approver again.
+        context.require_approval_of_credentials(user.role, Some(user.id))?;
         let records = context.state.records();
         let is_known = records.user_named(user.role, &user.name).is_some();
         if is_known || records.user(user.id).is_some() {

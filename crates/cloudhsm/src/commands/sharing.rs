@@ -102,6 +102,7 @@ impl Hsm {
         if set.get(cka::TRUSTED).is_none() {
             return Err(ErrorCode::AttributeTypeInvalid);
         }
+        context.require_override(&object)?;
         set.set_flag(cka::TRUSTED, command.is_trusted);
         let event = context.audit_event("CN_MODIFY_OBJECT", object.handle);
         self.commit_modified(context, pending, event, &object, object.with(&set)?, ())

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::application::{self as api, Role, Service};
+use strongroom_hsm_api::application::{self as api, Role};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
 
@@ -52,7 +52,7 @@ impl Hsm {
         command: &api::CreateUser<'_>,
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
-        context.require_approval_of_credentials(command.role)?;
+        context.require_approval_of_credentials(command.role, None)?;
         self.add_user(
             context,
             pending,
@@ -109,7 +109,7 @@ impl Hsm {
     ) -> Result<(), ErrorCode> {
         let caller = require_admin(context)?;
         let name = name(command.name)?;
-        context.require_approval(Service::User)?;
+        context.require_approval_of_removal(context.id_of(command.role, &name))?;
         let records = context.state.records();
         let user = records.user_named(command.role, &name);
         let user = user.ok_or(ErrorCode::ArgumentsBad)?;
@@ -158,7 +158,8 @@ impl Hsm {
             }
             _ => {
                 require_admin(context)?;
-                context.require_approval_of_credentials(command.role)?;
+                let id = user.as_ref().map(|user| user.id);
+                context.require_approval_of_credentials(command.role, id)?;
             }
         }
         let user = user.ok_or(ErrorCode::ArgumentsBad)?;
@@ -182,7 +183,8 @@ impl Hsm {
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
         let name = name(command.name)?;
-        context.require_approval_of_credentials(command.role)?;
+        let id = context.id_of(command.role, &name);
+        context.require_approval_of_credentials(command.role, id)?;
         let records = context.state.records();
         let unlocked = records
             .user_named(command.role, &name)
@@ -260,7 +262,7 @@ impl Hsm {
         pending: &PendingReply,
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
-        context.require_approval(Service::Cluster)?;
+        context.require_approval_of_zeroization()?;
         let (connection, id) = (Arc::clone(&pending.connection), pending.id);
         let reply = move || connection.reply(id, Ok(()));
         context

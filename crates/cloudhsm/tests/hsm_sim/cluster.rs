@@ -33,6 +33,7 @@ pub(crate) struct Disk {
     pub(crate) zeroized: Vec<usize>,
     /// Whether this is a restored copy, which has another cluster id.
     pub(crate) is_clone: bool,
+    pub(crate) is_for_development: bool,
 }
 
 /// A fault that affects one commit.
@@ -89,7 +90,7 @@ impl Cluster {
             },
             token_label: b"simulated",
             created: 0,
-            is_for_development: false,
+            is_for_development: disk.is_for_development,
             mode: Mode::Unrestricted,
         };
         let opened = control(&hsm, &open);

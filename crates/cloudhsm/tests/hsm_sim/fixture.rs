@@ -8,6 +8,7 @@ use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa::{PrivateKey, Signature};
 use strongroom_hsm_api::application::{self as api, Role, Service};
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::wire::{List, decode};
 
@@ -111,6 +112,16 @@ impl Cluster {
     }
 
     pub(crate) fn approve(&mut self, client: &Client, service: Service, key: u64, by: &[&str]) {
+        self.try_approve(client, service, key, by).unwrap();
+    }
+
+    pub(crate) fn try_approve(
+        &mut self,
+        client: &Client,
+        service: Service,
+        key: u64,
+        by: &[&str],
+    ) -> Result<(), ErrorCode> {
         let data = &self
             .call(client, &api::NewToken { service, key })
             .unwrap()
@@ -123,7 +134,6 @@ impl Cluster {
         });
         let approvals = List(approvals.collect());
         self.call(client, &api::ApproveToken { data, approvals })
-            .unwrap();
     }
 
     /// Registers a new trust anchor, and logs `admin` in with a certificate from it.

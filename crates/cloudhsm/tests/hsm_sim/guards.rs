@@ -91,7 +91,9 @@ fn a_key_keeps_enough_users_for_its_quorum() {
     assert_eq!(refused, Err(ErrorCode::AttributeValueInvalid));
 
     let key = cluster.generate_key(&alice, quorum_key(b"bob,carol"));
+    cluster.approve(&admin, Service::User, 0, &["admin", "admin2"]);
     cluster.request(&admin, &delete_user("carol")).unwrap();
+    cluster.approve(&admin, Service::User, 0, &["admin", "admin2"]);
     cluster.approve(&alice, Service::KeyManagement, key, &["alice", "bob"]);
     let unshare = frame(&api::UnshareKey { key, name: b"bob" });
     for (client, request) in [(&alice, unshare), (&admin, delete_user("bob"))] {

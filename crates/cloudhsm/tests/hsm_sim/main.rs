@@ -19,6 +19,7 @@ mod fixture;
 mod model;
 
 mod connections;
+mod dual_control;
 mod guards;
 mod histories;
 mod logins;

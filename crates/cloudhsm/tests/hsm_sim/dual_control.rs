@@ -1,0 +1,379 @@
+//! No single person destroys, exports or opens a key that has a quorum. The cluster has two admins
+//! with signing keys, and its policies ask for no approvals.
+
+use std::collections::BTreeSet;
+
+use strongroom_hsm_api::application::{self as api, Command, Role, Service};
+use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_hsm_api::wire::List;
+
+use crate::client::{Client, frame};
+use crate::cluster::{Cluster, Disk};
+use crate::fixture::{
+    begin, create_user, delete_user, quorum_key, reset_password, set_mfa_key, set_quorum,
+    token_key, zeroize_on_lockout,
+};
+use crate::harness::{PASSWORD, Template};
+
+const VALUE: [u8; 32] = *b"the value of the key, 32 bytes..";
+const ADMINS: &[&str] = &["admin", "admin2"];
+const REQUIRED: Result<Vec<u8>, ErrorCode> = Err(ErrorCode::QuorumRequired);
+
+/// A development cluster, which serves every command, with keys of alice that two of alice, bob and
+/// carol must approve.
+struct World {
+    disk: Disk,
+    /// An AES key whose attributes allow everything.
+    key: u64,
+    kem_key: u64,
+    /// A key without a quorum.
+    plain_key: u64,
+    key_replica: Vec<u8>,
+    bob_replica: Vec<u8>,
+}
+
+/// What a request could do to a key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Class {
+    /// It could destroy, export, use or weaken the key, or replace a vote in a quorum.
+    Guarded,
+    /// It cannot, so it may succeed.
+    Harmless,
+}
+
+struct Case {
+    class: Class,
+    command: u8,
+    request: Vec<u8>,
+}
+
+fn case<'a, C: Command<'a>>(class: Class, command: &C) -> Case {
+    Case {
+        class,
+        command: C::NUMBER,
+        request: frame(command),
+    }
+}
+
+impl World {
+    fn new() -> Self {
+        let mut cluster = Cluster::with_users(1);
+        let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
+        let mut template = quorum_key(b"bob,carol")
+            .number(cka::CLASS, class::SECRET_KEY)
+            .number(cka::KEY_TYPE, key_type::AES)
+            .bytes(cka::VALUE, &VALUE)
+            .flag(cka::SENSITIVE, false);
+        for usage in [
+            cka::EXTRACTABLE,
+            cka::ENCRYPT,
+            cka::DECRYPT,
+            cka::SIGN,
+            cka::VERIFY,
+            cka::WRAP,
+            cka::UNWRAP,
+            cka::DERIVE,
+        ] {
+            template = template.flag(usage, true);
+        }
+        let template = template.encode();
+        let template = Attributes::from_encoded(&template);
+        let created = cluster.call(&alice, &api::CreateObject { template });
+        let key = created.unwrap().handle;
+        let public = token_key().number(cka::PARAMETER_SET, 2).encode();
+        let private = quorum_key(b"bob,carol").flag(cka::DECAPSULATE, true);
+        let pair = cluster.call(
+            &alice,
+            &api::GenerateKeyPair {
+                mechanism: ckm::ML_KEM_KEY_PAIR_GEN,
+                parameter: Parameter::None,
+                public: Attributes::from_encoded(&public),
+                private: Attributes::from_encoded(&private.encode()),
+            },
+        );
+        let plain = token_key()
+            .flag(cka::WRAP, true)
+            .flag(cka::EXTRACTABLE, true);
+        let plain_key = cluster.generate_key(&alice, plain);
+        cluster.approve(&alice, Service::KeyManagement, key, &["alice", "bob"]);
+        let key_replica = cluster.call(&alice, &api::ExportKeyReplica { key });
+        let (role, name) = (Role::CryptoUser, b"bob".as_slice());
+        let bob_replica = cluster.call(&admin, &api::ExportUserReplica { role, name });
+        Self {
+            disk: Disk {
+                is_for_development: true,
+                ..cluster.disk
+            },
+            key,
+            kem_key: pair.unwrap().private.handle,
+            plain_key,
+            key_replica: key_replica.unwrap().sealed,
+            bob_replica: bob_replica.unwrap().sealed,
+        }
+    }
+
+    fn log_in(&self, name: &str) -> (Cluster, Client) {
+        let mut cluster = Cluster::start(2, self.disk.clone());
+        let client = cluster.log_in(name);
+        (cluster, client)
+    }
+
+    /// Every command, with the arguments that come closest to the keys and their approvers.
+    #[rustfmt::skip]
+    fn cases(&self) -> Vec<Case> {
+        use Class::{Guarded, Harmless};
+
+        let (key, object, plain) = (self.key, self.key, self.plain_key);
+        let (role, name, password) = (Role::CryptoUser, b"bob".as_slice(), PASSWORD);
+        let (data, template, parameter) = (&[0; 32], Attributes::empty(), || Parameter::None);
+        let change = Template::new().flag(cka::ENCRYPT, false).encode();
+        let change = Attributes::from_encoded(&change);
+        let length = Template::new().number(cka::VALUE_LEN, 32).encode();
+        let length = Attributes::from_encoded(&length);
+        let (wrap, mac) = (ckm::AES_KEY_WRAP_KWP, ckm::AES_CMAC);
+        let mut cases = vec![
+            case(Guarded, &api::DestroyObject { object }),
+            case(Guarded, &api::CopyObject { object, template }),
+            case(Guarded, &api::SetAttributes { object, template: change }),
+            case(Guarded, &api::SetTrusted { key, is_trusted: true }),
+            case(Guarded, &api::SetTrusted { key, is_trusted: false }),
+            case(Guarded, &api::ShareKey { key, name }),
+            case(Guarded, &api::UnshareKey { key, name }),
+            case(Guarded, &api::RevealKey { key }),
+            case(Guarded, &api::ExportKeyReplica { key }),
+            case(Guarded, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: plain, key }),
+            case(Guarded, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: key, key: plain }),
+            case(Guarded, &api::UnwrapKey { mechanism: wrap, parameter: parameter(), unwrapping: key, wrapped: data, template }),
+            case(Guarded, &api::DeriveKey { mechanism: ckm::AES_ECB_ENCRYPT_DATA, parameter: parameter(), base: key, template }),
+            case(Guarded, &api::DecapsulateKey { mechanism: ckm::ML_KEM, private: self.kem_key, ciphertext: data, template }),
+            case(Guarded, &api::Encrypt { mechanism: ckm::AES_ECB, parameter: parameter(), key, data }),
+            case(Guarded, &api::Decrypt { mechanism: ckm::AES_ECB, parameter: parameter(), key, data }),
+            case(Guarded, &api::Sign { mechanism: mac, parameter: parameter(), key, data }),
+            case(Guarded, &begin(key)),
+            case(Guarded, &api::ClearToken {}),
+            case(Guarded, &api::Zeroize {}),
+            case(Guarded, &api::SetLockoutPolicy { policy: api::LockoutPolicy::Zeroize }),
+            case(Guarded, &api::SetTokenSeconds { generated: 3600, approved: 0 }),
+            case(Guarded, &api::CreateUser { role: Role::Admin, name: b"admin3", password }),
+            case(Guarded, &api::DeleteUser { role, name }),
+            case(Guarded, &api::DeleteUser { role, name: b"alice" }),
+            case(Guarded, &api::SetMfaKey { role, name, public: &[], is_for_login: false, signature: &[] }),
+            case(Guarded, &api::ImportUserReplica { sealed: &self.bob_replica }),
+
+            case(Harmless, &api::Activate { password }),
+            case(Harmless, &api::Greet { version: api::VERSION, ticket: &[] }),
+            case(Harmless, &api::Login { role, name: b"nobody", password }),
+            case(Harmless, &api::Logout {}),
+            case(Harmless, &api::VerifyMfa { signature: data }),
+            case(Harmless, &api::Reauthenticate { key, password }),
+            case(Harmless, &api::GuardLogin { attempts_max: 3 }),
+            case(Harmless, &api::CreateUser { role, name: b"dave", password }),
+            case(Harmless, &api::ExportUserReplica { role, name }),
+            case(Harmless, &api::SetQuorumValue { service: Service::User, value: 0 }),
+            case(Harmless, &api::AddTrustAnchor { certificate: data }),
+            case(Harmless, &api::RemoveTrustAnchor { number: 1 }),
+            case(Harmless, &api::SetMtlsEnforcement { is_required: false }),
+            case(Harmless, &api::SetTokenLabel { label: b"label" }),
+            case(Harmless, &api::NewChallenge {}),
+            case(Harmless, &api::NewToken { service: Service::KeyManagement, key }),
+            case(Harmless, &api::ApproveToken { data, approvals: List(Vec::new()) }),
+            case(Harmless, &api::DeleteTokens { all: true }),
+            case(Harmless, &api::CreateObject { template }),
+            case(Harmless, &api::GenerateKey { mechanism: ckm::AES_KEY_GEN, parameter: parameter(), template: length }),
+            case(Harmless, &api::GenerateKeyPair { mechanism: ckm::ML_KEM_KEY_PAIR_GEN, parameter: parameter(), public: template, private: template }),
+            case(Harmless, &api::EncapsulateKey { mechanism: ckm::ML_KEM, public: self.kem_key, template }),
+            case(Harmless, &api::ImportKeyReplica { sealed: &self.key_replica }),
+            case(Harmless, &api::Verify { mechanism: mac, parameter: parameter(), key, data, signature: &[0; 16] }),
+            // InitOperation is guarded, so these find no operation.
+            case(Harmless, &api::UpdateOperation { operation: 1, data }),
+            case(Harmless, &api::FinishOperation { operation: 1, signature: &[] }),
+            case(Harmless, &api::CancelOperation { operation: 1 }),
+            case(Harmless, &api::FindObjects { template, after: 0 }),
+            case(Harmless, &api::FindOwned { template, owners: b"alice" }),
+            case(Harmless, &api::GetObject { object }),
+            case(Harmless, &api::GetAccess { key }),
+            case(Harmless, &api::ExposesWrappedKeys { key }),
+            case(Harmless, &api::ListKeys { after: 0 }),
+            case(Harmless, &api::ListUsers { after: 0 }),
+            case(Harmless, &api::ListTokens {}),
+            case(Harmless, &api::ListTrustAnchors {}),
+            case(Harmless, &api::CountLogins {}),
+            case(Harmless, &api::GenerateRandom { length: 32 }),
+            case(Harmless, &api::GetPolicies {}),
+            case(Harmless, &api::GetTokenState { user: name, admin: b"admin" }),
+            case(Harmless, &api::GetMode {}),
+            case(Harmless, &api::GetInheritedLabel {}),
+        ];
+        for (role, name) in [(role, name), (Role::Admin, b"admin2".as_slice())] {
+            cases.extend([
+                case(Guarded, &api::ChangePassword { role, name, current: &[], password }),
+                case(Guarded, &api::UnlockUser { role, name }),
+                case(Guarded, &api::SetMfaKey { role, name, public: data, is_for_login: false, signature: data }),
+            ]);
+        }
+        cases
+    }
+}
+
+#[test]
+fn no_command_lets_one_person_destroy_export_or_open_a_key() {
+    let world = World::new();
+    let cases = world.cases();
+    let classified: BTreeSet<u8> = cases.iter().map(|case| case.command).collect();
+    for (number, name) in api::TABLE {
+        assert!(classified.contains(number), "classify {name} in `cases`");
+    }
+    let mut people = ["alice", "admin"].map(|name| {
+        let (cluster, client) = world.log_in(name);
+        (name, cluster, client)
+    });
+    for case in cases {
+        let mut commands = api::TABLE.iter();
+        let (_, command) = commands.find(|row| row.0 == case.command).unwrap();
+        let mut replies = Vec::new();
+        for (name, cluster, client) in &mut people {
+            let before = cluster.disk.records.clone();
+            let reply = cluster.request(client, &case.request);
+            let after = &cluster.disk.records;
+            // A check of the caller's own password counts an attempt in its record.
+            if case.command != api::Reauthenticate::NUMBER {
+                let is_kept = |(id, record)| after.get(id) == Some(record);
+                assert!(before.iter().all(is_kept), "{command} as {name}");
+            }
+            assert_eq!(after.get(&world.key), before.get(&world.key));
+            assert!(cluster.disk.zeroized.is_empty(), "{command} as {name}");
+            let body = reply.as_deref().unwrap_or_default();
+            let has_value = body.windows(VALUE.len()).any(|bytes| bytes == VALUE);
+            assert!(!has_value, "{command} as {name}");
+            if case.class == Class::Harmless && reply.is_ok() && !api::is_retryable(case.command)
+                || case.command == api::GuardLogin::NUMBER
+            {
+                (*cluster, *client) = world.log_in(name);
+            }
+            replies.push(reply);
+        }
+        if case.class == Class::Guarded {
+            assert!(replies.iter().all(Result::is_err), "{command}");
+            assert!(replies.contains(&REQUIRED), "{command}: {replies:?}");
+        }
+    }
+}
+
+#[test]
+fn the_users_of_a_key_approve_its_destruction() {
+    let world = World::new();
+    let (mut cluster, alice) = world.log_in("alice");
+    let destroy = frame(&api::DestroyObject { object: world.key });
+    let both = &["bob", "carol"];
+    cluster.approve(&alice, Service::KeyUsage, world.key, both);
+    cluster.approve(&alice, Service::KeyManagement, world.kem_key, both);
+    assert_eq!(cluster.request(&alice, &destroy), REQUIRED);
+    cluster.approve(&alice, Service::KeyManagement, world.key, &["alice"]);
+    let alone = cluster.request(&alice, &destroy);
+    assert_eq!(alone, Err(ErrorCode::QuorumNotMet));
+    let by_admins = cluster.try_approve(&alice, Service::KeyManagement, world.key, ADMINS);
+    assert_eq!(by_admins, Err(ErrorCode::ApprovalInvalid));
+    cluster.approve(&alice, Service::KeyManagement, world.key, both);
+    assert_eq!(cluster.request(&alice, &destroy), Ok(Vec::new()));
+    assert!(!cluster.disk.records.contains_key(&world.key));
+}
+
+#[test]
+fn the_admins_destroy_only_the_key_that_they_approved() {
+    let world = World::new();
+    let (mut cluster, admin) = world.log_in("admin");
+    let (key, service) = (world.key, Service::KeyManagement);
+    let destroy = |object| frame(&api::DestroyObject { object });
+    cluster.approve(&admin, Service::User, 0, ADMINS);
+    cluster.approve(&admin, service, key, &["admin"]);
+    let alone = cluster.request(&admin, &destroy(key));
+    assert_eq!(alone, Err(ErrorCode::QuorumNotMet));
+    let with_user = cluster.try_approve(&admin, service, key, &["admin", "bob"]);
+    assert_eq!(with_user, Err(ErrorCode::ApprovalInvalid));
+    cluster.approve(&admin, service, key, ADMINS);
+    for (request, error) in [
+        (destroy(world.kem_key), ErrorCode::QuorumRequired),
+        (destroy(world.plain_key), ErrorCode::ObjectHandleInvalid),
+        (
+            frame(&api::RevealKey { key }),
+            ErrorCode::ObjectHandleInvalid,
+        ),
+        (
+            frame(&api::ExportKeyReplica { key }),
+            ErrorCode::ActionProhibited,
+        ),
+    ] {
+        assert_eq!(cluster.request(&admin, &request), Err(error));
+    }
+    assert_eq!(cluster.request(&admin, &destroy(key)), Ok(Vec::new()));
+    assert!(!cluster.disk.records.contains_key(&key));
+}
+
+#[test]
+fn a_higher_user_quorum_also_binds_the_destruction_of_a_key() {
+    let world = World::new();
+    let (mut cluster, admin) = world.log_in("admin");
+    let all = &["admin", "admin2", "admin3"];
+    cluster.approve(&admin, Service::User, 0, ADMINS);
+    cluster.request(&admin, &create_user("admin3")).unwrap();
+    let third = cluster.log_in("admin3");
+    let register = cluster.register_key(&third, "admin3");
+    cluster.request(&third, &register).unwrap();
+    for service in [Service::Quorum, Service::User] {
+        cluster.approve(&admin, Service::Quorum, 0, all);
+        cluster.request(&admin, &set_quorum(service, 3)).unwrap();
+    }
+    let destroy = frame(&api::DestroyObject { object: world.key });
+    for (approvers, reply) in [
+        (ADMINS, Err(ErrorCode::QuorumNotMet)),
+        (all, Ok(Vec::new())),
+    ] {
+        cluster.approve(&admin, Service::KeyManagement, world.key, approvers);
+        assert_eq!(cluster.request(&admin, &destroy), reply);
+    }
+}
+
+#[test]
+fn two_admins_stay_and_can_do_what_one_cannot() {
+    let world = World::new();
+    let (mut cluster, admin) = world.log_in("admin");
+    for request in [
+        delete_user("admin2"),
+        set_mfa_key("admin2", &[], &[]),
+        set_mfa_key("admin", &[], &[]),
+    ] {
+        let refused = cluster.request(&admin, &request);
+        assert_eq!(refused, Err(ErrorCode::TooFewApprovers));
+    }
+    for request in [
+        create_user("dave"),
+        reset_password("dave"),
+        delete_user("dave"),
+    ] {
+        assert_eq!(cluster.request(&admin, &request), Ok(Vec::new()));
+    }
+    for (service, request) in [
+        (Service::User, reset_password("alice")),
+        (Service::User, delete_user("carol")),
+        (Service::Quorum, zeroize_on_lockout()),
+    ] {
+        assert_eq!(cluster.request(&admin, &request), REQUIRED);
+        cluster.approve(&admin, service, 0, ADMINS);
+        assert_eq!(cluster.request(&admin, &request), Ok(Vec::new()));
+    }
+}
+
+#[test]
+fn a_sole_admin_can_add_a_second_but_not_replace_an_approver() {
+    let mut cluster = Cluster::with_users(1);
+    let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
+    cluster.request(&admin, &delete_user("admin2")).unwrap();
+    cluster.generate_key(&alice, quorum_key(b"bob"));
+    assert_eq!(cluster.request(&admin, &reset_password("bob")), REQUIRED);
+    assert_eq!(
+        cluster.request(&admin, &create_user("admin2")),
+        Ok(Vec::new())
+    );
+}
