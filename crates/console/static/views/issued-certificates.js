@@ -136,14 +136,18 @@ function revoke(ca, { Serial, Subject, SubjectAlternativeNames, IsCertificateAut
       !ca.RevocationConfiguration?.CrlConfiguration?.Enabled &&
         notice("warning", "The CA publishes no CRL", "Clients will still accept the certificate."),
       field("Reason", reason),
-      note("You cannot undo a revocation."),
+      note("A compromise also revokes all other certificates with the same key. You cannot undo a revocation."),
     ],
     confirm: "Revoke certificate",
     variant: "danger",
     changes: () => [
       {
         operation: "acm-pca:RevokeCertificate",
-        input: { CertificateAuthorityArn: ca.Arn, CertificateSerial: Serial, RevocationReason: reason.value },
+        input: {
+          CertificateAuthorityArn: ca.Arn,
+          CertificateSerial: reason.value.endsWith("_COMPROMISE") ? `same-key:${Serial}` : Serial,
+          RevocationReason: reason.value,
+        },
       },
     ],
     success: "Revoked the certificate.",

@@ -37,6 +37,7 @@ pub mod queries;
 pub mod records;
 pub(super) mod revocation;
 mod revoked_path;
+mod same_key;
 pub(super) mod storage_quota;
 pub(super) mod sweep;
 pub(super) mod tags;
@@ -132,7 +133,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "RevokeCertificate",
-        "If the CA publishes a CRL, the certificate is in it as soon as the call returns. `unrecorded:SERIAL` revokes a certificate that the CA has no record of, unless another CA of the account issued it. A CA whose certificate is revoked stops issuing.",
+        "If the CA publishes a CRL, the certificate is in it as soon as the call returns. `unrecorded:SERIAL` revokes a certificate that the CA has no record of, unless another CA of the account issued it. Revoking a CA's certificate as compromised revokes all certificates of the account with that key, and `same-key:SERIAL` does so for any certificate. A CA whose certificate is revoked stops issuing.",
     ),
 ];
 

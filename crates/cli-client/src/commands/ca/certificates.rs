@@ -61,7 +61,7 @@ pub(super) struct Revocation {
     /// The serial number in hexadecimal, or the ARN of the certificate
     #[arg(value_parser = serial_number)]
     certificate: String,
-    /// The reason that the CRL states
+    /// The reason that the CRL states; a compromise also revokes all other certificates with the key
     #[arg(long, value_enum, default_value = "unspecified")]
     reason: Reason,
     #[command(flatten)]
@@ -133,13 +133,20 @@ pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
     let (authority, serial) = arn.split_once(ARN_SEPARATOR).ok_or(
         "expected a serial number or a CertificateArn that `strongroom ca certificates` lists",
     )?;
+    let (prefix, others) = match arguments.reason {
+        Reason::KeyCompromise | Reason::CertificateAuthorityCompromise => (
+            "same-key:",
+            " and every other certificate with its key that a CA of this account has a record of",
+        ),
+        _ => ("", ""),
+    };
     let input = json!({
         "CertificateAuthorityArn": authority,
-        "CertificateSerial": serial,
+        "CertificateSerial": format!("{prefix}{serial}"),
         "RevocationReason": RevocationReason::from(arguments.reason).as_str(),
     });
     call(&mut customer, "RevokeCertificate", &input)?;
-    output::note(&format!("strongroom: revoked {}", printable(&arn)));
+    output::note(&format!("strongroom: revoked {}{others}", printable(&arn)));
     // The revocation stands even if the caller may not describe the CA.
     let input = json!({ "CertificateAuthorityArn": authority });
     let described = customer.try_call("DescribeCertificateAuthority", &input);

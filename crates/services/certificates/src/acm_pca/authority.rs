@@ -7,7 +7,9 @@ use strongroom_aws::error::CertificateException;
 use strongroom_aws::text::acm_pca as text;
 use strongroom_aws::{pem, shape};
 use strongroom_base::UnixMillis;
-use strongroom_core::access::authorize::{Entity, NamedResource, Target};
+use strongroom_core::access::authorize::{
+    Entity, NamedResource, Requester, Target, Thing, Verdict,
+};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable, refuse_with};
 use strongroom_core::kms::Kms;
@@ -82,6 +84,18 @@ pub(crate) fn find(call: &Call<'_>, arn: &str) -> Result<Authority, Failure> {
 pub(crate) fn read(kms: &Kms, name: &ResourceName) -> Result<Option<Authority>, Failure> {
     let stored = kms.records.keyed::<AuthorityRecord>(&name.parts())?;
     Ok(stored.filter(|stored| !stored.record.is_purgeable(kms)))
+}
+
+/// Returns whether the caller has `action` on a CA of its account, in any Region.
+pub(super) fn may(call: &Call<'_>, action: &str, other: &AuthorityRecord) -> Result<bool, Failure> {
+    let (requester, arn, region) = (Requester::of_call(call)?, other.arn(), &other.name.region);
+    let allows = |thing: Thing<'_>| {
+        let verdict = requester.decide(action, &thing, &|_| {});
+        verdict.map(|verdict| matches!(verdict, Verdict::Allowed))
+    };
+    // A decision on an ARN sees the Region of this call, so another Region needs its own.
+    Ok(allows(Thing::Own(&arn, &other.tags))?
+        && (*region == call.region || allows(Thing::OwnIn(region))?))
 }
 
 /// Returns ACM's name for a type of key.

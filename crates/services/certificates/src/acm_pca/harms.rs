@@ -7,13 +7,14 @@ use strongroom_pki::{Details, Serial, crl};
 
 use super::authority;
 use super::queries::CertificateQueries;
+use super::revocation::SAME_KEY;
 
 pub(crate) const AUTHORITY_DELETED: Declaration =
     Declaration::named("ca_deleted", Destroyed, deleted_authority);
 pub(crate) const AUTHORITY_DISABLED: Declaration = Declaration::new(Unusable, disabled_authority);
 pub(crate) const REVOKED: Declaration = Declaration::new(Unusable, |subject| {
     let description = of_certificate(subject, issued(subject), "was revoked");
-    Some(description.naming(subject.parameter("certificateSerial")))
+    Some(description.naming(serial_of(subject)))
 });
 pub(crate) const ISSUER_ADDED: Declaration = Declaration::new(Reachable, added_issuer);
 
@@ -81,7 +82,7 @@ pub(crate) fn of_certificate(
         details.hosts().chain(common_name)
     });
     let names = Vec::from_iter(hosts.take(NAMES_SHOWN_MAX + 1).map(shortened));
-    let name = match (names.is_empty(), subject.parameter("certificateSerial")) {
+    let name = match (names.is_empty(), serial_of(subject)) {
         (false, _) => format!("for {}", enumerate(&names)),
         (true, Some(serial)) => serial.to_owned(),
         (true, None) => last_part(subject.arn()).to_owned(),
@@ -90,9 +91,14 @@ pub(crate) fn of_certificate(
         .naming(names.iter().map(String::as_str))
 }
 
+fn serial_of<'s>(subject: &'s Subject<'_>) -> Option<&'s str> {
+    let text = subject.parameter("certificateSerial")?;
+    Some(text.strip_prefix(SAME_KEY).unwrap_or(text))
+}
+
 /// Returns the certificate with the call's serial number in DER.
 fn issued(subject: &Subject<'_>) -> Option<Vec<u8>> {
-    let (kms, serial) = (subject.kms?, subject.parameter("certificateSerial")?);
+    let (kms, serial) = (subject.kms?, serial_of(subject)?);
     let serial = Serial(crl::serial_number(serial)?.try_into().ok()?);
     let issuer = authority::parse_arn(subject.arn())?;
     Some(kms.records.certificate(&issuer.id, serial).ok()??.der)

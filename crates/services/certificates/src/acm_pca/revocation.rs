@@ -1,27 +1,32 @@
 //! RevokeCertificate, and the revoking that ACME shares with it.
 
+use strongroom_audit::Value;
 use strongroom_aws::acm_pca::CertificateAuthorityStatus::{Active, Disabled, Expired};
 use strongroom_aws::acm_pca::{RevocationReason, RevokeCertificateRequest};
 use strongroom_aws::error::CertificateException;
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::acm_pca as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::Changes;
-use strongroom_pki::{Serial, crl};
+use strongroom_pki::{Serial, Summary, crl};
 
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, RevocationRecord};
 use super::storage_quota::Charge;
-use super::{authority, invalid_state, wrong_serial};
+use super::{authority, invalid_state, same_key, wrong_serial};
 use crate::acm_pca::queries::CertificateQueries;
 use crate::acm_pca::queries::CertificateWrites;
 
 /// The prefix of a serial number that is revoked even if the CA has no record of it, as after a
 /// restore or the adoption of a key. Without the prefix, a mistyped number is refused.
 const UNRECORDED: &str = "unrecorded:";
+/// The prefix of a serial number that stands for all certificates with its key. Without it, an
+/// end-entity certificate is revoked alone, as in AWS.
+pub(super) const SAME_KEY: &str = "same-key:";
 
 /// AWS Private CA API, RevokeCertificate.
 pub(super) struct RevokeCertificate;
@@ -40,6 +45,8 @@ impl Operation for RevokeCertificate {
             authority::find(request.call(), input.certificate_authority_arn.as_str())?.record;
         request.call().note_resource(record.arn());
         let (text, reason) = (input.certificate_serial.as_str(), input.revocation_reason);
+        let same_key = text.strip_prefix(SAME_KEY);
+        let text = same_key.unwrap_or(text);
         let unrecorded = text.strip_prefix(UNRECORDED);
         let serial = crl::serial_number(unrecorded.unwrap_or(text));
         let found = match serial.as_deref().map(<[u8; 16]>::try_from) {
@@ -51,10 +58,24 @@ impl Operation for RevokeCertificate {
             wrong_serial::check(request.call(), &record, text).await?;
         }
         match (found, serial.filter(|_| unrecorded.is_some())) {
+            (Some(certificate), _)
+                if !certificate.is_self_signed
+                    && (same_key.is_some() || is_compromised_authority(&certificate, reason)?) =>
+            {
+                let changes = revoke_key(request.call(), &record, &certificate, reason).await?;
+                request.commit(changes).await?;
+            }
             (Some(certificate), _) => {
                 request
                     .commit(revoke(kms, &record, &certificate, reason)?)
                     .await?;
+            }
+            (None, Some(_)) if same_key.is_some() => {
+                let message = format!(
+                    "The CA has no record of this certificate, and so does not know its key. Omit \
+                     {SAME_KEY} and revoke each certificate."
+                );
+                return Err(refuse_with(CertificateException::InvalidRequest, message));
             }
             (None, Some(serial)) => {
                 // Unlike the revocations of recorded certificates, these could fill the store.
@@ -124,6 +145,46 @@ pub(crate) fn revoke_all(
         let (serial, expires) = (certificate.serial.to_vec(), certificate.expires);
         changes = listing(changes, &entry(kms, authority, serial, expires, reason)?);
     }
+    Ok(changes)
+}
+
+fn is_compromised_authority(
+    certificate: &CertificateRecord,
+    reason: RevocationReason,
+) -> Result<bool, Failure> {
+    let is_compromise = matches!(
+        reason,
+        RevocationReason::KeyCompromise
+            | RevocationReason::CertificateAuthorityCompromise
+            | RevocationReason::AaCompromise
+    );
+    Ok(is_compromise && Summary::of_certificate(&certificate.der)?.is_authority)
+}
+
+/// Returns the changes that revoke `certificate` and all others with its key. It may be revoked
+/// already, if one of the others is not.
+async fn revoke_key(
+    call: &Call<'_>,
+    authority: &AuthorityRecord,
+    certificate: &CertificateRecord,
+    reason: RevocationReason,
+) -> Result<Changes, Failure> {
+    let (kms, others) = (call.kms, same_key::others(call, certificate).await?);
+    let is_revoked = same_key::is_revoked(kms, authority, &certificate.serial)?;
+    let mut changes = match is_revoked && !others.is_empty() {
+        true => Changes::default(),
+        false => revoke(kms, authority, certificate, reason)?,
+    };
+    let mut serials = vec![Value::Text(Serial(certificate.serial).to_string())];
+    for (issuer, other) in others {
+        let serial = other.serial.to_vec();
+        changes = listing(
+            changes,
+            &entry(kms, &issuer, serial, other.expires, reason)?,
+        );
+        serials.push(Value::Text(Serial(other.serial).to_string()));
+    }
+    call.note_additional("serialNumbers", Value::List(serials));
     Ok(changes)
 }
 

@@ -62,12 +62,36 @@ async fn certify(bench: &Bench, root: &Value, days: u32) {
 }
 
 async fn revoke(bench: &Bench, root: &Value, serial: &str) {
+    try_revoke(bench, root, serial, "SUPERSEDED").await.unwrap();
+}
+
+/// Returns the message of a refusal.
+async fn try_revoke(
+    bench: &Bench,
+    issuer: &Value,
+    serial: &str,
+    reason: &str,
+) -> Result<(), String> {
     let input = json!({
-        "CertificateAuthorityArn": root,
+        "CertificateAuthorityArn": issuer,
         "CertificateSerial": serial,
-        "RevocationReason": "KEY_COMPROMISE",
+        "RevocationReason": reason,
     });
-    call(bench, "RevokeCertificate", input).await;
+    let root = bench.root();
+    let call = bench.json_with(&root, "us-east-1", &SERVICE, "RevokeCertificate", &input);
+    let outcome = Box::pin(call).await;
+    outcome.map(drop).map_err(|refusal| format!("{refusal:?}"))
+}
+
+/// Has `issuer` certify the CA `subject`, and returns the serial number.
+async fn new_serial(bench: &Bench, issuer: &Value, subject: &Value) -> String {
+    let issued = issue(bench, issuer, subject, 5).await;
+    last_part(&issued["CertificateArn"]).to_owned()
+}
+
+async fn is_listed(bench: &Bench, issuer: &Value, serial: &str) -> bool {
+    let (der, serial) = (crl(bench, issuer).await.der, Serial::parse(serial).unwrap());
+    der.windows(16).any(|bytes| bytes == serial.0)
 }
 
 async fn describe(bench: &Bench, root: &Value) -> Value {
@@ -133,6 +157,65 @@ async fn an_unrecorded_revocation_outlasts_the_certificate_of_its_authority() {
     timers::tick(&bench.kms).await.unwrap();
     let der = crl(&bench, &root).await.der;
     assert!(der.windows(16).any(|bytes| bytes == serial.0));
+}
+
+#[tokio::test]
+async fn a_compromise_revokes_every_certificate_with_the_key_of_a_ca() {
+    let bench = Bench::new().await;
+    let (root, other_root) = (create(&bench, "root").await, create(&bench, "other").await);
+    certify(&bench, &root, 3650).await;
+    certify(&bench, &other_root, 3650).await;
+    let unrelated = new_serial(&bench, &root, &create(&bench, "unrelated").await).await;
+    for reason in [
+        "KEY_COMPROMISE",
+        "CERTIFICATE_AUTHORITY_COMPROMISE",
+        "A_A_COMPROMISE",
+    ] {
+        for was_superseded in [false, true] {
+            let holder = create(&bench, "holder").await;
+            let mut issued = Vec::new();
+            for issuer in [&root, &root, &root, &other_root] {
+                issued.push((issuer, new_serial(&bench, issuer, &holder).await));
+            }
+            let named = &issued[1].1;
+            if was_superseded {
+                revoke(&bench, &root, named).await;
+                assert!(!is_listed(&bench, &root, &issued[0].1).await);
+            }
+            try_revoke(&bench, &root, named, reason).await.unwrap();
+            for (issuer, serial) in &issued {
+                assert!(is_listed(&bench, issuer, serial).await, "{reason}");
+            }
+            let again = try_revoke(&bench, &root, named, reason).await;
+            assert!(again.unwrap_err().contains("already revoked"));
+        }
+    }
+    assert!(!is_listed(&bench, &root, &unrelated).await);
+}
+
+#[tokio::test]
+async fn a_compromise_is_refused_whole_if_a_certificate_with_the_key_would_stay_valid() {
+    let bench = Bench::new().await;
+    let (root, deleted) = (
+        create(&bench, "root").await,
+        create(&bench, "deleted").await,
+    );
+    certify(&bench, &root, 3650).await;
+    certify(&bench, &deleted, 3650).await;
+    let (self_signed, moved) = (create(&bench, "self").await, create(&bench, "moved").await);
+    certify(&bench, &self_signed, 3650).await;
+    new_serial(&bench, &deleted, &moved).await;
+    let input = json!({"CertificateAuthorityArn": deleted, "Status": "DISABLED"});
+    call(&bench, "UpdateCertificateAuthority", input).await;
+    let input = json!({"CertificateAuthorityArn": deleted});
+    call(&bench, "DeleteCertificateAuthority", input).await;
+    for (holder, cause) in [(&self_signed, "trust stores"), (&moved, "is deleted")] {
+        let serial = new_serial(&bench, &root, holder).await;
+        let refused = try_revoke(&bench, &root, &serial, "KEY_COMPROMISE").await;
+        assert!(refused.unwrap_err().contains(cause), "{cause}");
+        assert!(!is_listed(&bench, &root, &serial).await);
+        revoke(&bench, &root, &serial).await;
+    }
 }
 
 /// A rotation of the domain key waits for the new key, and a background job for the CRL's slot.

@@ -1,13 +1,13 @@
 //! Recognizes a serial number whose revocation would leave the intended certificate valid.
 
 use strongroom_aws::error::CertificateException;
-use strongroom_core::access::authorize::{Requester, Thing, Verdict};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::scan;
 use strongroom_pki::{Revocable, Serial, crl};
 use strongroom_store::Cursor;
 
+use super::authority::may;
 use super::records::AuthorityRecord;
 use crate::acm_pca::queries::CertificateQueries;
 
@@ -116,22 +116,11 @@ async fn is_in_other_chain(
 }
 
 /// Returns the ARN of `other` only if the caller may describe that CA, or revoke there.
-fn describe(call: &Call<'_>, other: &AuthorityRecord) -> Result<String, Failure> {
-    let (requester, arn, region) = (Requester::of_call(call)?, other.arn(), &other.name.region);
-    let allows = |action: &str, thing: Thing<'_>| {
-        let verdict = requester.decide(action, &thing, &|_| {});
-        verdict.map(|verdict| matches!(verdict, Verdict::Allowed))
-    };
-    for action in [
-        "acm-pca:DescribeCertificateAuthority",
-        "acm-pca:RevokeCertificate",
-    ] {
-        // A decision on an ARN sees the Region of this call, so another Region needs its own.
-        if allows(action, Thing::Own(&arn, &other.tags))?
-            && (*region == call.region || allows(action, Thing::OwnIn(region))?)
-        {
-            return Ok(arn);
-        }
-    }
-    Ok("its issuer, another CA of this account".to_owned())
+pub(super) fn describe(call: &Call<'_>, other: &AuthorityRecord) -> Result<String, Failure> {
+    let is_known = may(call, "acm-pca:DescribeCertificateAuthority", other)?
+        || may(call, "acm-pca:RevokeCertificate", other)?;
+    Ok(match is_known {
+        true => other.arn(),
+        false => "its issuer, another CA of this account".to_owned(),
+    })
 }
