@@ -17,12 +17,12 @@ def secret_names(node: Node) -> set[str]:
     return {secret["Name"] for secret in node.connect("secretsmanager").list_secrets(MaxResults=100)["SecretList"]}
 
 
-@pytest.mark.parametrize(("mode", "count"), [("preferred", 100), pytest.param("required", 900, marks=pytest.mark.long)])
-def test_no_key_is_lost_and_restore_and_promotion_finish(site: Site, proxy: FaultyProxy, mode: str, count: int) -> None:
+@pytest.mark.parametrize("count", [100, pytest.param(900, marks=pytest.mark.long)])
+def test_no_key_is_lost_and_restore_and_promotion_finish(site: Site, proxy: FaultyProxy, count: int) -> None:
     seed = int(os.environ.get("SEED", random.randrange(1 << 32)))
     print(f"\nSEED={seed}")
     proxy.fail_at_random(seed)
-    main = site.begin(site.single("a", journal=mode))
+    main = site.begin(site.single("a"))
     standby = create_standby(site.single("b"))
     with standby.paused():
         ciphertexts = [encrypt(main, new_key(main)) for _ in range(count)]

@@ -29,28 +29,26 @@ def assert_refuses_keys(node: Node) -> None:
         new_key(node)
 
 
-@pytest.mark.parametrize("mode", ["required", "preferred"])
-def test_a_full_target_is_reported_and_the_journal_catches_up(site: Site, mode: str) -> None:
+# Version 0.7.0 accepted keys without a copy under this setting, which its `setup` wrote.
+@pytest.mark.parametrize("mode", [None, "preferred"])
+def test_a_full_target_is_reported_and_the_journal_catches_up(site: Site, mode: str | None) -> None:
     disk = site.enter_context(SmallDisk(site.target, 8))
-    main, copy = site.single("a", journal=mode), site.single("b")
+    main, copy = site.single("a", journal="preferred"), site.single("b")
+    if mode is None:
+        del main.settings["backup"]["journal"]
+        main.configure()
     main.program = copy.program = disk.program
     site.begin(main)
     created = {new_key(main)}
     wait_for_digest_key(main)
     wait_for_copy(main)
     with disk.kept_full():
-        if mode == "required":
-            assert_refuses_keys(main)
-        else:
-            created |= {new_key(main), new_key(main)}
+        assert_refuses_keys(main)
         main.reports("journal_failing", "No space left on device")
-        wait(main, lambda: journal(main)["uncopied_keys"] == len(created) - 1)
-        assert f"\nstrongroom_journal_uncopied_keys {len(created) - 1}\n" in main.monitor("/metrics")
         main.connect("kms").disable_key(KeyId=min(created))
         wait(main, lambda: journal(main)["lag_seconds"] > 0)
     disk.free()
     main.ends("journal_failing")
-    wait(main, lambda: journal(main)["uncopied_keys"] == 0)
     wait_for_copy(main)
     destroy(main)
     accept(copy, copy.command("restore", "--until", "end"))

@@ -9,7 +9,7 @@ import pytest
 from botocore.exceptions import ClientError
 from journal_site import Site, accept, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait, wait_for_copy
 from node_cli import Cli
-from snapshots import key_state, remedies, remedy, revert, take_snapshot
+from snapshots import add_unjournaled_key, key_state, remedies, remedy, revert, take_snapshot
 from standbys import catch_up, create_standby
 
 LOST, UNDONE = "Keys and secrets that are lost", "Revocations that may be undone"
@@ -66,7 +66,7 @@ def test_everything_decrypts_after_a_revert_and_a_move_under_load(site: Site) ->
 
 @pytest.mark.parametrize("side", ["store", "journal"])
 def test_a_fork_decrypts_and_refuses_keys_until_an_operator_chooses(site: Site, side: str) -> None:
-    main = site.begin(site.single("a", journal="preferred"))
+    main = site.begin(site.single("a"))
     common = new_key(main)
     ciphertext = encrypt(main, common)
     take_snapshot(main)
@@ -74,10 +74,9 @@ def test_a_fork_decrypts_and_refuses_keys_until_an_operator_chooses(site: Site, 
     ciphertexts = {"journal": encrypt(main, only_in["journal"])}
     wait_for_copy(main)
     revert(main)
-    with site.outage():
-        main.start()
-        only_in["store"] = new_key(main)
-        ciphertexts["store"] = encrypt(main, only_in["store"])
+    only_in["store"] = add_unjournaled_key(main)
+    main.start()
+    ciphertexts["store"] = encrypt(main, only_in["store"])
 
     assert listed(main.command(*remedy(main, "store_forked")), LOST) == set(only_in.values())
     refusal = main.command("resume", "--yes", status=1)

@@ -2,7 +2,7 @@
 
 import pytest
 from botocore.exceptions import ClientError
-from journal_site import journal, wait
+from journal_site import encrypt, journal, wait
 from nodes import Node
 from pages import block
 
@@ -38,6 +38,6 @@ def assert_superseded(node: Node, key: str) -> None:
     node.reports("superseded")
     assert not node.is_ready()
     kms = node.connect("kms")
-    for change in (kms.create_key, lambda: kms.disable_key(KeyId=key)):
+    for call in (kms.create_key, lambda: kms.disable_key(KeyId=key), lambda: encrypt(node, key)):
         with pytest.raises(ClientError, match="standby"):
-            change()
+            call()

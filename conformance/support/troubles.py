@@ -12,7 +12,7 @@ from deployment import eventually
 from nodes import Node
 from subscriptions import accepted, table
 
-BACKUPS = '[backup]\nfolder = "../backups"\njournal = "preferred"\n'
+BACKUPS = '[backup]\nfolder = "../backups"\n'
 BROKEN_FOLDER = "journal_failing"
 
 

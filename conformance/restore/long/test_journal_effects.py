@@ -15,7 +15,7 @@ from zones import SigningKey, Zones
 
 @pytest.mark.parametrize("site", ["bucket"], indirect=True)
 def test_revocations_overtake_a_new_key(site: Site) -> None:
-    node = site.single("a", journal="preferred")
+    node = site.single("a")
     key = new_key(site.begin(node))
     iam, kms = node.connect("iam"), node.connect("kms")
     iam.create_user(UserName="alice")
@@ -32,8 +32,8 @@ def test_revocations_overtake_a_new_key(site: Site) -> None:
         revocations = pool.submit(iam.delete_user_policy, **permission), pool.submit(kms.disable_key, KeyId=key)
         for revocation in revocations:
             revocation.result()
-        for call, error in (creation, "AccessDenied"), (rotation, "DisabledException"):
-            with pytest.raises(ClientError, match=error):
+        for call in creation, rotation:
+            with pytest.raises(ClientError, match="backup journal"):
                 call.result()
     assert keys(node) == {key}
 
@@ -57,7 +57,7 @@ def test_each_leader_has_all_keys_in_its_own_folder(site: Site) -> None:
         site.all.remove(copy)
 
 
-def test_a_superseded_server_stops_delivering_and_its_hsm_goes_on_signing(site: Site) -> None:
+def test_a_superseded_server_stops_delivering_and_stops_its_hsms(site: Site) -> None:
     main, standby = site.single("a"), site.single("b")
     main.settings["delivery"] = {"folder": "trails", "interval_seconds": 1}
     main.configure()
@@ -73,19 +73,17 @@ def test_a_superseded_server_stops_delivering_and_its_hsm_goes_on_signing(site: 
 
     wait(main, lambda: key in delivered())
     with cluster.local(main).session("alice") as session:
-        signing, processes = SigningKey(session), main.hsm_processes()
+        signing = SigningKey(session)
         standby.command("restore", "--standby")
         standby.spawn()
         wait(standby, lambda: standby.status().get("state") == "standby")
         standby.command("promote", "--yes")
         main.reports("superseded")
-        with pytest.raises(CryptokiError, match=r"returned 0x30$"):
-            SigningKey(session)
-        signing.sign(session)
-    # No condition marks the absence of deliveries, so each pause spans several rounds.
-    time.sleep(3)
-    request = main.connect("kms").describe_key(KeyId=key)["ResponseMetadata"]["RequestId"]
+        wait(main, lambda: not main.hsm_processes())
+        with pytest.raises(CryptokiError):
+            signing.sign(session)
+    # No condition marks the absence of deliveries, so the pause spans several rounds.
     time.sleep(5)
-    assert request not in delivered()
-    assert main.hsm_processes() == processes
+    assert "SupersedeServer" in main.command("audit", "list")
+    assert "SupersedeServer" not in delivered()
     assert "retrying" not in main.log()

@@ -115,14 +115,14 @@ def test_a_rolled_back_server_never_continues_the_journal(site: Site) -> None:
 
 
 def test_backups_beside_a_failing_journal_keep_its_base_and_are_not_overlooked(site: Site) -> None:
-    main = site.begin(site.single("a", journal="preferred", interval="1s", keep=1))
+    main = site.begin(site.single("a", interval="1s", keep=1))
     key = new_key(main)
     wait(main, lambda: any(site.target.glob("*.backup")))
     folder, earlier = site.files()[-1].parent, set(site.target.glob("*.backup"))
     with main.paused():
         aside = folder.rename(site.folder / "aside")
         folder.touch()
-    new_key(main)
+    main.connect("kms").disable_key(KeyId=key)
     later = until(lambda: set(site.target.glob("*.backup")) - earlier, bool)
     wait(main, lambda: not any(backup.exists() for backup in later))
     destroy(main)

@@ -72,11 +72,18 @@ pub struct Opening {
 }
 
 impl Backups {
-    /// Keeps a server without a journal from destroying anything before it has looked at its target.
-    /// Call it before the timers of `kms` start.
+    /// Restricts `kms` by what [`Self::prepare_opening`] has found, and keeps a server without a journal
+    /// from destroying anything before it has looked at its target. Call it before `kms` is used.
     pub fn require_target_check(&self, kms: &Kms) {
         if self.schedule.is_some() && self.journal.is_none() {
             kms.records.set_target_check(None, false);
+        }
+        if std::mem::take(&mut self.report().has_found_promotion) {
+            kms.records.note_promotion();
+        }
+        if self.standby.get().is_some_and(|it| it.is_in_command()) {
+            // It is being promoted itself.
+            kms.records.rule_out_promotion();
         }
     }
 
@@ -149,6 +156,7 @@ impl Backups {
         }
         // The writer records that a standby has taken over.
         if own.end.is_some() && !store.is_held {
+            self.report().has_found_promotion = true;
             return Ok(None);
         }
         let others = archive
@@ -159,6 +167,7 @@ impl Backups {
             others: others.unwrap_or_default(),
         };
         if !store.is_held && store.promotion(&evidence.others).is_some() {
+            self.report().has_found_promotion = true;
             return Ok(None);
         }
         let step = match self.judge(&store, &evidence, Role::Newcomer).await {
@@ -318,6 +327,7 @@ impl Backups {
         }
         drop(deciding);
         if matches!(store.cause, Some(HoldCause::Behind | HoldCause::Forked)) {
+            self.rule_out_promotion();
             return None;
         }
         let evidence = store
@@ -325,6 +335,13 @@ impl Backups {
             .unless_stalled(WAIT_MAX, self.read_evidence(&store.archive))
             .await
             .ok()?;
+        // An empty mount point says nothing about a promotion.
+        if evidence.own.tip.is_some()
+            && evidence.own.end.is_none()
+            && store.promotion(&evidence.others).is_none()
+        {
+            self.rule_out_promotion();
+        }
         if let Some(cause) = evidence
             .own
             .unusable_end()
@@ -345,6 +362,13 @@ impl Backups {
             ),
             "`strongroom resume --dry-run` lists them",
         ))
+    }
+
+    /// Lets a server with a serving standby be ready.
+    pub(crate) fn rule_out_promotion(&self) {
+        if let Some(kms) = self.last_kms() {
+            kms.records.rule_out_promotion();
+        }
     }
 
     /// Ends the wait of calls and backups for the next journal file.

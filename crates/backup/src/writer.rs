@@ -185,6 +185,11 @@ impl Writer {
         if !self.backups.is_standby() {
             self.backups.report().clear_progress();
         }
+        let is = |restriction| self.backups.host().is_ok_and(|host| host.is(restriction));
+        let interval = match is(Restriction::MayBeSuperseded) {
+            true => END_CHECK_INTERVAL,
+            false => HOLD_CHECK_INTERVAL,
+        };
         if !self
             .backups
             .kms()
@@ -193,7 +198,7 @@ impl Writer {
             (self.hold_checked, self.backups.report().comparison) = (None, None);
         } else if self
             .hold_checked
-            .is_none_or(|time| self.age(time) >= HOLD_CHECK_INTERVAL)
+            .is_none_or(|time| self.age(time) >= interval)
         {
             // An operator who holds the lock may be ending the hold, so the next round tries again.
             let Ok(deciding) = self.backups.deciding.try_lock() else {
@@ -384,6 +389,12 @@ impl Writer {
             time,
             has_other_history,
         }));
+        // A branch has not seen the end of the journal that a standby follows.
+        if let Some(kms) = self.backups.last_kms()
+            && !kms.records.is(Restriction::Uncompared)
+        {
+            kms.records.rule_out_promotion();
+        }
     }
 
     fn has_changes(&self, claim: &Claim) -> Result<bool, Fault> {

@@ -12,7 +12,7 @@ use strongroom_backup::schedule::{Addressing, BucketTarget, FolderTarget, Schedu
 use strongroom_base::mounts::MountGuard;
 use strongroom_base::{Env, input};
 use strongroom_client::S3Client;
-use strongroom_core::storage::journal::{Journal, Mode};
+use strongroom_core::storage::journal::Journal;
 
 use crate::config_paths::place_file;
 use crate::input::fields::Scalar;
@@ -97,17 +97,12 @@ impl Configured {
 
     /// Returns the journal, unless it is off.
     pub(crate) fn journal(&self) -> Result<Option<Arc<Journal>>, Failed> {
-        let mode = match self.journal.as_ref().map(|Scalar(text)| input::trim(text)) {
-            None | Some("off") => return Ok(None),
-            Some("required") => Mode::Required,
-            Some("preferred") => Mode::Preferred,
-            Some(_) => {
-                return Err(
-                    invalid("journal")(r#"expected "required", "preferred" or "off""#).into(),
-                );
-            }
-        };
-        Ok(Some(Arc::new(Journal::new(mode))))
+        match self.journal.as_ref().map(|Scalar(text)| input::trim(text)) {
+            // `setup` of version 0.7.0 wrote "preferred".
+            None | Some("required" | "preferred") => Ok(Some(Arc::default())),
+            Some("off") => Ok(None),
+            Some(_) => Err(invalid("journal")(r#"expected "required" or "off""#).into()),
+        }
     }
 
     /// Returns the target for a command that only reads it.

@@ -44,6 +44,8 @@ pub enum Restriction {
     Cluster,
     /// A standby has replaced the server.
     Superseded,
+    /// A serving standby may have done so, and the journal could not be read since the unsealing.
+    MayBeSuperseded,
     /// The store lacks changes of its journal, and could not catch up.
     Behind,
     /// The store and its journal each have changes that the other lacks.
@@ -52,7 +54,7 @@ pub enum Restriction {
     Restored,
     /// Another node leads.
     Follower,
-    /// The journal is required, and cannot take a copy.
+    /// The journal cannot take a copy.
     JournalRequired,
     /// The store has not been compared with its journal recently.
     Uncompared,
@@ -90,7 +92,7 @@ impl Activity {
     pub const fn forbidden_by(self) -> &'static [Restriction] {
         use Restriction::*;
         match self {
-            Self::Serve => &[Sealed, Standby, Stale, Cluster, Behind],
+            Self::Serve => &[Sealed, Standby, Stale, Cluster, Superseded, Behind],
             Self::BeReady => &[
                 Sealed,
                 Anchor,
@@ -102,6 +104,7 @@ impl Activity {
                 Cluster,
                 Superseded,
                 Behind,
+                MayBeSuperseded,
             ],
             Self::Change => &[Sealed, Standby, ReadOnly, Superseded, Behind],
             Self::AddMaterial => &[
@@ -149,6 +152,7 @@ impl Restriction {
             Self::Certificate => "certificate",
             Self::Cluster => "cluster",
             Self::Superseded => "superseded",
+            Self::MayBeSuperseded => "may_be_superseded",
             Self::Behind => "behind",
             Self::Forked => "forked",
             Self::Restored => "restored",
@@ -170,6 +174,7 @@ impl Restriction {
             Self::Certificate | Self::Cluster | Self::Follower => text::NO_LEASE,
             Self::Superseded => text::SUPERSEDED,
             Self::Behind | Self::Forked => text::BEHIND,
+            Self::MayBeSuperseded => text::MAY_BE_SUPERSEDED,
             Self::Restored | Self::JournalRequired | Self::Uncompared | Self::OtherHistory => {
                 text::JOURNAL_UNAVAILABLE
             }

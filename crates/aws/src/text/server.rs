@@ -172,8 +172,13 @@ pub const UNCERTAIN: &str =
 /// OWN, KMSInternalException.
 pub const JOURNAL_UNAVAILABLE: &str = "New key material cannot be copied to the backup journal, so nothing was changed. Try again, or contact the operator.";
 
-/// OWN, KMSInternalException.
-pub const SUPERSEDED: &str = "A standby has replaced this server. Send changes to the new server.";
+/// OWN, ServiceUnavailableException.
+pub const SUPERSEDED: &str =
+    "A standby has replaced this server. Send all calls to the new server.";
+
+/// OWN, ServiceUnavailableException, for a check of readiness.
+pub const MAY_BE_SUPERSEDED: &str =
+    "This server cannot read its backup journal, so a standby may have replaced it.";
 
 /// OWN, UnsupportedOperationException, from a serving standby.
 pub fn for_main_site(main_site: &str) -> String {

@@ -92,7 +92,7 @@ impl Worker for StandbyWorker {
             return Next::Stop;
         }
         // During a command, its reads must be the only signs of progress.
-        if !backups.is_unsealed_standby() || standby.promoting.try_lock().is_err() {
+        if !backups.is_unsealed_standby() || standby.is_in_command() {
             return Next::After(POLL_INTERVAL);
         }
         let clock = &*backups.site.env.clock;
@@ -250,6 +250,11 @@ impl Standby {
         }
         let started = backups.standby.get().cloned();
         started.ok_or("the standby follows no journal; see `strongroom status`")
+    }
+
+    /// Returns whether `promote` is running.
+    pub(crate) fn is_in_command(&self) -> bool {
+        self.promoting.try_lock().is_err()
     }
 
     async fn begin_command(&self) -> Result<MutexGuard<'_, ()>, &'static str> {

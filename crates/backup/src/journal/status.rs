@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Instant, UnixMillis};
 use strongroom_core::restriction::Restriction;
-use strongroom_core::storage::journal::{Mode, Moment, WAIT_MAX};
+use strongroom_core::storage::journal::{Moment, WAIT_MAX};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::{Condition, Finding};
 
@@ -22,7 +22,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(5 * 60);
 /// The journal, as `strongroom status` shows it.
 #[derive(Serialize, Deserialize)]
 pub struct JournalStatus {
-    /// `required`, `preferred` or `standby`.
+    /// `required` or `standby`.
     pub mode: String,
     /// Its folder in the target; absent until this process has written or applied a file.
     pub name: Option<String>,
@@ -58,6 +58,8 @@ pub(crate) struct Report {
     /// Reports that a node which does not lead cannot use the target.
     pub(crate) probe: Option<Finding>,
     pub(crate) read_back: ReadBack,
+    /// Whether the last unsealing found that a standby was promoted.
+    pub(crate) has_found_promotion: bool,
     /// Asks the writer for a file that names the histories that an operator has just settled.
     pub(crate) has_settled: bool,
     /// Makes a new history live once it has a file.
@@ -84,10 +86,6 @@ impl Backups {
             ("standby", self.age_of_last_file(), None)
         } else {
             let (journal, kms) = (self.journal.as_ref()?, self.kms()?);
-            let mode = match journal.mode {
-                Mode::Required => "required",
-                Mode::Preferred => "preferred",
-            };
             let is_writer = kms.records.writes_journal();
             let uncopied = kms
                 .records
@@ -97,7 +95,7 @@ impl Backups {
             // The writer may not have noticed the last commit yet, and only 0 means that all is copied.
             let least = Duration::from_millis((last.is_none() || journal.lacks_changes()).into());
             (
-                mode,
+                "required",
                 is_writer.then(|| self.time_behind().max(least)),
                 uncopied,
             )
@@ -149,15 +147,11 @@ impl Backups {
             return None;
         }
         let journal = self.journal.as_ref()?;
-        let is_required = journal.mode == Mode::Required;
         if kms.is_current() && !kms.records.is_finalized() {
-            let (condition, effect) = match is_required {
-                true => (Condition::JournalFailing, "is refused"),
-                false => (Condition::JournalInactive, "waits for the next backup"),
-            };
-            let cause =
-                format!("the journal needs a finalized upgrade, so new key material {effect}");
-            return Some(condition.found(cause, "run `strongroom upgrade finalize`"));
+            return Some(Condition::JournalFailing.found(
+                "the journal needs a finalized upgrade, so new key material is refused",
+                "run `strongroom upgrade finalize`",
+            ));
         }
         if kms.records.is(Restriction::Restored) {
             let other_writer = "another server, or a later state of this one, has written the \
@@ -166,14 +160,10 @@ impl Backups {
                 Some(HoldCause::CaughtUp) => (other_writer, "resolve restore_hold"),
                 Some(HoldCause::Behind) => (other_writer, "resolve store_behind"),
                 Some(HoldCause::Forked) => (other_writer, "resolve store_forked"),
-                _ if is_required => (
+                _ => (
                     "a server on hold has no journal, so new key material is refused",
                     "resolve restore_hold",
                 ),
-                _ if self.uncopied_revocations() > 0 => {
-                    ("a server on hold has no journal", "resolve restore_hold")
-                }
-                _ => return None,
             };
             return Some(Condition::JournalFailing.found(cause, next_step));
         }

@@ -203,6 +203,7 @@ impl Backups {
 }
 
 async fn record_end(kms: &Kms, end: &JournalFile) -> Result<(), Failure> {
+    kms.records.note_promotion();
     let time = iso8601(end.summary.made);
     let event = Record {
         details: Some(Value::texts([("promotionTime", time.as_str())])),

@@ -85,12 +85,9 @@ impl Backups {
         drop(kms);
         let leader = nodes.leader().filter(|id| *id != nodes.id())?;
         if let [(_, Ok(Some(true)))] = nodes.ask_each(vec![leader], &IsConfirmed, TICK).await[..] {
-            records
-                .upgrade()?
-                .extensions
-                .get::<ConfirmedLeader>()
-                .0
-                .get_or_init(|| ());
+            let kms = records.upgrade()?;
+            kms.extensions.get::<ConfirmedLeader>().0.get_or_init(|| ());
+            kms.records.rule_out_promotion();
         }
         Some(())
     }

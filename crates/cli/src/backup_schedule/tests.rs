@@ -22,6 +22,19 @@ fn a_folder_alone_means_seven_daily_backups_without_the_log() {
 }
 
 #[test]
+fn a_target_has_a_journal_unless_it_is_turned_off() {
+    for (setting, has_journal) in [
+        ("", true),
+        ("journal = 'required'", true),
+        ("journal = 'preferred'", true),
+        ("journal = 'off'", false),
+    ] {
+        let table: Configured = toml::from_str(&format!("bucket = 'b'\n{setting}")).unwrap();
+        assert_eq!(table.journal().unwrap().is_some(), has_journal, "{setting}");
+    }
+}
+
+#[test]
 fn a_folder_beside_the_data_folder_is_accepted() {
     for folder in ["data-backups", "data/../b", "/etc"] {
         assert!(open(&format!("folder = '{folder}'")).is_ok(), "{folder}");

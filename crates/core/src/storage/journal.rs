@@ -128,19 +128,9 @@ pub struct Confirmation {
     pub has_other_history: bool,
 }
 
-/// What happens to key material that cannot be copied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
-    /// It is refused.
-    Required,
-    /// It is committed, and counted.
-    Preferred,
-}
-
 /// The state that commits share with the journal's writer.
+#[derive(Default)]
 pub struct Journal {
-    /// What happens while the target is unusable.
-    pub mode: Mode,
     /// The transactions that the journal may lack.
     pub changes: Arc<ChangeLog>,
     /// Notified when the writer should store a file at once.
@@ -189,17 +179,6 @@ pub struct Intents {
 }
 
 impl Journal {
-    /// Returns a journal that has no writer yet.
-    pub fn new(mode: Mode) -> Self {
-        Self {
-            mode,
-            changes: Arc::default(),
-            wake: Notify::new(),
-            state: watch::Sender::default(),
-            locks: LockTable::default(),
-        }
-    }
-
     /// Waits until a stored file has `commit`. Returns `None` if the target is unusable or too slow.
     ///
     /// # Errors
@@ -452,7 +431,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_burst_is_throttled_while_other_accounts_are_copied() {
         const BYTES_PER_MILLI: usize = 64;
-        let journal = Arc::new(Journal::new(Mode::Preferred));
+        let journal = Arc::new(Journal::default());
         let start = |account, key| {
             strongroom_workers::spawn(copy_secret(Arc::clone(&journal), account, key))
         };
@@ -483,7 +462,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_commit_waits_for_a_file_that_has_it_and_for_overlapping_commits() {
-        let journal = Arc::new(Journal::new(Mode::Required));
+        let journal = Arc::new(Journal::default());
         let first = start_copy(&journal, 1).await;
         let overlapping = start_copy(&journal, 1).await;
         let file = journal.intents();
@@ -504,7 +483,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_wait_for_the_next_file_needs_a_later_one_and_refuses_no_commit() {
-        let journal = Arc::new(Journal::new(Mode::Required));
+        let journal = Arc::new(Journal::default());
         assert!(!journal.wait_for_next_file(WAIT_MAX).await && !journal.is_down());
 
         let (earlier, shared) = (journal.intents(), Arc::clone(&journal));
@@ -520,7 +499,7 @@ mod tests {
 
     #[test]
     fn only_a_file_that_began_after_a_revocation_has_it() {
-        let journal = Journal::new(Mode::Preferred);
+        let journal = Journal::default();
         let earlier = journal.intents();
         journal.count_uncopied_revocation();
         journal.confirm(&earlier);
@@ -531,7 +510,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn after_one_timeout_commits_do_not_wait_until_a_file_is_stored() {
-        let journal = Arc::new(Journal::new(Mode::Required));
+        let journal = Arc::new(Journal::default());
         assert!(start_copy(&journal, 1).await.await.unwrap().is_none());
         assert!(start_copy(&journal, 1).await.is_finished());
         journal.confirm(&journal.intents());

@@ -9,6 +9,7 @@ use strongroom_aws::kms::CONTENT_TYPE as JSON_CONTENT_TYPE;
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_core::metrics::Rejection;
+use strongroom_core::restriction::Restriction;
 
 use super::{BODY_BYTES_MAX, HEADER_BYTES_MAX, HEADERS_MAX};
 use crate::protocol::Reply;
@@ -126,10 +127,11 @@ pub(super) fn response(reply: Reply) -> Response<Full<Bytes>> {
     response
 }
 
-/// Ends the connection after an error of a node that does not serve. A client that kept it would
-/// send each retry to this node, even through a load balancer.
+/// Ends the connection after an error of a server that does not serve, and after any reply of one that
+/// may be superseded. A client that kept it would stay with this server, even through a load balancer.
 pub(super) fn close_if_unavailable<B>(server: &Server, mut response: Response<B>) -> Response<B> {
-    if response.status().is_server_error() && server.is_node() && server.serving().is_err() {
+    let has_refused = response.status().is_server_error() && server.serving().is_err();
+    if has_refused || server.has_restriction(Restriction::MayBeSuperseded) {
         response
             .headers_mut()
             .insert(CONNECTION, HeaderValue::from_static("close"));

@@ -89,6 +89,8 @@ pub enum Step {
     CreateStandby,
     /// Another standby is created, which serves. Only scripts have this step.
     CreateSecondSite,
+    /// The main site is lost, such a standby is promoted and revokes, and the former server returns.
+    ReturnFormerSite,
     /// The first is promoted, through a slow link to the target.
     Promote,
     /// The server becomes a cluster, of which only a node that lags survives.
@@ -107,7 +109,8 @@ pub enum Step {
     Recover,
 }
 
-const WEIGHTS: [(Step, usize); 37] = [
+const WEIGHTS: [(Step, usize); 38] = [
+    (Step::ReturnFormerSite, 1),
     (Step::Revoke, 5),
     (Step::Stage, 2),
     (Step::RecoverLost, 1),
@@ -158,8 +161,7 @@ pub fn history(seed: u64, steps: usize) -> History<Step> {
     }
 }
 
-/// Runs `history` and a final recovery, and returns the notable outcomes in their order. With an even
-/// seed the journal is required, and with an odd one preferred.
+/// Runs `history` and a final recovery, and returns the notable outcomes in their order.
 pub fn run(history: &History<Step>) -> Result<Vec<&'static str>, Failure> {
     let outcome = catch_unwind(|| {
         let mut world = World::new(history.seed);

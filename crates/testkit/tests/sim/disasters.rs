@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::thread;
 
 use strongroom_testkit::sim::disasters::Step::{self, *};
-use strongroom_testkit::sim::disasters::TargetState::{Down, Working};
+use strongroom_testkit::sim::disasters::TargetState::{Down, Full, LosesReplies, Working};
 use strongroom_testkit::sim::disasters::{history, run, tables_whose_deletions_a_revert_undoes};
 use strongroom_testkit::sim::{History, shrink};
 
@@ -31,7 +31,7 @@ fn check(history: &History<Step>) -> Vec<&'static str> {
     })
 }
 
-/// Runs `steps` with both journal modes and varying details. The history begins with a snapshot.
+/// Runs `steps` with varying details. The history begins with a snapshot.
 fn check_script(steps: &[Step], expected: &[&str]) {
     check_script_with_any_of(steps, &[expected]);
 }
@@ -343,6 +343,19 @@ fn a_later_value_is_lost_only_if_it_was_listed() {
         })
     });
     assert!(losses.filter(|found| *found == "losses listed").count() >= 4);
+}
+
+#[test]
+fn a_former_main_site_that_returns_undoes_no_revocation() {
+    check_script(&[ReturnFormerSite, LoseDisk], &["former site returned"]);
+}
+
+#[test]
+fn no_key_is_acknowledged_while_the_target_is_unusable() {
+    for state in [Down, Full, LosesReplies] {
+        let steps = [Target(state), CreateKey, RotateKey, LoseDisk];
+        check_script(&steps, &["restored"]);
+    }
 }
 
 #[test]

@@ -5,15 +5,14 @@ use std::sync::Arc;
 
 use strongroom_base::Clock;
 use strongroom_store::{
-    COMMIT_WRITES_MAX, Commit, Cursor, Expect, SCAN_ENTRIES_MAX, SealedStore, StoreError,
-    StoreVersion, Table,
+    Commit, Cursor, Expect, SCAN_ENTRIES_MAX, SealedStore, StoreError, StoreVersion, Table,
 };
 
 use super::{Changes, Repository};
 use crate::failure::Failure;
 use crate::restriction::{Activity, Restriction};
 use crate::storage::following::Following;
-use crate::storage::journal::{Journal, Mode, holds_access};
+use crate::storage::journal::{Journal, holds_access};
 use crate::threads::queue::may_refuse;
 use crate::threads::scope;
 
@@ -87,7 +86,6 @@ impl Repository {
         journal: &Arc<Journal>,
         mut changes: Changes,
     ) -> Result<Changes, Failure> {
-        let is_finalized = self.version()? >= StoreVersion::V2;
         if self.writes_journal() {
             let commit = self.store.seal_transaction(changes.transaction.clone())?;
             commit.check_limits()?;
@@ -102,14 +100,7 @@ impl Repository {
             return Ok(changes);
         }
         self.check(Activity::AddMaterial)?;
-        if journal.mode == Mode::Required {
-            return Err(Restriction::JournalRequired.into());
-        }
-        if is_finalized && changes.transaction.tables().count() < COMMIT_WRITES_MAX / 2 {
-            let name = self.store.random_name(Table::Uncopied);
-            changes.transaction = changes.transaction.put(name, Expect::Absent, Vec::new());
-        }
-        Ok(changes)
+        Err(Restriction::JournalRequired.into())
     }
 
     /// Returns whether the stored version allows a journal.
@@ -123,8 +114,13 @@ impl Repository {
     /// being sealed still copies its last changes.
     pub fn writes_journal(&self) -> bool {
         let mut restrictions = Activity::Lead.forbidden_by().iter();
-        restrictions.all(|found| *found == Restriction::Sealed || !self.is(*found))
-            && self.is_finalized()
+        let is_restricted = restrictions.any(|restriction| match restriction {
+            Restriction::Sealed => false,
+            // The writer must still store the promotion that the server has seen.
+            Restriction::Superseded => self.has_stored_promotion(),
+            other => self.is(*other),
+        });
+        !is_restricted && self.is_finalized()
     }
 
     /// Waits briefly until the journal has all earlier commits and the present `hsm.seal`.
@@ -174,7 +170,8 @@ impl Repository {
         }
     }
 
-    /// Returns one row for each commit of key material that the journal may lack.
+    /// Returns one row for each commit of key material that version 0.7.0 or an earlier one has
+    /// accepted without a copy, and that the journal may still lack.
     pub fn uncopied(&self) -> Result<Vec<Cursor>, Failure> {
         let mut rows = Vec::new();
         loop {

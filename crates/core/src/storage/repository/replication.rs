@@ -181,6 +181,7 @@ impl Repository {
     /// Drops what the caches hold of the records that `applied` replaced.
     pub fn invalidate(&self, applied: &Applied<'_>) {
         if !applied.is_own {
+            self.gate.note_lineage_change();
             self.counts.clear();
         }
         let Some(notes) = applied.notes else {

@@ -1,7 +1,7 @@
 //! Derives the [`Restriction`]s of an unsealed server from its records, cluster and journal.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -11,10 +11,11 @@ use super::{Changes, Repository};
 use crate::failure::{Failure, skip_damage};
 use crate::restriction::{Activity, Restriction};
 use crate::storage::following::Following;
-use crate::storage::journal::{Mode, is_bookkeeping};
+use crate::storage::journal::is_bookkeeping;
 use crate::storage::records::Millis;
 use crate::storage::records::lineage::{Branch, BranchState};
 use crate::storage::records::restores::{HoldCause, HoldRequest, JournalRecord, RestoreRecord};
+use crate::storage::records::standbys::StandbysRecord;
 use crate::threads::sharded::locked;
 
 /// How long a comparison with the journal lets the server destroy something.
@@ -31,6 +32,13 @@ pub(crate) struct Gate {
     /// Spares calls that read. The timers repeat it twice a second.
     was_behind: AtomicBool,
     is_cut_off: AtomicBool,
+    /// Grows whenever the [`JournalRecord`] may have changed.
+    lineage_changes: AtomicU64,
+    /// One more than that number had when the record last showed no promotion. Spares calls the read.
+    unpromoted_at: AtomicU64,
+    has_seen_promotion: AtomicBool,
+    /// Whether the journal has shown, since the unsealing, that no standby was promoted.
+    has_ruled_out_promotion: AtomicBool,
     /// Present on a server that has a backup target, but no journal.
     target_check: Mutex<Option<TargetCheck>>,
 }
@@ -41,6 +49,13 @@ struct TargetCheck {
     /// The term in which it began; absent before the first one.
     term: Option<u64>,
     has_other_history: bool,
+}
+
+impl Gate {
+    /// Call it after a commit that may have changed the [`JournalRecord`].
+    pub(super) fn note_lineage_change(&self) {
+        self.lineage_changes.fetch_add(1, Ordering::SeqCst);
+    }
 }
 
 struct Held {
@@ -72,7 +87,14 @@ impl Repository {
             Restriction::Stale => self.following().is_some_and(Following::is_stale),
             Restriction::Cluster => self.nodes().is_some_and(|nodes| !nodes.accepts_calls()),
             Restriction::Follower => self.leading_term().is_none(),
-            Restriction::Superseded => self.is_superseded(),
+            Restriction::Superseded => {
+                self.gate.has_seen_promotion.load(Ordering::SeqCst) || self.has_stored_promotion()
+            }
+            Restriction::MayBeSuperseded => {
+                !self.gate.has_ruled_out_promotion.load(Ordering::SeqCst)
+                    && self.has_journal()
+                    && self.may_have_serving_standby()
+            }
             Restriction::Behind => {
                 self.gate.was_behind.load(Ordering::SeqCst) && self.hold() == Some(restriction)
             }
@@ -99,6 +121,19 @@ impl Repository {
     /// Fails all calls from now on, including those that are waiting or running.
     pub fn cut_off(&self) {
         self.gate.is_cut_off.store(true, Ordering::SeqCst);
+    }
+
+    /// Stops serving at once, because the journal shows that a standby was promoted.
+    pub fn note_promotion(&self) {
+        self.gate.has_seen_promotion.store(true, Ordering::SeqCst);
+    }
+
+    /// Ends [`Restriction::MayBeSuperseded`]. A later outage of the target does not begin it again,
+    /// because clients would then lose the only server that takes revocations.
+    pub fn rule_out_promotion(&self) {
+        self.gate
+            .has_ruled_out_promotion
+            .store(true, Ordering::SeqCst);
     }
 
     /// Records whether a server without a journal has found a competing history in its backup target.
@@ -186,16 +221,33 @@ impl Repository {
     }
 
     /// If the record is damaged, the journal's writer finds the end again.
-    fn is_superseded(&self) -> bool {
+    pub(super) fn has_stored_promotion(&self) -> bool {
+        let gate = &self.gate;
+        let now = gate.lineage_changes.load(Ordering::SeqCst) + 1;
+        if gate.unpromoted_at.load(Ordering::SeqCst) == now {
+            return false;
+        }
         let stored = self.read::<JournalRecord>(&JournalRecord::name());
-        matches!(stored, Ok(Some(stored)) if stored.record.ended.is_some())
+        let is_ended = matches!(stored, Ok(Some(stored)) if stored.record.ended.is_some());
+        if !is_ended {
+            gate.unpromoted_at.store(now, Ordering::SeqCst);
+        }
+        is_ended
+    }
+
+    fn may_have_serving_standby(&self) -> bool {
+        match self.read::<StandbysRecord>(&StandbysRecord::name()) {
+            Ok(stored) => {
+                let mut standbys = stored.into_iter().flat_map(|stored| stored.record.0);
+                standbys.any(|standby| standby.until.is_none())
+            }
+            Err(_) => true,
+        }
     }
 
     fn lacks_required_journal(&self) -> bool {
         self.journal.get().is_some_and(|journal| {
-            journal.mode == Mode::Required
-                && self.leading_term().is_some()
-                && (journal.is_down() || !self.writes_journal())
+            self.leading_term().is_some() && (journal.is_down() || !self.writes_journal())
         })
     }
 

@@ -228,8 +228,10 @@ impl Repository {
         }
         edit(&mut record);
         let changes = changes.put(JournalRecord::name(), expect, &record);
-        self.commit_here(changes.with_outbox(self.nodes().map(|nodes| nodes.id())))
-            .await
+        let changes = changes.with_outbox(self.nodes().map(|nodes| nodes.id()));
+        let committed = self.commit_here(changes).await;
+        self.gate.note_lineage_change();
+        committed
     }
 
     async fn end_of_open_spans(&self, record: Expect) -> Result<Progress, Failure> {

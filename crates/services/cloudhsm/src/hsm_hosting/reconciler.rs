@@ -9,6 +9,7 @@ use strongroom_base::Secret;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::Readable;
@@ -63,7 +64,7 @@ struct Reconciler {
     _upkeep: Option<Task>,
 }
 
-/// Hosts HSMs until the server is sealed.
+/// Hosts HSMs until the server is sealed or superseded.
 ///
 /// The socket of a development server's built-in HSM exists when this returns.
 pub fn start(
@@ -145,9 +146,10 @@ impl Reconciler {
         let relaying = run_relay(kms_handle.clone(), &config);
         // Returning drops the reconciler and kills all HSMs: a sealed server holds no keys.
         tokio::select! {
+            biased;
+            () = wait_until_retired(&kms_handle) => {}
             () = reconciling => {}
             () = relaying => {}
-            () = wait_until_sealed(&kms_handle) => {}
         }
     }
 
@@ -515,9 +517,10 @@ async fn run_relay(kms_handle: Weak<Kms>, hosting: &Hosting) {
     std::future::pending().await
 }
 
-/// Completes when the last reference to the open service is dropped.
-async fn wait_until_sealed(kms_handle: &Weak<Kms>) {
-    while kms_handle.strong_count() > 0 {
+/// Completes when the last reference to the open service is dropped, or a standby has replaced it.
+async fn wait_until_retired(kms_handle: &Weak<Kms>) {
+    let is_in_service = |kms: Arc<Kms>| !kms.records.is(Restriction::Superseded);
+    while kms_handle.upgrade().is_some_and(is_in_service) {
         tokio::time::sleep(SEAL_POLL_INTERVAL).await;
     }
 }

@@ -167,18 +167,8 @@ impl World {
         let mut answer = self
             .call("Encrypt", &json!({"KeyId": key, "Plaintext": PLAINTEXT}))
             .expect("a new key encrypts");
-        let is_copied = self
-            .main()
-            .server
-            .backups
-            .journal_status()
-            .unwrap()
-            .uncopied_keys
-            == Some(0);
-        self.ledger.add(
-            Promise::Decrypts(key, answer["CiphertextBlob"].take()),
-            is_copied,
-        );
+        let promise = Promise::Decrypts(key, answer["CiphertextBlob"].take());
+        self.ledger.add(promise, true);
     }
 
     /// Returns the sealed shares of a new slot.

@@ -3,13 +3,16 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+use strongroom_admin::socket::request;
 use strongroom_backup::journal::Until;
 use strongroom_base::Clock;
-use strongroom_core::restriction::Activity;
+use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::storage::following::ServingOptions;
 use strongroom_health::Condition;
 
 use super::server::{DAY, Running};
+use super::target::TargetState;
 use super::world::World;
 
 /// The steps that pass a day keep it serving, and those that pass a waiting period do not.
@@ -42,6 +45,40 @@ impl World {
             self.copy();
         }
         panic!("a new standby does not serve: {:?}", site.server.health());
+    }
+
+    /// The former server asks for no clients while it cannot know of the promotion, and answers none
+    /// once it can.
+    pub(super) fn return_former_site(&mut self) {
+        self.recover();
+        self.copy();
+        self.create_second_site();
+        let (former, mut site) = (self.main().data(), self.second_site.take().unwrap());
+        self.main = None;
+        site.ask(request::Promote { force: false }).unwrap();
+        self.main = Some(site);
+        self.resume();
+        self.disable_key();
+
+        let is_unmounted = self.chance.one_in(2);
+        if is_unmounted {
+            self.set_target(TargetState::Down);
+        }
+        let mut former = self.setup.start(&former, None);
+        if is_unmounted {
+            former.copy();
+            let obstacle = former.server.restriction(Activity::BeReady);
+            assert_eq!(obstacle, Some(Restriction::MayBeSuperseded));
+            self.set_target(TargetState::Working);
+            former.copy();
+        }
+        let refusal = former.call(&self.signer, "ListKeys", &json!({}));
+        assert_eq!(
+            refusal.unwrap_err()["__type"],
+            "ServiceUnavailableException"
+        );
+        assert!(former.reports(Condition::Superseded));
+        self.outcomes.push("former site returned");
     }
 
     /// Replaces one that has stopped, once the main site is healthy again.

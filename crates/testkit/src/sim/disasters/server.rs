@@ -26,7 +26,7 @@ use strongroom_core::nodes::NodeOptions;
 use strongroom_core::runner::Worker;
 use strongroom_core::state::AccountRule;
 use strongroom_core::storage::following::ServingOptions;
-use strongroom_core::storage::journal::{Journal, Mode};
+use strongroom_core::storage::journal::Journal;
 use strongroom_core::threads::workers::Workers;
 use strongroom_health::Condition;
 use strongroom_hsm_api::status::Status;
@@ -49,7 +49,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The settings and secrets that all machines share.
 pub(super) struct Setup {
     pub(super) env: Env,
-    pub(super) mode: Mode,
     /// The machine of the next server.
     pub(super) machine: Machine,
     /// Whether the next server serves while it is a standby.
@@ -136,7 +135,7 @@ impl Setup {
     }
 
     fn start_sealed(&self, data: &Path, node: Option<NodeOptions>) -> Running {
-        let (runtime, journal) = (runtime(), Arc::new(Journal::new(self.mode)));
+        let (runtime, journal) = (runtime(), Arc::new(Journal::default()));
         let folder = Folder::open(data, Kind::Server).unwrap();
         let bystander = Arc::downgrade(&self.bystander);
         let target = SimTarget {

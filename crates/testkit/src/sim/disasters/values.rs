@@ -45,14 +45,12 @@ impl World {
         if self.send(service, later.0, &later.1).is_none() {
             return;
         }
-        let status = self.main().server.backups.journal_status();
-        let is_copied = status.is_some_and(|status| status.uncopied_keys == Some(0));
         let value = Access {
             service,
             probe,
             sign: "later".to_owned(),
             name,
         };
-        self.ledger.add(Promise::Holds(value), is_copied);
+        self.ledger.add(Promise::Holds(value), true);
     }
 }

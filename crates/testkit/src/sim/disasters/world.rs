@@ -11,7 +11,6 @@ use strongroom_admin::socket::request;
 use strongroom_base::{Clock, Env};
 use strongroom_core::kms::Machine;
 use strongroom_core::restriction::Activity;
-use strongroom_core::storage::journal::Mode;
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::Condition;
 use strongroom_store::make_folder;
@@ -61,11 +60,6 @@ impl World {
             env: Env {
                 clock: clock.clone(),
                 random: Arc::new(Seeded::new(chance.apart(1))),
-            },
-            mode: if seed.is_multiple_of(2) {
-                Mode::Required
-            } else {
-                Mode::Preferred
             },
             machine: Machine {
                 id: Some(vec![1]),
@@ -170,6 +164,7 @@ impl World {
             }
             Step::LoseSite => self.lose_site(),
             Step::CreateSecondSite => self.create_second_site(),
+            Step::ReturnFormerSite => self.return_former_site(),
             Step::Recover => {
                 self.recover();
                 self.repair_second_site();
@@ -285,7 +280,7 @@ impl World {
             .health()
             .iter()
             .any(|finding| match finding.condition {
-                Condition::StoreForked | Condition::HistoryForked | Condition::Superseded => true,
+                Condition::StoreForked | Condition::HistoryForked => true,
                 Condition::JournalFailing => is_down,
                 Condition::DeletionHeld => finding.cause.contains("a reverted snapshot"),
                 Condition::RestoreHold => {
