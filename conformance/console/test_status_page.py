@@ -151,7 +151,7 @@ def test_a_standby_shows_its_lag_or_why_that_is_unknown(browser: Browser, site: 
 
 def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Browser, site: Site) -> None:
     server = site.single("a")
-    del server.settings["backup"]
+    del server.settings["backup"], server.settings["health"]
     server.settings[""]["attestation_roots"] = str(ROOT / "conformance/support/attestation-root.pem")
     site.admit(add_console(server))
     tenant = credentials_in(server.command("account", "create"))

@@ -8,6 +8,7 @@ import tomllib
 import pytest
 import yaml
 from chart import (
+    BUCKET,
     CHART,
     EXTENDED,
     KEYS,
@@ -54,7 +55,7 @@ def test_lint(variant: str) -> None:
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_every_configured_path_is_mounted_and_every_volume_is_used(variant: str) -> None:
     objects = rendered(variant)
-    [config], [workload], pod = of_kind(objects, "ConfigMap"), of_kind(objects, "StatefulSet"), template_of(objects)
+    [config, _], [workload], pod = of_kind(objects, "ConfigMap"), of_kind(objects, "StatefulSet"), template_of(objects)
     settings = json.dumps(tomllib.loads(config["data"]["strongroom.toml"]))
     used = set()
     for container in pod["spec"].get("initContainers", []) + pod["spec"]["containers"]:
@@ -136,22 +137,33 @@ def test_pods_restart_for_new_settings_but_not_for_new_keys_of_the_issuer() -> N
 @pytest.mark.parametrize(
     ("values", "mode"),
     [
-        ({}, "preferred"),
-        ({"backup": {"journal": "required"}}, "required"),
-        ({"backup": {"journal": "off"}}, None),
-        ({"backup": {"journal": False}}, None),
-        (THREE, None),
-        (THREE | REMOTE, "preferred"),
+        ({}, "required"),
+        ({"backup": {"journal": ""}}, "required"),
+        ({"backup": {"journal": "preferred"}}, "required"),
+        (THREE, "required"),
+        ({"backup": {"journal": "off", "bucket": BUCKET}}, "off"),
+        ({"backup": {"journal": False}, "health": {"accept": ["no_journal"]}}, "off"),
     ],
 )
-def test_a_new_installation_has_a_journal_if_all_pods_share_its_target(values: Object, mode: str | None) -> None:
-    [config] = of_kind(render(values), "ConfigMap")
-    assert tomllib.loads(config["data"]["strongroom.toml"])["backup"].get("journal") == mode
+def test_the_journal_is_required_unless_it_is_turned_off(values: Object, mode: str) -> None:
+    [config, _] = of_kind(render(values), "ConfigMap")
+    settings = tomllib.loads(config["data"]["strongroom.toml"])
+    assert (settings["backup"]["journal"], settings.get("health")) == (mode, values.get("health"))
+
+
+def test_only_the_init_container_gets_a_token_and_it_can_only_patch_the_record() -> None:
+    objects = rendered("one")
+    [role], [_, record], pod = of_kind(objects, "Role"), of_kind(objects, "ConfigMap"), template_of(objects)["spec"]
+    rule = {"apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["strongroom-installed"]}
+    assert role["rules"] == [rule | {"verbs": ["patch"]}] and "data" not in record
+    containers = pod["initContainers"] + pod["containers"]
+    assert [one["name"] for one in containers if "installation" in json.dumps(one["volumeMounts"])] == ["init"]
+    assert of_kind(rendered("one-bare"), "Role") == []
 
 
 def test_text_cannot_leave_its_setting() -> None:
     text = 'a"\n[vault]\nlisten = "\\ <é>'
-    [config] = of_kind(render({"unseal": {"kms": REMOTE["unseal"]["kms"] | {"key": text}}}), "ConfigMap")
+    [config, _] = of_kind(render({"unseal": {"kms": REMOTE["unseal"]["kms"] | {"key": text}}}), "ConfigMap")
     assert tomllib.loads(config["data"]["strongroom.toml"])["seal"]["kms"]["key"] == text
 
 
@@ -178,7 +190,11 @@ def test_text_cannot_leave_its_setting() -> None:
         ({"storage": {"size": "10GB"}}, "size"),
         ({"backup": {"keep": 0}}, "keep"),
         ({"backup": {"journal": True}}, "journal"),
-        (THREE | {"backup": {"journal": "required"}}, "cannot share a volume for the journal"),
+        (THREE | {"backup": {}}, "three replicas need one backup target; set backup.bucket"),
+        (THREE | {"backup": {"journal": "off"}, "health": {"accept": ["no_journal"]}}, "need one backup target"),
+        ({"backup": {"journal": "off"}}, "add no_journal to health.accept"),
+        ({"backup": {"journal": False, "sharedClaim": "nfs"}}, "add no_journal to health.accept"),
+        ({"health": {"accept": ["sealed"]}}, "accept"),
         ({"backup": {"interval": "daily"}}, "interval"),
         ({"backup": {"bucket": {"name": "backups"}}}, "set both backup.bucket.name and"),
         ({"backup": {"bucket": REMOTE["backup"]["bucket"] | {"ca": PRIVATE_KEY}}}, "backup.bucket.ca contains a priv"),

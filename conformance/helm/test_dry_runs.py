@@ -81,22 +81,26 @@ def test_the_api_server_accepts(api: ApiServer, variant: str) -> None:
             api.call("POST", f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts", found)
 
 
-def test_an_upgrade_turns_the_journal_neither_on_nor_off(api: ApiServer, tmp_path: Path) -> None:
+def test_an_upgrade_requires_the_journal_and_keeps_the_record_of_the_first_start(
+    api: ApiServer, tmp_path: Path
+) -> None:
     options = [f"--namespace={NAMESPACE}", f"--kubeconfig={api.kubeconfig()}"]
+    maps = f"/api/v1/namespaces/{NAMESPACE}/configmaps"
 
-    def has_journal(release: str, chart: Path, values: Object) -> bool:
+    def requires_journal(release: str, chart: Path, values: Object) -> bool:
         done = helm("upgrade", release, chart, "--install", "--reset-values", *options, values=values)
         assert done.returncode == 0, done.stderr
-        config = api.call("GET", f"/api/v1/namespaces/{NAMESPACE}/configmaps/{release}-strongroom")
-        return "\njournal = " in config["data"]["strongroom.toml"]
+        return 'journal = "required"' in api.call("GET", f"{maps}/{release}-strongroom")["data"]["strongroom.toml"]
 
-    assert has_journal("new", CHART, {})
-    assert has_journal("new", CHART, {"backup": {"keep": 8}})
-    assert not has_journal("old", previous_chart(tmp_path, PREVIOUS_FORMAT), {})
-    assert not has_journal("old", CHART, {})
-    assert has_journal("old", CHART, {"backup": {"journal": "preferred"}})
-    assert has_journal("recent", previous_chart(tmp_path, PREVIOUS_RELEASE), {})
-    assert has_journal("recent", CHART, {})
+    assert requires_journal("new", CHART, {})
+    record = f"{maps}/new-strongroom-installed"
+    api.call("PUT", record, api.call("GET", record) | {"data": {"initialized": "true"}})
+    assert requires_journal("new", CHART, {"backup": {"keep": 8}, "initialize": False})
+    subprocess.run([os.environ["HELM"], "rollback", "new", *options], check=True)
+    assert api.call("GET", record)["data"] == {"initialized": "true"}
+    for release, previous in ("old", PREVIOUS_FORMAT), ("recent", PREVIOUS_RELEASE):
+        assert not requires_journal(release, previous_chart(tmp_path, previous), {})
+        assert requires_journal(release, CHART, {})
     subprocess.run([os.environ["HELM"], "uninstall", "new", "old", "recent", *options], check=True)
     api.call("DELETE", f"/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims")
 

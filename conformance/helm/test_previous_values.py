@@ -7,13 +7,22 @@ import pytest
 from chart import CHART, PREVIOUS_VARIANTS, VARIANTS, Object, immutable_fields, of_kind, previous_chart, render
 from previous_release import PREVIOUS_FORMAT, PREVIOUS_RELEASE, Release
 
+ADDITIONS = ("STRONGROOM_RECOVERY_SECRET_FILE", "STRONGROOM_INITIALIZED", "STRONGROOM_INSTALLATION_", "installation")
+
+
+def without_additions(entries: list[Object]) -> list[Object]:
+    return [entry for entry in entries if not entry["name"].startswith(ADDITIONS)]
+
 
 def essentials(objects: list[Object]) -> list[object]:
     names = [(found["kind"], found["metadata"]["name"]) for found in objects]
     pod = {"serviceAccountName": "default"} | of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"]
-    # Earlier programs ignore this variable.
-    for container in pod["containers"]:
-        container["env"] = [one for one in container.get("env", []) if one["name"] != "STRONGROOM_RECOVERY_SECRET_FILE"]
+    # Earlier programs ignore these variables, and the record of the installation.
+    names = [(kind, name) for kind, name in names if not name.endswith("-installed")]
+    pod["volumes"] = without_additions(pod["volumes"])
+    for container in pod.get("initContainers", []) + pod["containers"]:
+        for field in "env", "volumeMounts":
+            container[field] = without_additions(container.get(field, []))
     kinds = {"Service", "PersistentVolumeClaim", "NetworkPolicy", "PodDisruptionBudget"}
     return [names, immutable_fields(objects), pod, [found["spec"] for found in objects if found["kind"] in kinds]]
 

@@ -31,7 +31,7 @@ def pod_of(objects: list[Object]) -> Object:
 
 
 def config_of(objects: list[Object]) -> Object:
-    [settings] = of_kind(objects, "ConfigMap")
+    [settings, _] = of_kind(objects, "ConfigMap")
     return tomllib.loads(settings["data"]["strongroom.toml"])
 
 
@@ -147,6 +147,7 @@ def test_overridden_names_are_used_everywhere() -> None:
     objects = render(THREE | EXTENDED | {"fullnameOverride": "keys", "namespaceOverride": "safe"}, "a", "unused")
     assert {(found["metadata"]["namespace"], found["metadata"]["name"]) for found in objects} == {
         ("safe", "keys"),
+        ("safe", "keys-installed"),
         ("safe", "keys-pods"),
     }
     text = json.dumps(objects)
@@ -177,7 +178,7 @@ def test_three_replicas_keep_their_journal_on_a_shared_claim() -> None:
     pod, backup = pod_of(objects), config_of(objects)["backup"]
     [name] = [mount["name"] for mount in pod["containers"][0]["volumeMounts"] if mount["mountPath"] == backup["folder"]]
     assert {"name": name, "persistentVolumeClaim": {"claimName": "nfs"}} in pod["volumes"]
-    assert backup["journal"] == "preferred"
+    assert backup["journal"] == "required"
 
 
 @pytest.mark.parametrize(

@@ -369,7 +369,7 @@ def test_a_journal_that_was_turned_off_does_not_pass_for_complete(site: Site) ->
     refusal = recovery(main, "--drill", status=1)["error"]
     assert "because it was off" in refusal
     [point] = re.findall(r"--until \d+ --journal \S+", refusal)
-    assert "because it was off" in str(recovery(main, "--drill", *point.split())["doubts"])
+    assert "because it was off" in str(recovery(main, "--drill", *point.split(), status=1)["doubts"])
     earlier = str(min(site.target.glob("*.backup")))
     assert "because it was off" in str(recovery(site.single("b"), earlier, "--keep", "journal")["doubts"])
 
@@ -459,7 +459,7 @@ def test_a_bad_record_leaves_no_default_until_the_server_has_replaced_it(site: S
     [record] = site.target.glob("live-*/*")
     record.write_bytes(record.read_bytes()[:-1])
     assert "is damaged" in recovery(main, "--drill", status=1)["error"]
-    assert recovery(main, "--drill", "--journal", site.files()[-1].parent.name)["may_lack_keys"]
+    assert recovery(main, "--drill", "--journal", site.files()[-1].parent.name, status=1)["may_lack_keys"]
     record.unlink()
     assert "is missing" in recovery(main, "--drill", status=1)["error"]
     main.start()

@@ -1,32 +1,62 @@
-"""A recovery and a drill end with each reason why keys or revocations may be missing."""
+"""A check of the backups fails if keys or revocations may be missing, and a recovery ends with each reason."""
 
 import shutil
-import subprocess
 
 import pytest
 from journal_site import Site, new_key, recovery, wait_for_copy
 from moved_clock import MovedClock
 from nodes import Node
+from standbys import create_standby
 
 
 def assert_doubted(node: Node, doubt: str, *options: str) -> None:
-    assert recovery(node, "--drill", *options)["may_lack_keys"]
-    drill = [node.program, "recover", "--drill", *options, "--secret-file=../secret", "--config=server.toml"]
-    *_, heading, last = subprocess.check_output(
-        drill, cwd=node.folder, stderr=subprocess.STDOUT, text=True
-    ).splitlines()
-    assert "keys may be missing" in heading and doubt in last
+    drill = recovery(node, "--drill", *options, status=1)
+    assert drill["may_lack_keys"] and not drill["intact"]
+    for command in ["recover", "--drill", "--secret-file=../secret"], ["backup", "verify"]:
+        assert doubt in node.command(*command, *options, status=1).partition("keys may be missing:")[2]
 
 
-def test_a_journal_that_ended_long_ago_is_a_doubt(site: Site) -> None:
+def assert_noted(node: Node, doubt: str, *options: str) -> None:
+    for command in ["recover", "--drill", "--secret-file=../secret"], ["backup", "verify"]:
+        printed = node.command(*command, *options)
+        assert doubt in printed and "keys may be missing" not in printed
+
+
+def test_age_fails_a_check_only_of_the_live_target(site: Site) -> None:
     site.begin(site.single("a")).stop()
     copy, late = str(shutil.copytree(site.target, site.folder / "copy")), site.single("b")
     assert not recovery(late, "--drill", copy)["may_lack_keys"]
     clock = MovedClock(late.folder)
     late.program = clock.program
     clock.set_ahead(90 * 86400)
-    assert_doubted(late, "ended 90 days ago", copy)
+    assert_noted(late, "ended 90 days ago", copy)
+    assert_doubted(late, "ended 90 days ago")
+    assert_doubted(late, "ended 90 days ago", str(site.target))
     assert "ended 90 days ago" in str(recovery(late)["doubts"])
+
+
+def test_the_dry_run_of_a_promotion_fails_if_the_journal_has_stopped(site: Site) -> None:
+    site.begin(site.single("a")).stop()
+    standby = site.single("b")
+    clock = MovedClock(standby.folder)
+    standby.program = clock.program
+    create_standby(standby).command("promote", "--dry-run")
+    clock.set_ahead(600)
+    assert "keys may be missing" in standby.command("promote", "--dry-run", status=1)
+    assert "The server is promoted" in standby.command("promote", "--yes")
+
+
+def test_a_target_without_a_journal_passes_only_if_that_is_accepted_and_its_backup_is_not_overdue(site: Site) -> None:
+    (node := site.begin(site.single("a", journal="off"))).stop()
+    assert_noted(node, "only a backup was read")
+    clock = MovedClock(node.folder)
+    node.program = clock.program
+    clock.set_ahead(2 * 86400)
+    assert_doubted(node, "older than its schedule allows")
+    clock.set_ahead(0)
+    del node.settings["health"]
+    node.configure()
+    assert_doubted(node, "only a backup was read")
 
 
 @pytest.mark.parametrize("change", ["key", "revocation"])

@@ -46,8 +46,9 @@ def test_a_kill_at_the_start_of_a_history_needs_no_choice(
     assert is_killed.wait(SECONDS_MAX)
     destroy(successor)
 
-    doubts = recovery(main, "--drill")["doubts"]
-    if start == "promote" and "/live-" not in upload:
+    is_doubtful = start == "promote" and "/live-" not in upload
+    doubts = recovery(main, "--drill", status=int(is_doubtful))["doubts"]
+    if is_doubtful:
         assert "a standby was promoted" in str(doubts)
     else:
         assert not doubts

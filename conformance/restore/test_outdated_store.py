@@ -289,4 +289,4 @@ def test_a_revocation_on_hold_is_reported_and_doubted(site: Site) -> None:
     main.reports("journal_failing", "1 revocation")
     main.stop()
     main.start()
-    assert "on hold" in str(recovery(main, "--drill")["doubts"])
+    assert "on hold" in str(recovery(main, "--drill", status=1)["doubts"])

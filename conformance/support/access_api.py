@@ -63,9 +63,6 @@ class AccessApi:
     def describe_cluster_status(self) -> list[dict[str, Any]]:
         return list(self._call("DescribeClusterStatus", {})["Nodes"])
 
-    def backup_plan(self) -> str:
-        return str(self._call("DescribeHealth", {})["Backups"])
-
     def _call(self, operation: str, request: dict[str, object]) -> dict[str, Any]:
         headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"Strongroom.{operation}"}
         body = json.dumps(request).encode()

@@ -18,10 +18,15 @@ IMAGE = "registry.example.com/strongroom"
 CA = (ROOT / "conformance/support/attestation-root.pem").read_text()
 KEYS = (ROOT / "conformance/support/oidc-keys.json").read_text()
 
-THREE: Object = {"replicas": 3, "etcd": {"endpoints": ["a.example.com:2379", "10.0.0.2:2379", "[fd00::3]:2379"]}}
+BUCKET: Object = {"name": "backups", "prefix": "kms", "endpoint": "https://s3.example.com", "ca": CA}
+THREE: Object = {
+    "replicas": 3,
+    "etcd": {"endpoints": ["a.example.com:2379", "10.0.0.2:2379", "[fd00::3]:2379"]},
+    "backup": {"bucket": BUCKET},
+}
 REMOTE: Object = {
     "unseal": {"kms": {"key": "alias/strongroom", "endpoint": "https://kms.example.com", "ca": CA}},
-    "backup": {"bucket": {"name": "backups", "prefix": "kms", "endpoint": "https://s3.example.com", "ca": CA}},
+    "backup": {"bucket": BUCKET},
     "s3": {"enabled": True, "domains": ["s3.example.com"], "store": {"url": "https://store.example.com", "ca": CA}},
 }
 TUNED: Object = {

@@ -132,6 +132,15 @@ class NewServer(contextlib.ExitStack):
         return str(self.client("sts", **changes).get_caller_identity()["Arn"])
 
 
+@contextlib.contextmanager
+def other_disk() -> Iterator[pathlib.Path]:
+    """An empty folder on another device than the folders of tests."""
+    if os.stat("/dev/shm").st_dev == os.stat(tempfile.gettempdir()).st_dev:
+        pytest.skip("the temporary folder is on the device of /dev/shm")
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        yield pathlib.Path(folder)
+
+
 def exports(text: str) -> dict[str, str]:
     lines = (shlex.split(line)[1] for line in text.splitlines() if line.startswith("export "))
     return dict(line.split("=", 1) for line in lines)

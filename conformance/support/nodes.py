@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -30,6 +31,8 @@ REGION = "us-east-1"
 NO_RETRIES = Config(retries={"total_max_attempts": 1}, connect_timeout=5, read_timeout=30)
 STANDARD_RETRIES = Config(retries={"mode": "standard"})
 ALLOW_ALL = json.dumps({"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}})
+# Most servers of tests have no backups, or have them beside their data.
+ACCEPTED_CONDITIONS = ["no_backups", "no_journal", "backup_shares_disk"]
 
 _SESSION = botocore.session.get_session()
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -58,6 +61,7 @@ class Node(Operator):
 
     def __init__(self, nodes: "Nodes", name: str) -> None:
         (nodes.folder / name).mkdir()
+        self._program = os.environ["STRONGROOM"]
         super().__init__(nodes.folder / name)
         self.nodes = nodes
         self.name = name
@@ -71,6 +75,7 @@ class Node(Operator):
             "seal": {"file": "../secret"},
             "metrics": {"listen": f"127.0.0.1:{self.metrics_port}"},
             "hsm": {"sockets": "data/hsm", "listen": f"127.0.0.1:{self.hsm_port}"},
+            "health": {"accept": ACCEPTED_CONDITIONS},
             "cluster": {"name": name, "listen": f"127.0.0.1:{self.link_port}", "zone": name},
             "cluster.etcd": {},
         }
@@ -84,9 +89,21 @@ class Node(Operator):
             self._add_relays()
         self.configure()
 
+    @property
+    def program(self) -> str:
+        return self._program
+
+    @program.setter
+    def program(self, program: str) -> None:
+        was_earlier, self._program = self._is_earlier_release(), program
+        if was_earlier != self._is_earlier_release():
+            self.configure()
+
     def configure(self) -> None:
         lines = []
         for table, values in self.settings.items():
+            if table == "health" and self._is_earlier_release():
+                continue
             lines += [f"[{table}]"] if table and values else []
             lines += [f"{key} = {json.dumps(value)}" for key, value in values.items()]
         (self.folder / "server.toml").write_text("\n".join([*lines, self.nodes.more_configuration]))
@@ -175,6 +192,10 @@ class Node(Operator):
     def log(self) -> str:
         path = self.folder / "server.log"
         return path.read_text() if path.exists() else ""
+
+    def _is_earlier_release(self) -> bool:
+        """Those refuse the table `[health]`."""
+        return self._program in (os.environ.get("STRONGROOM_OLD"), os.environ.get("STRONGROOM_OLD_FORMAT"))
 
     def _add_relays(self) -> None:
         self.etcd_relays = [self.nodes.enter_context(Relay(port)) for port in self.nodes.etcd.ports]

@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterator
 import alarms
 import importing
 import pytest
-from access_api import AccessApi
 from alarms import Json, Webhook, topic
 from aws_cli import AWS
 from cluster import ZONES, Cluster
@@ -618,10 +617,3 @@ def test_the_guides_configuration_sends_a_test_message(server: Node, webhook: We
     webhook.status = 404
     printed = server.command("webhook", "test", "operators", status=1)
     assert "HTTP status 404" in printed and "1 of 1" in printed and "secret-path" not in printed
-
-
-def test_a_server_without_backups_says_so_but_passes_the_check(server: Node) -> None:
-    server.start()
-    assert "NONE SCHEDULED" in server.command("status")
-    assert server.status()["lacks_backups"] and "backup" not in json.dumps(server.status()["conditions"])
-    assert AccessApi(server.endpoint, server.nodes.root).backup_plan() == "none"

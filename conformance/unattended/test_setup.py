@@ -5,6 +5,7 @@ import fcntl
 import json
 import os
 import re
+import shutil
 import socket
 import ssl
 import stat
@@ -26,8 +27,10 @@ from new_server import (
     converse,
     exports,
     interrupted_setups,
+    other_disk,
     shares_in,
 )
+from pages import ROOT
 from subscriptions import wait_for
 from swtpm import Swtpm
 from watched import MACHINE_CONDITIONS
@@ -64,7 +67,12 @@ def fetch(url: str, context: ssl.SSLContext | None = None) -> str:
         return str(response.read().decode())
 
 
-def test_four_options_give_a_healthy_server_with_an_administrator(server: NewServer) -> None:
+def conditions(server: NewServer) -> set[str]:
+    found = json.loads(server.operate("status", "--json"))["conditions"]
+    return {finding["name"] for finding in found} - MACHINE_CONDITIONS
+
+
+def test_four_options_give_a_server_with_an_administrator(server: NewServer) -> None:
     # Only these: the console and metrics find their own ports.
     listen = f"127.0.0.1:{server.ports[1]}"
     printed = server.run(server.program, "setup", "--folder", "kms", "--name", "localhost", "--listen", listen, *SECRET)
@@ -98,8 +106,8 @@ def test_four_options_give_a_healthy_server_with_an_administrator(server: NewSer
     assert "strongroom_health_condition" in fetch(urls["Metrics"])
     eventually(lambda: any(server.folder.glob("backups/*.backup")))
     eventually(lambda: any(server.folder.glob("backups/journal-*/*.journal")))
-    conditions = json.loads(server.operate("status", "--json"))["conditions"]
-    assert {finding["name"] for finding in conditions} <= MACHINE_CONDITIONS
+    assert "same disk as the data" in printed
+    eventually(lambda: conditions(server) == {"backup_shares_disk"})
 
     # A second account starts the same way.
     second = server.operate("account", "create", "--id", "111122223333", "--administrator", "ops@example.com")
@@ -107,6 +115,47 @@ def test_four_options_give_a_healthy_server_with_an_administrator(server: NewSer
     server.client("iam", **exports(second)).create_user(UserName="another")
     invalid = server.attempt(server.program, "account", "create", "--administrator", "a/b")
     assert "a user name has 1 to 64" in invalid.stderr
+
+
+def test_setup_asks_for_another_disk_and_its_server_notices_a_reverted_data_disk(server: NewServer) -> None:
+    with other_disk() as disk:
+        answers = {"no other": ["beside", str(disk)], "Shares to split": ["2"]}
+        printed = converse(server.command(), answers, cwd=server.home)
+        assert printed.count("is on the same disk as the data") == 2 and "backup_shares_disk" not in printed
+        settings = tomllib.loads(server.config.read_text())["backup"]
+        packaged = tomllib.loads((ROOT / "packaging/strongroom.toml").read_text())["backup"]
+        assert settings == packaged | {"folder": str(disk)} and settings["journal"] == "required"
+
+        process, shares = server.start(), shares_in(printed)
+        server.unseal(shares)
+        key = server.client("kms").create_key()["KeyMetadata"]["KeyId"]
+        eventually(lambda: "restorable up to" in server.operate("status"))
+        assert not conditions(server)
+        process.terminate()
+        assert process.wait() == 0
+        snapshot = shutil.copytree(server.data, server.home / "snapshot", ignore=shutil.ignore_patterns("*.sock"))
+
+        process = server.start()
+        server.unseal(shares)
+        server.client("kms").disable_key(KeyId=key)
+        process.terminate()
+        assert process.wait() == 0
+        shutil.rmtree(server.data)
+        snapshot.rename(server.data)
+
+        process = server.start()
+        server.unseal(shares)
+        eventually(lambda: "restore_hold" in conditions(server))
+        assert server.client("kms").describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "Disabled"
+        process.kill()
+        process.wait()
+
+
+def test_a_packaged_configuration_without_backups_is_replaced_too(server: NewServer) -> None:
+    server.install_package()
+    server.config.write_text(re.sub(r"(?s)\n\[backup]\n.*?\n\n", "\n", server.config.read_text()))
+    assert "backup" not in tomllib.loads(server.config.read_text())
+    assert "The packaged file is now" in server.setup(*SHARES)
 
 
 @pytest.mark.long

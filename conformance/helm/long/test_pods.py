@@ -36,6 +36,8 @@ ROLE = "arn:aws:iam::111122223333:role/orders"
 CLIENT = ". ./admin.env"
 RECOVER = "strongroom recover"
 RESUME = "strongroom resume"
+SHARED_CLAIM = "shared-backups"
+SHARED_TARGET = f" --set backup.sharedClaim={SHARED_CLAIM}"
 RIGHT_SECRET = "delete secret strongroom-unseal"
 WRONG_SECRET = """kubectl patch secret strongroom-unseal --patch '{"stringData": {"passphrase": "another one"}}'"""
 
@@ -112,6 +114,10 @@ def install(site: Site, values: Object | None = None, replicas: int = 1) -> None
     if replicas > 1:
         site.start_etcd()
         commands = block(GUIDE, "strongroom-join")
+        if "backup" in (values or {}):
+            commands = commands.replace(SHARED_TARGET, "")
+        else:
+            site.workloads.create_shared_claim(SHARED_CLAIM)
     site.run(commands.replace("configure --wait", "configure --wait --values values.json"))
     site.follow("account create")
 
@@ -123,8 +129,9 @@ def encrypt(site: Site, plaintext: bytes) -> bytes:
 
 
 def conditions(site: Site) -> str:
-    """The server's conditions as JSON."""
-    return json.dumps(json.loads(site.strongroom("status --json"))["conditions"])
+    """The server's conditions as JSON, apart from the one disk that all volumes here share."""
+    found = json.loads(site.strongroom("status --json"))["conditions"]
+    return json.dumps([one for one in found if one["name"] != "backup_shares_disk"])
 
 
 def survive_faults(site: Site) -> None:
@@ -179,7 +186,10 @@ def test_three_pods_upgrade_roll_back_and_finalize(site: Site, tmp_path: Path, r
     site.start_etcd()
     chart = previous_chart(tmp_path, release)
     command = f"helm install strongroom {chart} --set image.repository={IMAGE},image.tag={release}"
-    site.run(block(GUIDE, "strongroom-join").replace("configure", command))
+    # Not every earlier chart has a shared claim.
+    (site.folder / "values.json").write_text(json.dumps({"backup": install_remote(site)["backup"]}))
+    commands = block(GUIDE, "strongroom-join").replace(SHARED_TARGET, " --values values.json")
+    site.run(commands.replace("configure", command))
     site.create_administrator()
     site.shell.environment["TAG"] = site.image.tag
     with writing(site, []):
@@ -504,6 +514,17 @@ def test_one_server_recovers_every_key_after_losing_its_volume(site: Site) -> No
     site.check_clean()
 
 
+def test_no_empty_server_starts_after_both_volumes_are_lost(site: Site) -> None:
+    install(site)
+    lose_volumes(site, "data", "backups")
+    check_refusal(site, "this installation has had a server")
+
+    site.run("helm uninstall strongroom --wait")
+    eventually(lambda: not site.workloads.pods())
+    site.run("configure --wait")
+    assert site.workloads.logs().count("was initialized") == 2
+
+
 def test_one_server_waits_for_an_unreachable_target(site: Site) -> None:
     install(site, {"backup": install_remote(site)["backup"]})
     wait_for_backup(site)
@@ -534,7 +555,7 @@ def test_one_server_recovers_once_its_secret_is_corrected(site: Site) -> None:
 
 
 def test_one_server_without_a_journal_is_recovered_only_by_hand(site: Site) -> None:
-    install(site, {"backup": {"journal": "off"}})
+    install(site, {"backup": {"journal": "off"}, "health": {"accept": ["no_journal"]}})
     wait_for_backup(site)
     lose_volumes(site, "data")
     check_refusal(site, "has the backups of a server")
@@ -546,8 +567,7 @@ def test_one_server_without_a_journal_is_recovered_only_by_hand(site: Site) -> N
 
 
 def test_three_pods_recover_every_key_after_losing_their_volumes_and_etcd(site: Site) -> None:
-    site.workloads.create_shared_claim("shared")
-    install(site, {"backup": {"sharedClaim": "shared"}}, replicas=3)
+    install(site, replicas=3)
     wait_for_backup(site)
     nodes = " ".join(site.cluster.nodes)
     with writing(site, []):
@@ -603,6 +623,8 @@ def test_a_backup_is_restored_and_moves_to_three_nodes(tmp_path: Path, cluster: 
 
         site.start_etcd()
         site.run(block(GUIDE, "strongroom-join").partition("configure")[0])
+        site.workloads.create_shared_claim(SHARED_CLAIM)
+        site.run(f"configure --wait{SHARED_TARGET}")
         site.follow("strongroom move")
         eventually(lambda: len(site.pods()) == 3)
         for pod in site.pods():

@@ -89,7 +89,6 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     DescribeHealthResponse {
         conditions: HealthConditionList = "Conditions", required;
-        backups: Text = "Backups";
     }
 }
 

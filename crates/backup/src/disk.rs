@@ -53,7 +53,7 @@ impl Disk {
 }
 
 /// Returns whether both folders are on one file system, or on partitions or volumes of one disk.
-pub(crate) fn is_shared(one: &Path, other: &Path) -> bool {
+pub fn is_shared(one: &Path, other: &Path) -> bool {
     let (Ok(one), Ok(other)) = (one.metadata(), other.metadata()) else {
         return false;
     };

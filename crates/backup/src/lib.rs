@@ -21,6 +21,7 @@ pub mod serving;
 pub mod takeover;
 mod writer;
 
+pub use disk::is_shared as shares_disk;
 pub use local_store::LOCAL_FOLDER;
 pub use making::{Backup, Beside, LogChoice, NotMade, read_domain};
 pub use omitted_log::OmittedLog;

@@ -16,7 +16,7 @@ use strongroom_core::storage::following::{Following, ServingOptions};
 use strongroom_core::storage::journal::Journal;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::{domain, runner};
-use strongroom_health::Finding;
+use strongroom_health::{Condition, Finding};
 use strongroom_hsm_api::command::GetStoreKeys;
 use strongroom_store::{Engine, SealedStore, StoreError};
 
@@ -145,6 +145,7 @@ impl Backups {
     /// Returns the health conditions of backups and the journal.
     pub fn health(&self) -> Vec<Finding> {
         let mut findings = self.schedule_health();
+        findings.extend(self.configuration_health());
         findings.extend(self.journal_health());
         findings.extend(self.branch_health());
         findings.extend(self.fork_health());
@@ -162,6 +163,47 @@ impl Backups {
                 .chain(&report.read_back.finding)
                 .cloned(),
         );
+        findings
+    }
+
+    /// Returns the dangers to the keys that only another configuration ends.
+    fn configuration_health(&self) -> Vec<Finding> {
+        // The keys of a development server are disposable.
+        if self.site.machine.is_none() {
+            return Vec::new();
+        }
+        let found = |condition: Condition, cause: &str, remedy: &str| {
+            let name = condition.name();
+            let next_step = format!("{remedy}, or add \"{name}\" to [health] accept; then restart");
+            condition.found(cause, next_step)
+        };
+        let Some(schedule) = &self.schedule else {
+            return vec![found(
+                Condition::NoBackups,
+                "no backups are scheduled, so keys without a manual backup are lost with the store",
+                "add a [backup] table to the configuration",
+            )];
+        };
+        let (target, mut findings) = (&schedule.target, Vec::new());
+        if self.journal.is_none() {
+            findings.push(found(
+                Condition::NoJournal,
+                "the journal is off, so a recovery lacks all keys and revocations since the last backup",
+                "remove `journal` from [backup], with a target that can hold one",
+            ));
+        }
+        let shares_disk = self.report().shares_disk;
+        // The keys of a standby are also on the main server's disk.
+        if shares_disk && !self.is_standby() {
+            findings.push(found(
+                Condition::BackupSharesDisk,
+                &format!(
+                    "{target} is on the data folder's disk, so every key is lost with that disk, \
+                     and a reverted snapshot goes unnoticed"
+                ),
+                "give [backup] a folder on another disk or a bucket",
+            ));
+        }
         findings
     }
 

@@ -2,14 +2,16 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
+use serde::de::Unexpected;
 use serde::{Deserialize, Deserializer};
 use strongroom_base::FileFault;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::mounts::MountGuard;
 use strongroom_core::key_process::Program;
-use strongroom_health::EXPIRY_NOTICE;
+use strongroom_health::{Condition, EXPIRY_NOTICE};
 use strongroom_server::development::faults;
 use strongroom_server::http::VaultLogins;
 use strongroom_server::http::cors::Origin;
@@ -75,6 +77,9 @@ pub(crate) struct Config {
     pub(crate) delivery: Option<Configured>,
     /// The backups that the server makes by itself; none without it.
     pub(crate) backup: Option<backup_schedule::Configured>,
+    /// The health conditions that the operator accepts.
+    #[serde(default)]
+    pub(crate) health: Health,
     /// Whether the server answers calls while it is a standby.
     pub(crate) standby: Option<crate::serving_standby::Configured>,
     /// How often accounts may call, and how much they may have; without it only IAM has quotas, AWS's own.
@@ -177,6 +182,40 @@ pub(crate) struct Metrics {
     /// Where to listen. Nobody authenticates there.
     #[serde(deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
+}
+
+/// The risks that the operator accepts.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Health {
+    /// The conditions that only `strongroom status` shows, and that fail no check.
+    #[serde(default, deserialize_with = "acceptable_conditions")]
+    accept: Vec<Condition>,
+}
+
+impl Health {
+    pub(crate) fn accepts(&self, condition: Condition) -> bool {
+        self.accept.contains(&condition)
+    }
+
+    pub(crate) fn accepted(&self) -> Arc<[Condition]> {
+        self.accept.as_slice().into()
+    }
+}
+
+fn acceptable_conditions<'de, D: Deserializer<'de>>(field: D) -> Result<Vec<Condition>, D::Error> {
+    let acceptable = || Condition::ACCEPTABLE.iter().copied();
+    let names = Vec::<String>::deserialize(field)?;
+    let conditions = names.iter().map(|name| {
+        let name = strongroom_base::input::trim(name);
+        let found = acceptable().find(|condition| condition.name() == name);
+        found.ok_or_else(|| {
+            let all = Vec::from_iter(acceptable().map(Condition::name)).join(", ");
+            let expected = format!("a condition that can be accepted: {all}");
+            serde::de::Error::invalid_value(Unexpected::Str(name), &expected.as_str())
+        })
+    });
+    conditions.collect()
 }
 
 /// The listener for clients of Vault's API.

@@ -66,6 +66,16 @@ impl Exchange<'_> {
         content_type: &'static str,
         limit: Duration,
     ) -> Result<Response<Bytes>, ExchangeError> {
+        self.send_with(Method::POST, content_type, limit).await
+    }
+
+    /// As [`Self::send_as`], with another `method` for the body.
+    pub async fn send_with(
+        self,
+        method: Method,
+        content_type: &'static str,
+        limit: Duration,
+    ) -> Result<Response<Bytes>, ExchangeError> {
         let origin =
             secure_origin(self.url).map_err(|reason| invalid(format!("the URL {reason}")))?;
         let origin: Uri = origin.parse().map_err(invalid)?;
@@ -74,9 +84,7 @@ impl Exchange<'_> {
             .header(HOST, endpoint.authority())
             .header(USER_AGENT, "Strongroom");
         if self.form.is_some() {
-            request = request
-                .method(Method::POST)
-                .header(CONTENT_TYPE, content_type);
+            request = request.method(method).header(CONTENT_TYPE, content_type);
         }
         if let Some(authorization) = &self.authorization {
             let mut value = HeaderValue::from_str(authorization.expose()).map_err(invalid)?;

@@ -682,7 +682,7 @@ interface Responses {
   "strongroom:AllowAccess": AccessChange;
   "strongroom:CheckPolicy": { Warnings: string[] };
   "strongroom:DescribeClusterStatus": { Nodes: ClusterNode[] };
-  "strongroom:DescribeHealth": { Conditions: HealthCondition[]; Backups?: "scheduled" | "none" | "development" };
+  "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
   "strongroom:DescribeOwnAccess": OwnAccess;
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };

@@ -9,7 +9,7 @@ use strongroom_attestation::TrustRoots;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, UnixMillis};
 use strongroom_client::Endpoint;
-use strongroom_health::Board;
+use strongroom_health::{Board, Condition};
 use strongroom_store::{SealedStore, StoreError};
 
 use crate::audit::data_event::DataEvent;
@@ -106,6 +106,8 @@ pub struct Settings {
     pub enforces_fips_mode: bool,
     /// The backup journal, if one is configured.
     pub journal: Option<Arc<Journal>>,
+    /// The health conditions that the operator has accepted.
+    pub accepted_conditions: Arc<[Condition]>,
     /// Present if the server answers calls while it is a standby.
     pub serving_standby: Option<ServingOptions>,
     /// Absent on a development server, whose data folder may be copied freely.
@@ -143,6 +145,7 @@ impl Settings {
             tokens: Arc::default(),
             enforces_fips_mode: false,
             journal: None,
+            accepted_conditions: Arc::default(),
             serving_standby: None,
             machine: None,
             development: None,

@@ -112,6 +112,9 @@ conditions! {
     AuditPruningStalled "audit_pruning_stalled" Warning "The audit log exceeds its retention.";
 
     // Backups.
+    NoBackups "no_backups" Warning "No backups are scheduled, so all keys are lost with the data folder.";
+    NoJournal "no_journal" Warning "The backups have no journal, so a recovery lacks the newest keys and revocations.";
+    BackupSharesDisk "backup_shares_disk" Warning "The backups are on the data folder's disk, so all keys are lost with that disk.";
     RestoreHold "restore_hold" Warning "A restored server makes no backups, deliveries, rotations or deletions until it is resumed.";
     BackupFailed "backup_failed" Warning "The last scheduled backup failed.";
     BackupOverdue "backup_overdue" Warning "The newest backup is older than its schedule allows.";

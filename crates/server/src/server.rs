@@ -82,7 +82,7 @@ use crate::server::retention::RetentionState;
 use crate::server::seal_hold::SealHold;
 use crate::server::tamper::{Tamper, TamperOptions};
 use crate::server::unsealing::ByItself;
-use crate::services::{BackupPlan, CATALOG};
+use crate::services::CATALOG;
 
 pub use local_store::plan_move_of_samples;
 pub use unsealing::{Fetching, Secrets, Unsealing};
@@ -276,8 +276,6 @@ pub struct Server {
     pub standby_hsms: Standby,
     /// Scheduled backups, the journal and the standby.
     pub backups: Arc<Backups>,
-    /// The backups that the configuration asks for.
-    pub backup_plan: BackupPlan,
     runs_jobs: bool,
     role: standby::Role,
     pub(crate) workers: Workers,
@@ -387,11 +385,6 @@ impl Server {
             .filter(|_| role.is_standby());
         let server = Arc::new_cyclic(|itself: &Weak<Self>| Self {
             itself: itself.clone(),
-            backup_plan: match (&parts.backups, &parts.settings.development) {
-                (Some(_), _) => BackupPlan::Scheduled,
-                (None, None) => BackupPlan::Missing,
-                (None, Some(_)) => BackupPlan::Development,
-            },
             backups: Arc::new(Backups::new(
                 Site {
                     catalog: &CATALOG,

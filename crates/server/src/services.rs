@@ -11,7 +11,7 @@ pub mod reference;
 mod tagging;
 
 pub use strongroom_service_strongroom::explain;
-pub use strongroom_service_strongroom::{BackupPlan, HealthSource, StatusSource};
+pub use strongroom_service_strongroom::{HealthSource, StatusSource};
 
 /// Every service, in the order of the reference.
 static SERVICES: &[&Definition] = &[

@@ -24,7 +24,8 @@ image:
 # 1 for a single server, or 3 for nodes that share a store in etcd. A change needs `maintenance`.
 replicas: 1
 
-# Whether empty volumes start a new store. They do only if the backup target is empty too. With either
+# Whether the first start of an installation creates a new store, if the volumes and the backup target
+# are empty. The pod records that in the ConfigMap NAME-installed, which a Role lets it patch. With either
 # value, a single server recovers from a journal in its target; with `unseal.kms`, only with `true`.
 initialize: true
 
@@ -87,14 +88,13 @@ storage:
 backup:
   interval: 1d
   keep: 7
-  # The journal copies each change to the backup target. While the target is unusable, "preferred"
-  # goes on with a critical condition, and "required" refuses new keys and secret values.
-  # Empty means "preferred", but "off" in the upgrade of an installation without a journal, and for
-  # three replicas without `bucket` or `sharedClaim`. A bucket must honor If-None-Match.
-  journal: ""
+  # The journal copies each change to the backup target. While the target is unusable, new keys and
+  # secret values are refused. Set "off" only for a bucket that does not honor If-None-Match.
+  journal: required
   # Three replicas need one target: `bucket`, or this existing claim with the mode ReadWriteMany.
   sharedClaim: ""
-  # Each pod's second volume, at /backups. With another target, it serves only for manual backups.
+  # Each pod's second volume, at /backups. Choose a class on other disks than the data's.
+  # With another target, it serves only for manual backups.
   storage:
     size: 10Gi
     className: ""
@@ -109,6 +109,10 @@ backup:
     # A Secret with the keys `access-key-id` and `secret-access-key`.
     secretName: strongroom-backup
     ca: ""
+
+health:
+  # The conditions whose risk you accept: backup_shares_disk and no_journal.
+  accept: []
 
 # For the outgoing HTTPS connections of the server and the gateway, which ignore HTTPS_PROXY.
 proxy:
@@ -235,7 +239,7 @@ serviceAccount:
   name: ""
   labels: {}
   annotations: {}
-  # The server does not call the Kubernetes API, so only `extraContainers` could need a token.
+  # The chart's containers mount their own tokens, so only `extraContainers` could need this.
   automount: false
 
 # Closes the link and join ports of three replicas to other pods, and opens the remaining ports to

@@ -70,9 +70,9 @@ pub struct StatusAnswer {
     /// Scheduled backups; absent without a schedule, and while sealed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
-    /// Whether a production server has no backup schedule.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub lacks_backups: bool,
+    /// The conditions that hold, but that the configuration accepts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted_conditions: Vec<ListedFinding>,
     /// The backup journal; absent without one, and while sealed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal: Option<JournalStatus>,

@@ -28,7 +28,7 @@ const PAUSE_MAX: Duration = Duration::from_hours(6);
 const BYTES_PER_SECOND: u64 = 100_000;
 /// How often a longer pause is interrupted to look for missing files.
 const LISTING_INTERVAL: Duration = Duration::from_mins(5);
-/// How often a folder is searched for the last backup.
+/// How often a folder is searched for the last backup, and its disk is identified.
 const FOLDER_INTERVAL: Duration = Duration::from_secs(5);
 /// Leaves the reading thread about 3 % of a busy processor.
 const NICENESS: i32 = 15;
@@ -90,7 +90,8 @@ enum Occasion {
 /// Checks on a schedule that the target restores.
 pub struct Checker {
     backups: Arc<Backups>,
-    is_new: bool,
+    /// When the target's disk was last identified.
+    located: Option<Moment>,
     /// Whether the target has failed, or lacked a file, since the last pass.
     has_doubt: bool,
     last: Option<Pass>,
@@ -105,7 +106,7 @@ impl Backups {
         self.schedule.as_ref()?;
         Some(Checker {
             backups: Arc::clone(self),
-            is_new: true,
+            located: None,
             has_doubt: false,
             last: None,
             backoff: Backoff::default(),
@@ -156,7 +157,13 @@ impl Backups {
 
 impl Worker for Checker {
     async fn round(&mut self) -> Next {
-        if std::mem::take(&mut self.is_new) {
+        // A disk can be mounted late, also on a node that never reads the target back.
+        let clock = &*self.backups.site.env.clock;
+        if self
+            .located
+            .is_none_or(|time| time.age(clock) >= FOLDER_INTERVAL)
+        {
+            self.located = Some(Moment::now(clock));
             self.backups.locate_target().await;
         }
         self.search_last_backup().await;

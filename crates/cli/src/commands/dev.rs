@@ -248,6 +248,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             tokens,
             enforces_fips_mode: false,
             journal: None,
+            accepted_conditions: Arc::default(),
             machine: None,
             development: Some(Arc::new(development)),
         },

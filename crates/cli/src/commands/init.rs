@@ -1,6 +1,7 @@
 //! `strongroom init`: makes a data folder with a domain, sealed by a passphrase or by shares, and a
 //! first account.
 
+mod installation;
 mod unattended;
 
 use std::fmt::Write;
@@ -67,7 +68,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if let (true, Some(file)) = (arguments.unattended, &arguments.passphrase_file) {
         ownership::refuse_root(&config.data, &ownership::SERVER)?;
         if recover::unattended::run(&arguments.config, &config, file)? {
-            return Ok(());
+            return server::block_on(async {
+                installation::record_or_warn().await;
+                Ok(())
+            });
         }
         return unattended::run(&config, file, arguments.store.as_ref(), account);
     }

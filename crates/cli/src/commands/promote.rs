@@ -24,7 +24,7 @@ const CONFIRMATION: Confirmation = Confirmation {
 pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
-    /// Only show how far the standby is, and check that it can write to the backup target
+    /// Only check that the standby is current, and that it can write to the backup target
     #[arg(long, conflicts_with_all = ["yes", "force"])]
     dry_run: bool,
     /// Promote without asking
@@ -50,6 +50,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             .into());
         }
         if arguments.dry_run {
+            if restore::doubt_if_old(Duration::from_secs(lag.seconds)).is_some() {
+                return Err(
+                    "keys may be missing, because the journal has stopped growing\n  check the main \
+                     server and its target; if it was lost at that time, promote without --dry-run"
+                        .into(),
+                );
+            }
             return Ok(writeln!(Standard, "The server remains a standby.")?);
         }
         CONFIRMATION.require()?;

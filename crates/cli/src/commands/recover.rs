@@ -8,6 +8,7 @@ mod report;
 mod source;
 mod takeover;
 pub(super) mod unattended;
+pub(super) mod verdict;
 
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
@@ -27,6 +28,7 @@ use crate::owner::Owner;
 use crate::{Failed, config, data_folder, files, ownership, server, terminal};
 use process::Process;
 use source::Source;
+use verdict::Verdict;
 
 /// Names the file with the secret with which `serve` calls [`unattended::run`]. Unlike an option, a variable
 /// does not stop the image of an earlier version.
@@ -50,7 +52,8 @@ pub(crate) struct Arguments {
     source: Option<PathBuf>,
     #[command(flatten)]
     point: JournalPoint,
-    /// Only rehearse: restore into a temporary folder, decrypt the keys and secrets, and remove it
+    /// Only rehearse: restore into a temporary folder and decrypt the keys and secrets; fail if
+    /// keys may be missing
     #[arg(long)]
     drill: bool,
     /// Read the passphrase or shares from this file (- for standard input) instead of prompting
@@ -98,18 +101,16 @@ fn recover(out: &mut Findings, arguments: &Arguments) -> Result<(), Failed> {
         return Err("a recovery cannot read its backup from standard input\n  name a file".into());
     }
     if arguments.drill {
-        let doubts = drill(
+        let verdict = drill(
             out,
             arguments.find_source()?,
             secret_file,
             arguments.accept_risk,
         )?;
         report::list_omissions(out, server)?;
-        return Ok(report::conclude(
-            out,
-            &doubts,
-            "The drill succeeded, and its temporary folder is removed.",
-        )?);
+        verdict.show_limits(out)?;
+        verdict.check(out)?;
+        return Ok(out.pass("The drill succeeded, and its temporary folder is removed.")?);
     }
     let path = server
         .config()
@@ -168,18 +169,18 @@ pub(super) fn drill_end(
     .map(drop)
 }
 
-/// No server starts, so no job runs, and nothing but the target is contacted. Returns the doubts.
+/// No server starts, so no job runs, and nothing but the target is contacted.
 fn drill(
     out: &mut Findings,
     source: Source<'_>,
     secret_file: Option<&Path>,
     accepts_risk: bool,
-) -> Result<Vec<String>, Failed> {
+) -> Result<Verdict, Failed> {
     let scratch = Scratch::new()?;
     let draft = FolderDraft::begin(&scratch.data())?;
-    let (summary, doubts) = source.fill(out, &draft, accepts_risk)?;
+    let (summary, verdict) = source.fill(out, &draft, accepts_risk)?;
     draft.finish(summary.kind)?;
-    keys::check(out, &scratch, &summary, secret_file).map(|()| doubts)
+    keys::check(out, &scratch, &summary, secret_file).map(|()| verdict)
 }
 
 impl Arguments {
@@ -212,7 +213,12 @@ impl Arguments {
         let source = self.find_source()?;
         let (summary, doubts, draft) = owner.run(|| {
             let draft = FolderDraft::begin(data).map_err(explain)?;
-            let (summary, doubts) = source.fill(out, &draft, self.accept_risk)?;
+            let (summary, verdict) = source.fill(out, &draft, self.accept_risk)?;
+            let doubts = verdict.doubts();
+            // The operator reads them before agreeing.
+            for doubt in &doubts {
+                out.add("caution", doubt)?;
+            }
             let progress = format!("{request}\n{}", doubts.join("\n"));
             replace_file(draft.content(), PROGRESS_FILE, progress.as_bytes())?;
             Ok((summary, doubts, draft))

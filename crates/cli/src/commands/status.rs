@@ -55,6 +55,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         show(&status)?;
     }
     if let (Some(conditions), false) = (&status.conditions, arguments.json) {
+        conditions::show_accepted(&status.accepted_conditions)?;
         conditions::show(conditions)?;
     }
     match arguments.check {
@@ -185,8 +186,6 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
     }
     if let Some(schedule) = &status.backup {
         backup::show(schedule)?;
-    } else if status.lacks_backups {
-        backup::show_absence()?;
     }
     if let Some(journal) = &status.journal {
         backup::show_journal(journal, status.backup.as_ref())?;

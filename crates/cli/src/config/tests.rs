@@ -58,6 +58,8 @@ endpoint = "https://s3.example.com"
 region = "us-east-1"
 access_key_id_file = "id"
 secret_access_key_file = "secret"
+[health]
+accept = ["no_journal"]
 [quotas]
 defaults = "aws"
 requests = { CreateKey = 5 }
@@ -87,6 +89,28 @@ fn every_table_refuses_fields_that_it_does_not_know() {
             .map(|error| error.to_string());
         let is_named = |told: &String| told.contains("unknown field `strange`");
         assert!(refused.as_ref().is_some_and(is_named), "{head}{refused:?}");
+    }
+}
+
+#[test]
+fn only_the_conditions_that_an_operator_chooses_can_be_accepted() {
+    for (names, expected) in [
+        ("", Some(&[][..])),
+        ("'no_journal'", Some(&[Condition::NoJournal][..])),
+        (
+            "'no_backups', 'no_journal', 'backup_shares_disk'",
+            Some(Condition::ACCEPTABLE),
+        ),
+        ("'no_backups', 'no_backup'", None),
+        ("'journal_failing'", None),
+        ("'*'", None),
+    ] {
+        let health = toml::from_str::<Health>(&format!("accept = [{names}]")).ok();
+        assert_eq!(
+            health.map(|it| it.accepted()).as_deref(),
+            expected,
+            "{names}"
+        );
     }
 }
 

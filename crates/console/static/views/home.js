@@ -21,7 +21,7 @@ import { eventPages } from "./audit/lookup.js";
 import { authorityHref, authorityName, authorityPages } from "./authorities.js";
 import { isPendingDeletion, listAliases, shortAlias } from "./keys/key.js";
 import { alarmBadge, alarmPages, describeCondition } from "./monitoring/alarms.js";
-import { CONDITION_COLUMNS, noBackupsNotice, omissionNotice, readHealth } from "./monitoring/health.js";
+import { CONDITION_COLUMNS, omissionNotice, readHealth } from "./monitoring/health.js";
 
 /** @typedef {{ id: string, key?: Key, error?: unknown }} KeyRow */
 /** @typedef {{ ca: CertificateAuthority, found?: Responses["strongroom:ListIssuedCertificates"], error?: unknown }} AuthorityRow */
@@ -92,12 +92,9 @@ const allClear = (text) => status("success", text);
 const isRotation = ({ Name }) => Name.endsWith("_rotation_overdue");
 
 /** @param {Awaited<ReturnType<typeof readHealth>>} health */
-function otherConditions({ conditions, lacksBackups }) {
+function otherConditions({ conditions }) {
   const others = conditions.filter((condition) => !isRotation(condition));
-  return [
-    lacksBackups && noBackupsNotice(),
-    conditionList("Health conditions", others, !lacksBackups && allClear("No health conditions")),
-  ];
+  return conditionList("Health conditions", others, allClear("No health conditions"));
 }
 
 /** @param {HealthCondition[]} conditions */

@@ -37,11 +37,22 @@ impl Server {
         self.health_for(None)
     }
 
+    /// Returns the conditions that hold, but that [`Self::health`] omits as the operator's choice.
+    pub fn accepted_conditions(&self) -> Vec<Finding> {
+        let mut findings = self.backups.health();
+        findings.retain(|finding| self.is_accepted(finding));
+        findings
+    }
+
+    fn is_accepted(&self, finding: &Finding) -> bool {
+        let accepted = &self.settings.accepted_conditions;
+        accepted.contains(&finding.condition)
+    }
+
     /// Lets the operation DescribeHealth of `kms` read the conditions.
     pub(super) fn share_health(&self, kms: &Kms) {
         let server = self.itself.clone();
-        let backups = self.backup_plan;
-        let collect = move |account| Some((server.upgrade()?.health_for(Some(account)), backups));
+        let collect = move |account| Some(server.upgrade()?.health_for(Some(account)));
         kms.extensions
             .get_or_insert_with(|| HealthSource(Box::new(collect)));
     }
@@ -75,6 +86,7 @@ impl Server {
         findings.extend(self.kmip_gateways.findings(self.env.clock.now()));
         findings.extend(self.retention_health());
         findings.extend(self.backups.health());
+        findings.retain(|finding| !self.is_accepted(finding));
         findings.sort_by_key(|finding| (finding.condition.severity(), finding.condition));
         findings
     }

@@ -15,22 +15,11 @@ const RESOURCES_MAX: usize = 100;
 
 const ASK_OPERATOR: &str = "ask the server's operator to run `strongroom status`";
 
-/// Collects the server's conditions, sorted, with at least those of the given account, and its plan
-/// for backups. It returns `None` once the server is gone.
+/// Collects the server's conditions, sorted, with at least those of the given account. It returns
+/// `None` once the server is gone.
 pub struct HealthSource(pub Box<Collect>);
 
-/// Whether the server makes backups by itself. Their absence is a choice, and so no condition.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum BackupPlan {
-    /// The configuration has a `[backup]` table.
-    Scheduled,
-    /// A production server has none.
-    Missing,
-    /// A development server needs none.
-    Development,
-}
-
-type Collect = dyn Fn(AccountId) -> Option<(Vec<Finding>, BackupPlan)> + Send + Sync;
+type Collect = dyn Fn(AccountId) -> Option<Vec<Finding>> + Send + Sync;
 
 pub(super) struct DescribeHealth;
 
@@ -48,14 +37,8 @@ impl Operation for DescribeHealth {
         let absent = || HealthSource(Box::new(|_| None));
         let source = call.kms.extensions.get_or_insert_with(absent);
         let findings = (source.0)(call.caller.account);
-        let (findings, backups) = findings.ok_or(Cause::Invariant("a call has no server"))?;
-        let backups = match backups {
-            BackupPlan::Scheduled => "scheduled",
-            BackupPlan::Missing => "none",
-            BackupPlan::Development => "development",
-        };
+        let findings = findings.ok_or(Cause::Invariant("a call has no server"))?;
         Ok(DescribeHealthResponse {
-            backups: Some(backups.into()),
             conditions: HealthConditionList(visible(&findings, call.caller.account.as_str())),
         })
     }

@@ -38,7 +38,7 @@ mod search_keys;
 mod team;
 
 pub use describe_cluster_status::StatusSource;
-pub use describe_health::{BackupPlan, HealthSource};
+pub use describe_health::HealthSource;
 
 const USED_KEYS_JOB: &str = "the keys that buckets, trails and clients have used";
 

@@ -56,8 +56,8 @@
 {{- if not .standby.mainSite -}}
 {{- fail "a standby names the main site when it refuses a change; set standby.mainSite" -}}
 {{- end -}}
-{{- if not (and (or .backup.bucket.name .backup.sharedClaim) (include "strongroom.journal" $)) -}}
-{{- fail "a standby follows the main site's journal; set backup.journal, and backup.bucket or backup.sharedClaim" -}}
+{{- if not (and (or .backup.bucket.name .backup.sharedClaim) (ne (include "strongroom.journal" $) "off")) -}}
+{{- fail "a standby follows the main site's journal; set backup.bucket or backup.sharedClaim, and leave backup.journal on" -}}
 {{- end -}}
 {{- else if or (.standby).mainSite (.standby).follow -}}
 {{- fail "standby.mainSite and standby.follow are for a standby; set standby.enabled to true, or clear them" -}}
@@ -88,8 +88,11 @@
 {{- if and .backup.bucket.name .backup.sharedClaim -}}
 {{- fail "set only one of backup.bucket and backup.sharedClaim" -}}
 {{- end -}}
-{{- if and $clustered (not .backup.bucket.name) (not .backup.sharedClaim) (include "strongroom.journal" $) -}}
-{{- fail "three replicas cannot share a volume for the journal by themselves; set backup.bucket or backup.sharedClaim, or set backup.journal to off" -}}
+{{- if and $clustered (not .backup.bucket.name) (not .backup.sharedClaim) -}}
+{{- fail "three replicas need one backup target; set backup.bucket, or backup.sharedClaim to a claim with the mode ReadWriteMany" -}}
+{{- end -}}
+{{- if and (eq (include "strongroom.journal" $) "off") (not .backup.bucket.name) (not (has "no_journal" (default list (.health).accept))) -}}
+{{- fail "backup.journal=off is for buckets that cannot hold a journal; clear it, or add no_journal to health.accept" -}}
 {{- end -}}
 {{- with .backup.bucket -}}
 {{- if and (or .name .endpoint .prefix .ca) (not (and .name .endpoint)) -}}
@@ -178,13 +181,13 @@
 {{- end -}}
 {{- end -}}
 {{- range .Values.extraEnv -}}
-{{- if has .name (list "CREDENTIALS_DIRECTORY" "STRONGROOM_NODE_NAME" "STRONGROOM_NODE_ADDRESS" "STRONGROOM_RECOVERY_SECRET_FILE") -}}
+{{- if has .name (list "CREDENTIALS_DIRECTORY" "STRONGROOM_INITIALIZED" "STRONGROOM_INSTALLATION_CREDENTIALS" "STRONGROOM_INSTALLATION_URL" "STRONGROOM_NODE_NAME" "STRONGROOM_NODE_ADDRESS" "STRONGROOM_RECOVERY_SECRET_FILE") -}}
 {{- fail (printf "the chart sets the variable %s; remove it from extraEnv" .name) -}}
 {{- end -}}
 {{- end -}}
 {{- range .Values.extraVolumes -}}
 {{- $isProxy := and (eq .name "proxy") ($.Values.proxy).url ($.Values.proxy).secretName -}}
-{{- if or $isProxy (regexMatch `^(backups?|config|data|etcd|extra-[0-9]+|join|kms|objects|oidc-client|oidc-discovery|sockets|store|tls|tmp|unseal)$` .name) -}}
+{{- if or $isProxy (regexMatch `^(backups?|config|data|etcd|extra-[0-9]+|installation|join|kms|objects|oidc-client|oidc-discovery|sockets|store|tls|tmp|unseal)$` .name) -}}
 {{- fail (printf "the chart has a volume called %s; choose another name in extraVolumes" .name) -}}
 {{- end -}}
 {{- end -}}

@@ -1,15 +1,6 @@
-{{/* The journal's mode. It is empty for "off", because version 0.3.0 refuses the setting. */}}
+{{/* The journal's mode. YAML reads an unquoted `off` as false. */}}
 {{- define "strongroom.journal" -}}
-{{- /* YAML reads an unquoted `off` as false. */ -}}
-{{- $mode := dig "journal" "" .Values.backup | toString -}}
-{{- if has $mode (list "required" "preferred") -}}
-{{- $mode -}}
-{{- else if and (not $mode) (or .Values.backup.bucket.name .Values.backup.sharedClaim (not (include "strongroom.clustered" .))) -}}
-{{- $installed := lookup "v1" "ConfigMap" (include "strongroom.namespace" .) (include "strongroom.name" .) -}}
-{{- if or (not $installed) (contains "\njournal = " (dig "data" "strongroom.toml" "" $installed)) -}}
-preferred
-{{- end -}}
-{{- end -}}
+{{- ternary "off" "required" (has (dig "journal" "" .Values.backup | toString) (list "off" "false")) -}}
 {{- end -}}
 
 {{/* The hosts that are reached without the proxy, separated by commas. */}}
@@ -101,13 +92,16 @@ credentials_file = "/secrets/proxy/credentials"
 [audit]
 max_age = {{ toJson . }}
 {{- end }}
+{{- with (.Values.health).accept }}
+
+[health]
+accept = {{ toJson . }}
+{{- end }}
 
 [backup]
 interval = {{ toJson .Values.backup.interval }}
 keep = {{ int .Values.backup.keep }}
-{{- with include "strongroom.journal" . }}
-journal = {{ toJson . }}
-{{- end }}
+journal = {{ include "strongroom.journal" . | toJson }}
 {{- with .Values.backup.bucket }}
 {{- if .name }}
 bucket = {{ toJson .name }}

@@ -57,11 +57,18 @@ spec:
             {{- end }}
           env:
             {{- include "strongroom.environment" . | nindent 12 }}
+            - name: STRONGROOM_INITIALIZED
+              valueFrom:
+                configMapKeyRef: {name: {{ $name }}-installed, key: initialized, optional: true}
+            - name: STRONGROOM_INSTALLATION_URL
+              value: https://kubernetes.default.svc/api/v1/namespaces/{{ include "strongroom.namespace" . }}/configmaps/{{ $name }}-installed
+            - {name: STRONGROOM_INSTALLATION_CREDENTIALS, value: /secrets/installation}
           {{- dict "envFrom" .Values.extraEnvFrom | list 10 | include "strongroom.fields" }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             {{- include "strongroom.mounts" . | nindent 12 }}
+            - {name: installation, mountPath: /secrets/installation, readOnly: true}
             {{- if .Values.unseal.kms.key }}
             - {name: unseal, mountPath: /secrets/unseal, readOnly: true}
             {{- end }}
@@ -208,8 +215,8 @@ spec:
         - name: unseal
           secret: {secretName: {{ quote .Values.unseal.secretName }}, defaultMode: 288, optional: true}
         {{- end }}
-        {{- if include "strongroom.apiServer" . }}
-        - name: oidc-discovery
+        {{- range list (and $initializes "installation") (and (include "strongroom.apiServer" .) "oidc-discovery") | compact }}
+        - name: {{ . }}
           projected:
             defaultMode: 288
             sources:

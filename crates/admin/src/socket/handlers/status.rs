@@ -13,7 +13,6 @@ use strongroom_hsm_api::anchor::Position;
 use strongroom_hsm_api::slot::SlotStatus;
 use strongroom_hsm_api::status::Phase;
 use strongroom_server::server::{Server, health};
-use strongroom_server::services::BackupPlan;
 
 use super::{Context, Outcome};
 use crate::clock::ClockStatus;
@@ -87,6 +86,7 @@ async fn status(server: &Server) -> StatusAnswer {
     };
     let processes = Processes::of(server, status.as_ref()).await;
     let conditions = Some(health::list(&server.health()));
+    let accepted_conditions = health::list(&server.accepted_conditions());
     let Ok(status) = status else {
         return StatusAnswer {
             state: "restarting".to_owned(),
@@ -110,7 +110,7 @@ async fn status(server: &Server) -> StatusAnswer {
             anchor,
             clock,
             backup: server.backups.backup_status(),
-            lacks_backups: server.backup_plan == BackupPlan::Missing,
+            accepted_conditions,
             journal: server.backups.journal_status(),
             upgrade,
             audit,
@@ -147,7 +147,7 @@ async fn status(server: &Server) -> StatusAnswer {
         anchor,
         clock,
         backup: server.backups.backup_status(),
-        lacks_backups: server.backup_plan == BackupPlan::Missing,
+        accepted_conditions,
         journal: server.backups.journal_status(),
         upgrade,
         audit,

@@ -15,8 +15,8 @@ use strongroom_store::BackupFile;
 use super::list;
 use super::scratch::{self, Scratch};
 use crate::commands::audit::keys::{self, Keys};
-use crate::commands::recover;
-use crate::commands::restore::{find_scheduled, target, warn_if_old};
+use crate::commands::recover::{self, verdict::Subject};
+use crate::commands::restore::{find_scheduled, target};
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::progress::Progress;
@@ -104,18 +104,14 @@ fn verify_target(
         return Err(format!("{target} has no scheduled backup and no journal\n  name the folder that holds them, or one \
              backup file").into());
     };
-    for doubt in &newest.doubts {
-        let remedy = match doubt {
-            Doubt::Moved(_) => "verify that one",
-            Doubt::Unshared => "start all nodes, and follow `strongroom status`",
-            _ => continue,
-        };
-        return Err(format!("{doubt}\n  {remedy}").into());
-    }
-    if newest.journal.is_some() {
-        warn_if_old(start.since(reach));
-    }
-    Ok(out.add("restorable  ", format_args!("up to {}", iso8601(reach)))?)
+    out.add("restorable  ", format_args!("up to {}", iso8601(reach)))?;
+    let doubts = match newest.journal {
+        Some(_) => newest.doubts.clone(),
+        None => vec![Doubt::NoJournal],
+    };
+    let verdict = Subject::find(server, folder).judge(&doubts, Some(start.since(reach)));
+    verdict.show_limits(out)?;
+    verdict.check(out)
 }
 
 fn verify_file(out: &mut Findings, file: &Path, secret_file: Option<&Path>) -> Result<(), Failed> {

@@ -16,6 +16,7 @@ use strongroom_store::{Folder, FolderDraft, Kind, remove_file, replace_file};
 use strongroom_store_etcd::Location;
 use tracing::Level;
 
+use super::installation;
 use crate::cluster::{self, Destination};
 use crate::commands::encrypt_secret;
 use crate::config::Config;
@@ -65,10 +66,12 @@ async fn initialize(
             return Ok("stays empty; `strongroom serve` joins the other nodes");
         }
         require_no_history(config).await?;
+        installation::require_new(&config.data)?;
         create(config, secret_file, store, account).await?;
     }
     Folder::check(&config.data, Kind::Server)?;
     if !config.data.join(PENDING_FILE).exists() {
+        installation::record_or_warn().await;
         return Ok("is already initialized");
     }
     complete(config, secret_file).await?;
@@ -162,5 +165,6 @@ async fn complete(config: &Config, secret_file: &Path) -> Result<(), Failed> {
         }
         claimed?;
     }
+    installation::record().await?;
     Ok(remove_file(data, PENDING_FILE)?)
 }

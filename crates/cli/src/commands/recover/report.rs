@@ -39,10 +39,15 @@ pub(super) fn list_omissions(out: &mut Findings, server: &Server) -> io::Result<
     })
 }
 
-/// Prints `success`, but gives any `doubts` the last word.
-pub(super) fn conclude(out: &mut Findings, doubts: &[String], success: &str) -> io::Result<()> {
+/// Gives the JSON the reasons why keys may be missing.
+pub(super) fn set_doubts(out: &mut Findings, doubts: &[String]) {
     out.set("may_lack_keys", !doubts.is_empty());
     out.set("doubts", doubts);
+}
+
+/// Ends a completed recovery. Prints `success`, but gives any `doubts` the last word.
+pub(super) fn conclude(out: &mut Findings, doubts: &[String], success: &str) -> io::Result<()> {
+    set_doubts(out, doubts);
     let doubts = String::from_iter(doubts.iter().map(|doubt| format!("\n  {doubt}")));
     out.pass(&match doubts.is_empty() {
         true => success.to_owned(),

@@ -4,7 +4,6 @@ use std::io::{BufReader, Read};
 use std::path::Path;
 use std::sync::Arc;
 
-use strongroom_admin::socket::request;
 use strongroom_aws::time::iso8601;
 use strongroom_backup::contents::Index;
 use strongroom_backup::journal::Doubt;
@@ -12,11 +11,11 @@ use strongroom_backup::schedule::Target;
 use strongroom_backup::{self as backup, Summary};
 use strongroom_base::{Env, hex};
 use strongroom_core::key_process::anchor::stated_domain;
-use strongroom_core::restriction::Activity;
 use strongroom_store::{FolderDraft, Kind};
 
+use super::verdict::{Subject, Verdict};
 use crate::commands::restore::{
-    JournalPoint, Scheduled, ask_target, doubt_if_old, find_scheduled, target, warn_of_lost_samples,
+    JournalPoint, Scheduled, ask_target, find_scheduled, target, warn_of_lost_samples,
 };
 use crate::findings::Findings;
 use crate::operator::Server;
@@ -32,8 +31,7 @@ pub(super) struct Source<'s> {
     place: Place<'s>,
     /// The domains that the settings lead to; empty if nothing has survived that names one.
     expected: Vec<[u8; 16]>,
-    /// Describes the changes that a running server has not copied.
-    uncopied: Option<String>,
+    subject: Subject,
 }
 
 enum Place<'s> {
@@ -69,7 +67,7 @@ impl<'s> Source<'s> {
         Ok(Self {
             place,
             expected: expected_domains(server, path.is_some()),
-            uncopied: uncopied_changes(server),
+            subject: Subject::find(server, path),
         })
     }
 
@@ -79,9 +77,9 @@ impl<'s> Source<'s> {
         out: &mut Findings,
         draft: &FolderDraft,
         accepts_risk: bool,
-    ) -> Result<(Summary, Vec<String>), Failed> {
+    ) -> Result<(Summary, Verdict), Failed> {
         let (start, mut doubts) = (Env::system().clock.now(), vec![Doubt::NoJournal]);
-        let mut is_at_end = false;
+        let mut is_at_end = true;
         let summary = match self.place {
             Place::Target(target, point) => {
                 from_target(out, &target, point, draft, (&mut doubts, &mut is_at_end))?
@@ -111,40 +109,9 @@ impl<'s> Source<'s> {
         if doubts.contains(&Doubt::Unshared) && !accepts_risk {
             return Err(format!("{}\n  {UNSHARED_REMEDY}", Doubt::Unshared).into());
         }
-        let mut doubts = Vec::from_iter(doubts.iter().map(Doubt::to_string));
-        if is_at_end {
-            doubts.extend(doubt_if_old(start.since(summary.made)));
-        }
-        doubts.extend(self.uncopied);
-        doubts
-            .iter()
-            .try_for_each(|doubt| out.add("caution", doubt))?;
-        Ok((summary, doubts))
+        let age = is_at_end.then(|| start.since(summary.made));
+        Ok((summary, self.subject.judge(&doubts, age)))
     }
-}
-
-fn uncopied_changes(server: &Server) -> Option<String> {
-    let Ok(status) = server.ask(request::Status {}) else {
-        return None;
-    };
-    let journal = status.journal?;
-    let (keys, revocations) = (journal.uncopied_keys?, journal.uncopied_revocations);
-    // It counts revocations only since its start.
-    if keys + revocations == 0
-        && status
-            .restrictions
-            .contains_key(Activity::RunSchedules.name())
-    {
-        let doubt =
-            "the running server is on hold, so the journal lacks any revocations that it has made";
-        return Some(doubt.to_owned());
-    }
-    (keys + revocations > 0).then(|| {
-        format!(
-            "the running server has changes that its journal lacks (keys, rotations and secret \
-             values: {keys}; revocations: {revocations}); follow `strongroom status`"
-        )
-    })
 }
 
 fn expected_domains(server: &Server, has_other_source: bool) -> Vec<[u8; 16]> {

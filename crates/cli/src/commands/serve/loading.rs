@@ -12,7 +12,7 @@ use strongroom_base::input::account_id;
 use strongroom_client::Endpoint;
 use strongroom_core::kms::{Heartbeat, Machine, Settings};
 use strongroom_core::state::AccountRule;
-use strongroom_health::EXPIRY_NOTICE;
+use strongroom_health::{Condition, EXPIRY_NOTICE};
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::tls::Certificate;
 use strongroom_server::server::renewal::Renewal;
@@ -79,6 +79,7 @@ pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
     if settings.journal.is_none() && config.data.join(STANDBY_FILE).exists() {
         return Err("a standby needs the main server's [backup] table, with its `journal`".into());
     }
+    require_journal_in_folder(config, &settings)?;
     renewals.extend(provider_renewal(key_sets, &settings));
     renewals.extend(xks_renewals.into_iter().flatten());
 
@@ -106,6 +107,20 @@ pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
             .map(|table| table.open())
             .transpose()?,
     })
+}
+
+/// Only a bucket can be unable to hold a journal.
+fn require_journal_in_folder(config: &Config, settings: &Settings) -> Result<(), Failed> {
+    let has_folder = config.backup.iter().any(|table| table.folder.is_some());
+    if has_folder && settings.journal.is_none() && !config.health.accepts(Condition::NoJournal) {
+        return Err(
+            "[backup] journal: \"off\" is for buckets that cannot hold a journal, because a recovery \
+             then loses all keys since the last backup\n  remove the setting, or add \"no_journal\" \
+             to `accept` in a [health] table"
+                .into(),
+        );
+    }
+    Ok(())
 }
 
 fn listen(
@@ -161,6 +176,7 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
             .backup
             .as_ref()
             .map_or(Ok(None), |table| table.journal())?,
+        accepted_conditions: config.health.accepted(),
         serving_standby: config
             .standby
             .as_ref()

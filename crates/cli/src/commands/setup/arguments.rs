@@ -37,7 +37,8 @@ pub(crate) struct Arguments {
     /// The root certificate of its CA, unless the system trusts it or the chain contains it
     #[arg(long, value_name = "FILE", requires = "certificate")]
     pub(super) ca: Option<PathBuf>,
-    /// The folder for daily backups [default: beside the data folder]
+    /// The folder for the journal and daily backups, on another disk [default: beside the data
+    /// folder, which the server reports as a health condition]
     #[arg(long, value_name = "DIR")]
     pub(super) backup_folder: Option<PathBuf>,
     /// Report conditions and security events to this URL, such as one of Slack, Teams or ntfy, or

@@ -112,6 +112,17 @@ impl Layout {
         self.data.with_file_name("backups")
     }
 
+    /// Returns whether `backups` would be on the disk of the data. Neither folder need exist yet.
+    pub(super) fn shares_disk(&self, backups: &Path) -> bool {
+        let existing = |path: &Path| {
+            path.ancestors()
+                .find(|it| it.exists())
+                .map(Path::to_path_buf)
+        };
+        let folders = existing(backups).zip(existing(&self.data));
+        folders.is_some_and(|(backups, data)| strongroom_backup::shares_disk(&backups, &data))
+    }
+
     fn check_backups(&self, backups: &Path) -> Result<(), Failed> {
         let normal = normalize(backups)?;
         if normal.starts_with(normalize(&self.data)?) {
@@ -180,7 +191,15 @@ pub(super) fn has_packaged_settings(file: &Path) -> bool {
     let is_file = file.symlink_metadata().is_ok_and(|found| found.is_file());
     let text = is_file.then(|| documents::read_text(file, PACKAGED_BYTES_MAX).ok());
     let found = text.flatten().and_then(|text| settings(&text));
-    found.is_some() && found == settings(PACKAGED)
+    found
+        .zip(settings(PACKAGED))
+        .is_some_and(|(found, mut packaged)| {
+            // An upgrade keeps the file of an earlier package, which had no backups.
+            if !found.contains_key("backup") {
+                packaged.remove("backup");
+            }
+            found == packaged
+        })
 }
 
 /// Returns whether anything has this name, even a dangling link.

@@ -45,9 +45,7 @@ pub(super) fn ask(arguments: &mut Arguments, layout: &Layout) -> Result<(), Fail
         }
     }
     if arguments.backup_folder.is_none() {
-        let default = layout.default_backups().display().to_string();
-        let question = "Folder for daily backups, preferably on another disk";
-        arguments.backup_folder = Some(answer(question, &default, path)?);
+        arguments.backup_folder = Some(backup_folder(layout)?);
     }
     if arguments.webhook.is_none() {
         let question = "URL of a webhook for problems and security events, or none";
@@ -64,6 +62,26 @@ pub(super) fn ask(arguments: &mut Arguments, layout: &Layout) -> Result<(), Fail
         true => Ok(()),
         false => ask_about_unsealing(arguments),
     }
+}
+
+/// Asks until the folder is on another disk than the data, or the operator has no such folder.
+fn backup_folder(layout: &Layout) -> Result<PathBuf, Failed> {
+    let default = layout.default_backups().display().to_string();
+    let question = "Folder for daily backups and the journal, on another disk";
+    let mut folder = answer(question, &default, path)?;
+    while layout.shares_disk(&folder) {
+        output::note(&format!(
+            "{} is on the same disk as the data. If that disk fails, all keys are lost.",
+            folder.display()
+        ));
+        let question = "Folder on another disk, or none if you have no other";
+        let parse = |text: &str| (text != "none").then(|| path(text)).transpose();
+        match answer(question, "none", parse)? {
+            Some(other) => folder = other,
+            None => break,
+        }
+    }
+    Ok(folder)
 }
 
 fn ask_about_unsealing(arguments: &mut Arguments) -> Result<(), Failed> {

@@ -53,9 +53,9 @@ listen = "{metrics}"
 folder = {backups}
 interval = "1d"
 keep = 7
-# Copies each change to the folder as it happens. While the folder is unusable, "preferred" goes
-# on with a critical condition, and "required" refuses new keys and secret values.
-journal = "preferred"
+# Copies each change to the folder as it happens. While the folder is unusable, new keys and
+# secret values are refused.
+journal = "required"
 
 [audit]
 max_age = "400d"
@@ -150,6 +150,13 @@ pub(super) fn summary(plan: &Plan, account: &Account) -> String {
         lines.push(format!(
             "Never store {copy} with the backups: it opens them."
         ));
+    }
+    if plan.layout.shares_disk(&plan.backups) {
+        lines.push(
+            "\nWarning: the backups are on the same disk as the data, so all keys are lost with it.\n\
+             The server reports backup_shares_disk until [backup] names a folder on another disk."
+                .to_owned(),
+        );
     }
     if let Some(cause) = secret_memory::unavailability() {
         lines.push(format!(

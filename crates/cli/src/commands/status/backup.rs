@@ -9,12 +9,6 @@ use crate::output::Standard;
 
 pub(super) fn show(status: &BackupStatus) -> io::Result<()> {
     show_last(status)?;
-    if status.shares_disk {
-        writeln!(
-            Standard,
-            "  caution    that is the data folder's disk; copy the backups to another"
-        )?;
-    }
     match (&status.restorable_until, &status.checked) {
         (Some(time), Some(checked)) => {
             writeln!(Standard, "  restorable up to {time}, checked at {checked}")
@@ -22,17 +16,6 @@ pub(super) fn show(status: &BackupStatus) -> io::Result<()> {
         (None, Some(checked)) => writeln!(Standard, "  restorable nothing, checked at {checked}"),
         (_, None) => writeln!(Standard, "  restorable not checked by this server yet"),
     }
-}
-
-pub(super) fn show_absence() -> io::Result<()> {
-    writeln!(
-        Standard,
-        "backups      NONE SCHEDULED: keys without a manual backup are lost with the store"
-    )?;
-    writeln!(
-        Standard,
-        "  next step  add a [backup] table to the configuration, and restart"
-    )
 }
 
 fn show_last(status: &BackupStatus) -> io::Result<()> {

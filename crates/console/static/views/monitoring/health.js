@@ -26,11 +26,8 @@ export const CONDITION_COLUMNS = [
 
 /** Returns the conditions of the server and of this account, without those of other accounts. */
 export async function readHealth() {
-  const [{ Conditions, Backups }, nodes] = await Promise.all([call("strongroom:DescribeHealth"), readNodesIfAllowed()]);
-  return {
-    conditions: mergeConditions(Conditions, nodes).filter(({ Cause }) => Cause || !nodes),
-    lacksBackups: Backups === "none",
-  };
+  const [{ Conditions }, nodes] = await Promise.all([call("strongroom:DescribeHealth"), readNodesIfAllowed()]);
+  return { conditions: mergeConditions(Conditions, nodes).filter(({ Cause }) => Cause || !nodes) };
 }
 
 export async function readNodesIfAllowed() {
@@ -48,14 +45,6 @@ export function mergeConditions(own, nodes) {
   const named = new Set(ofAccount.map(({ Name }) => Name));
   const ofNodes = clusterConditions(nodes ?? []).filter(({ Name, Cause }) => Cause || !named.has(Name));
   return [...ofNodes, ...ofAccount].sort((a, b) => a.Severity.localeCompare(b.Severity));
-}
-
-export function noBackupsNotice() {
-  return notice(
-    "warning",
-    "No backups are scheduled",
-    "If this server's disk is lost, all keys are lost. Its operator can add a [backup] table to the configuration.",
-  );
 }
 
 /** Names the conditions whose resources the server may have cut off. @param {HealthCondition[]} conditions */

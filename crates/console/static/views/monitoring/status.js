@@ -3,26 +3,14 @@
 import { call } from "../../api/client.js";
 import { may } from "../../app/own-access.js";
 import { reload } from "../../app/router.js";
-import {
-  chips,
-  emptyState,
-  lines,
-  mono,
-  muted,
-  note,
-  notice,
-  page,
-  panel,
-  properties,
-  status,
-} from "../../ui/content.js";
+import { chips, emptyState, lines, mono, muted, note, page, panel, properties, status } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { refreshButton } from "../../ui/filters.js";
 import { DAY_SECONDS, count, dateTime, humanize, nowSeconds, number, relativeTime } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
 import { table } from "../../ui/table.js";
 import { isStandby } from "./cluster.js";
-import { CONDITION_COLUMNS, mergeConditions, noBackupsNotice, omissionNotice, readNodesIfAllowed } from "./health.js";
+import { CONDITION_COLUMNS, mergeConditions, omissionNotice, readNodesIfAllowed } from "./health.js";
 
 /** @type {Record<string, Tone>} */
 const STATE_TONES = { serving: "success", "serving-reads": "success", following: "success", invited: "info" };
@@ -44,15 +32,12 @@ export async function statusPage() {
   const [health, nodes] = [valueOf(results[0]), valueOf(results[1])];
   const errors = results.flatMap((result) => (result.status === "rejected" ? problem(result.reason) : []));
   const reports = (nodes ?? []).filter((node) => !isStandby(node)).flatMap((node) => node.Report ?? []);
-  const lacksBackups = health?.Backups === "none" || (reports.length > 0 && reports.every((report) => !report.Backup));
   const conditions = mergeConditions(health?.Conditions ?? [], nodes);
-  const allClear =
-    lacksBackups || errors.length > 0 ? note("No conditions were reported.") : emptyState("Nothing needs attention");
+  const allClear = errors.length > 0 ? note("No conditions were reported.") : emptyState("Nothing needs attention");
   const description = `What needs attention on ${nodes ? "every node" : "this server"}, and in all Regions of this account.`;
   return page(
     { title: "Status", description, actions: refreshButton(reload) },
     errors,
-    lacksBackups && noBackupsNotice(),
     (health || nodes) &&
       panel(
         { title: "Conditions", description: !asksHealth && NO_RESOURCES },
@@ -104,7 +89,6 @@ function backupPanel(nodes) {
   const sharesDisk = backups.some((backup) => backup.SharesDisk);
   return panel(
     { title: "Backups" },
-    sharesDisk && notice("warning", "The backups are on the data folder's disk", "Copy them to another disk."),
     properties(
       ["Last backup", last ? h("span", {}, moment(last)) : status("warning", "None yet")],
       ["Restorable up to", Checked ? h("span", {}, restorable) : muted("Not checked yet")],

@@ -1,0 +1,146 @@
+//! Decides whether a backup target passes a check. The drill and `backup verify` both ask here.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use strongroom_admin::socket::request;
+use strongroom_backup::journal::Doubt;
+use strongroom_base::Env;
+use strongroom_core::restriction::Activity;
+use strongroom_health::Condition;
+
+use crate::Failed;
+use crate::commands::restore::doubt_if_old;
+use crate::config::{self, Config};
+use crate::findings::Findings;
+use crate::operator::Server;
+
+/// A server reports `backup_overdue` at the latest this long after a backup was due.
+const BACKUP_LATENESS_MAX: Duration = Duration::from_hours(1);
+
+/// What is known of the backups under test before they are read.
+pub(crate) struct Subject {
+    /// Absent for a copy or a single backup, which is old by its nature.
+    live: Option<LiveTarget>,
+    /// Describes the changes that a running server has not copied.
+    uncopied: Option<String>,
+}
+
+/// The configuration of the target that the server writes to.
+#[derive(Clone, Copy)]
+struct LiveTarget {
+    interval: Duration,
+    accepts_no_journal: bool,
+}
+
+/// The reasons why a restored state may lack keys.
+#[derive(Default)]
+pub(crate) struct Verdict {
+    /// These fail a check.
+    faults: Vec<String>,
+    /// These do not: the age of a copy, and the lack of a journal that the operator has accepted.
+    limits: Vec<String>,
+}
+
+impl Subject {
+    /// `path` is the folder or backup that the command names in place of the configured target.
+    pub(crate) fn find(server: &Server, path: Option<&Path>) -> Self {
+        // A command that needs the configuration has already failed without it.
+        let config = server.config().and_then(|file| config::read(file).ok());
+        Self {
+            live: config.and_then(|config| LiveTarget::find(&config, path)),
+            uncopied: uncopied_changes(server),
+        }
+    }
+
+    /// `age` is that of the restored state, unless the operator has asked for an earlier one.
+    pub(crate) fn judge(self, doubts: &[Doubt], age: Option<Duration>) -> Verdict {
+        let mut verdict = Verdict::default();
+        let needs_journal = self.live.is_some_and(|live| !live.accepts_no_journal);
+        for doubt in doubts {
+            match *doubt != Doubt::NoJournal || needs_journal {
+                true => verdict.faults.push(doubt.to_string()),
+                false => verdict.limits.push(doubt.to_string()),
+            }
+        }
+        match (doubts.contains(&Doubt::NoJournal), self.live) {
+            (false, Some(_)) => verdict.faults.extend(age.and_then(doubt_if_old)),
+            (false, None) => verdict.limits.extend(age.and_then(doubt_if_old)),
+            (true, Some(live)) if age > Some(live.interval + BACKUP_LATENESS_MAX) => {
+                let overdue = "the newest backup is older than its schedule allows";
+                verdict.faults.push(overdue.to_owned());
+            }
+            (true, _) => {}
+        }
+        verdict.faults.extend(self.uncopied);
+        verdict
+    }
+}
+
+impl LiveTarget {
+    fn find(config: &Config, path: Option<&Path>) -> Option<Self> {
+        let table = config.backup.as_ref()?;
+        if let Some(path) = path
+            && path.canonicalize().ok()? != table.folder.as_ref()?.canonicalize().ok()?
+        {
+            return None;
+        }
+        // An invalid schedule must not turn the target into a copy.
+        let schedule = table.open(&config.data, &Env::system());
+        Some(Self {
+            interval: schedule.map_or(Duration::ZERO, |schedule| schedule.interval),
+            accepts_no_journal: config.health.accepts(Condition::NoJournal),
+        })
+    }
+}
+
+impl Verdict {
+    /// Returns all reasons, whether or not they fail a check.
+    pub(crate) fn doubts(&self) -> Vec<String> {
+        [self.faults.as_slice(), self.limits.as_slice()].concat()
+    }
+
+    /// Fails if keys may be missing.
+    pub(crate) fn check(&self, out: &mut Findings) -> Result<(), Failed> {
+        super::report::set_doubts(out, &self.doubts());
+        match self.faults.is_empty() {
+            true => Ok(()),
+            false => Err(format!("keys may be missing:\n  {}", self.faults.join("\n  ")).into()),
+        }
+    }
+
+    /// Prints the reasons that fail no check.
+    pub(crate) fn show_limits(&self, out: &mut Findings) -> io::Result<()> {
+        self.limits
+            .iter()
+            .try_for_each(|limit| out.add("note", limit))
+    }
+}
+
+fn uncopied_changes(server: &Server) -> Option<String> {
+    let Ok(status) = server.ask(request::Status {}) else {
+        return None;
+    };
+    let journal = status.journal?;
+    let (keys, revocations) = (journal.uncopied_keys?, journal.uncopied_revocations);
+    // It counts revocations only since its start.
+    if keys + revocations == 0
+        && status
+            .restrictions
+            .contains_key(Activity::RunSchedules.name())
+    {
+        let doubt =
+            "the running server is on hold, so the journal lacks any revocations that it has made";
+        return Some(doubt.to_owned());
+    }
+    (keys + revocations > 0).then(|| {
+        format!(
+            "the running server has changes that its journal lacks (keys, rotations and secret \
+             values: {keys}; revocations: {revocations}); follow `strongroom status`"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests;
