@@ -116,6 +116,10 @@ class AuditedServer(contextlib.ExitStack):
     def segments(self) -> list[pathlib.Path]:
         return sorted(self.log.glob("*.log"))
 
+    def forget_end(self) -> None:
+        """Removes the note of where the log ends, so that only the chain reveals a change."""
+        (self.data / "audit-end").unlink(missing_ok=True)
+
     def log_bytes(self) -> int:
         total = 0
         for segment in self.segments():

@@ -94,8 +94,8 @@ class NamedEvents:
             kms.create_alias(AliasName="alias/disks/db-1", TargetKeyId=key)
             self.repeatably(partial(kms.describe_key, KeyId=key))
             names += [key, f"key/{key}"]
-        for alias, name in [(TENANT, TENANT), ("team/Payroll", "payroll")]:
-            with self.named("Resource", name):
+        for alias in (TENANT, "team/Payroll", "Orders", "staging/orders"):
+            with self.named("Resource", alias):
                 key = kms.create_key()["KeyMetadata"]["KeyId"]
                 kms.create_alias(AliasName=f"alias/{alias}", TargetKeyId=key)
                 self.repeatably(partial(kms.describe_key, KeyId=key))
@@ -119,7 +119,7 @@ class NamedEvents:
         assume(RoleArn=role["Arn"], RoleSessionName="other", WebIdentityToken=identity_provider.token())
         request = {"RoleSessionName": SESSION, "WebIdentityToken": identity_provider.token(SUBJECT, email=EMAIL)}
         shown = f"{provider['Federated']}:{identity_provider.AUDIENCE}:{SUBJECT}"
-        with self.named("Principal", EMAIL, SESSION.upper(), SUBJECT, shown):
+        with self.named("Principal", EMAIL, SESSION, SUBJECT, shown):
             refused(assume, "AccessDenied", RoleArn=self.account.role("closed"), **request)
             with self.named("Principal", f"assumed-role/staff/{SESSION}"):
                 session = assume(RoleArn=role["Arn"], **request)["Credentials"]
@@ -130,7 +130,7 @@ class NamedEvents:
         user, iam = self.account.user("ann", allow("kms:ListKeys")), self.client("iam")
         kms, user_id = self.client("kms", user), self.account.iam.get_user(UserName="ann")["User"]["UserId"]
         for old, new in [("ann", "anna"), ("anna", "anne"), ("anne", "annie")]:
-            with self.named("Principal", "ann", "user/team/annie", user["AccessKeyId"]):
+            with self.named("Principal", "ann", "ANN", "user/team/annie", user["AccessKeyId"]):
                 self.repeatably(kms.list_keys)
             with self.named("Resource", user["Arn"], "annie", user_id):
                 iam.update_user(UserName=old, NewUserName=new, NewPath="/team/")
@@ -153,6 +153,10 @@ class NamedEvents:
             self.repeatably(partial(secrets.get_secret_value, SecretId=arn))
             secrets.batch_get_secret_value(SecretIdList=["db/main"])
             names.append(arn)
+        for name in ("DB/main", "db/main-backup", "secret/db/main", "staging/db/main"):
+            with self.named("Resource", name):
+                partial_arn = secrets.create_secret(Name=name, SecretString="a")["ARN"][:-7]
+                self.repeatably(partial(secrets.describe_secret, SecretId=partial_arn))
         with self.named("Resource", bucket := f"logs-{self.account.id}"):
             s3.create_bucket(Bucket=bucket)
             self.repeatably(partial(s3.get_bucket_location, Bucket=bucket))
@@ -196,7 +200,7 @@ class NamedEvents:
             self.authority = Authority.root(self.client("acm-pca"))
             names.append(self.authority.id)
             self.repeatably(self.authority.describe)
-            with self.named("Resource", "Web", "CN=Web", "*.example.com") as serials:
+            with self.named("Resource", "Web", "CN=Web", "*.example.com", "*.Example.com") as serials:
                 certificate = self.authority.issue(csr(names=("*.example.com",), subject="CN=Web"))
                 self.authority.revoke(certificate)
                 serials.append(certificate.serial_number.to_bytes(16).hex(":"))

@@ -178,18 +178,19 @@ def write_chain(segment: pathlib.Path, link: bytes, contents: list[bytes]) -> by
 
 def test_a_statement_about_forged_segments_explains_nothing(server: AuditedServer) -> None:
     *_, last = write_segments(server, 3)
+    server.stop()
+    server.forget_end()
     genuine = {segment: segment.rename(server.folder / segment.name) for segment in server.segments()}
     header, *entries, record, _ = payloads(server.folder / "000000000001.log")
     link = write_chain(server.log / "000000000001.log", bytes(32), [header, *entries, *[record] * 100])
     forged = server.log / "000000000099.log"
     write_chain(forged, link, [header[:17] + struct.pack(">QQ", 99, 100) + link + header[-8:]])
-    soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=2)
-    assert "Removed 100 records" in server.prune(soon.isoformat())
+    server.start()
+    assert "Removed 100 records" in server.prune(now())
     for segment, moved in list(genuine.items())[2:]:
         moved.rename(segment)
     assert "earlier segments are missing" in server.prune(last, status=1)
-    forged.unlink()
-    assert "no signed statement" in server.verify(status=1)
+    server.verify(status=1)
     assert "would hide a fault" in server.prune(now(), status=1)
 
 
@@ -229,6 +230,7 @@ def test_backdated_records_do_not_expire(server: AuditedServer, checkpoints: int
     # The time is the first six-byte integer after the format, the flags and two IDs.
     backdated = record[:35] + re.sub(rb"\xc7[\x80-\xff]{5}[\x00-\x7f]", b"\xc7\x02", record[35:], count=1)
     write_chain(segment, bytes(32), [*before, backdated, *[checkpoint] * checkpoints])
+    server.forget_end()
     server.start("--audit-max-age", "30d")
     wait_for_stall(server, cause)
     # The server now signs the altered chain.
@@ -248,6 +250,7 @@ def test_the_size_limit_keeps_a_rewritten_segment(server: AuditedServer) -> None
     contents = list(payloads(segment))
     contents.remove(next(payload for payload in contents if payload[0] < 0x80))
     write_chain(segment, bytes(32), contents)
+    server.forget_end()
     server.start("--audit-max-bytes", str(BYTES_MIN))
     wait_for_stall(server, "would hide a fault in segment 1")
     server.verify(status=1)
@@ -258,6 +261,8 @@ def test_a_log_verifies_wherever_a_kill_interrupts_pruning(server: AuditedServer
     removed = {segment: segment.read_bytes() for segment in server.segments()[:3]}
     server.prune(last)
     server.kill()
+    # A crash cannot remove the frames that the server has noted as durable.
+    server.forget_end()
     [active] = server.segments()
     stated = active.read_bytes()
     for segment, content in reversed(removed.items()):

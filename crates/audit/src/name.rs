@@ -1,4 +1,6 @@
-//! Compares the forms in which a resource or principal is named. Letter case never matters.
+//! Compares the forms in which a resource or principal is named. Each name is compared as the
+//! service that owns it compares it: only as a whole, and with its letter case unless that service
+//! ignores it.
 //!
 //! INVARIANT: two forms that match share one of their [`hashes`], by which searches skip records.
 
@@ -6,8 +8,12 @@ use std::iter::once;
 
 use strongroom_aws::RESOURCE_TYPES;
 
-/// IAM names are unique without their paths.
+/// IAM names are unique without their paths, and in any letter case.
 const KINDS_WITH_PATHS: [&str; 6] = ["group", "instance-profile", "mfa", "policy", "role", "user"];
+/// The kinds whose ARNs have a colon before the name. Their names can begin with any path.
+const KINDS_WITH_COLON: [&str; 2] = ["alarm", "secret"];
+/// A disk's key has this alias, followed by the name of the disk.
+const DISK_PREFIX: &str = "disks/";
 /// The hexadecimal digits of the serial numbers that Private CA issues.
 const SERIAL_DIGITS: usize = 32;
 
@@ -23,6 +29,7 @@ pub(crate) struct Name<'n> {
     pub(crate) id: &'n str,
     /// A shorter form of `id`, such as a secret's name.
     short: Option<&'n str>,
+    ignores_case: bool,
 }
 
 impl<'n> Name<'n> {
@@ -32,10 +39,40 @@ impl<'n> Name<'n> {
     }
 
     pub(crate) fn plain(id: &'n str) -> Self {
+        let short = certificate_name(id);
+        // RFC 5280 §7.1 and §7.2: subjects and DNS names match in any letter case.
+        let is_subject_or_host =
+            short.is_some() && !id.starts_with("URI:") && !id.starts_with("email:");
+        let is_serial = id.contains(':')
+            && id
+                .bytes()
+                .all(|byte| byte == b':' || byte.is_ascii_hexdigit());
         Self {
             id,
-            short: certificate_name(id),
+            short,
+            ignores_case: is_subject_or_host || is_serial,
             ..Self::default()
+        }
+    }
+
+    /// Returns a name of this `kind`, which is "" if that is unknown.
+    pub(crate) fn of_kind(kind: &'n str, id: &'n str) -> Self {
+        match kind {
+            "" => Self::plain(id),
+            _ => Self {
+                kind,
+                id,
+                ignores_case: KINDS_WITH_PATHS.contains(&kind),
+                ..Self::default()
+            },
+        }
+    }
+
+    /// Marks it as a name whose service ignores letter case.
+    pub(crate) fn in_any_case(self) -> Self {
+        Self {
+            ignores_case: true,
+            ..self
         }
     }
 
@@ -56,14 +93,17 @@ impl<'n> Name<'n> {
             kind,
             id,
             short,
+            ignores_case: KINDS_WITH_PATHS.contains(&kind),
         })
     }
 
     /// Returns whether `wanted` is this name or another form of it.
     pub(crate) fn matches(&self, wanted: &str) -> bool {
-        if self.has_id(wanted)
-            || serial(wanted).is_some_and(|number| serial(self.id) == Some(number))
-        {
+        // `alias/a` is the whole name of the alias `a`, so it does not name `alias/alias/a`.
+        if let ("alias", Some(id)) = (self.kind, wanted.strip_prefix("alias/")) {
+            return self.id == id;
+        }
+        if self.has_id(wanted) || self.has_serial(wanted) {
             return true;
         }
         if let Some(arn) = Name::of_arn(wanted) {
@@ -73,19 +113,42 @@ impl<'n> Name<'n> {
                 && agree(self.account, arn.account)
                 && (self.has_path(arn.id) || arn.short == Some(self.id));
         }
-        match wanted.split_once(['/', ':']) {
-            Some((kind, id)) if kind == self.kind => self.has_path(id),
-            // The slashes of a secret's name are no path.
-            _ if matches!(self.kind, "" | "secret") => false,
-            _ if self.is_path() => wanted.strip_prefix('/').is_some_and(|id| self.has_id(id)),
-            _ => {
-                let start = self.id.len().saturating_sub(wanted.len());
-                let parts = self.id.split_at_checked(start);
-                parts.is_some_and(|(path, end)| {
-                    path.ends_with(['/', ':']) && end.eq_ignore_ascii_case(wanted)
-                })
-            }
+        let separator = match KINDS_WITH_COLON.contains(&self.kind) {
+            true => ':',
+            false => '/',
+        };
+        match wanted.split_once(separator) {
+            Some((kind, id)) if !kind.is_empty() && kind == self.kind => self.has_path(id),
+            _ => self.has_short_form(wanted),
         }
+    }
+
+    /// Returns whether the service knows it as `wanted` too. In other names, a slash has no meaning.
+    fn has_short_form(&self, wanted: &str) -> bool {
+        match self.kind {
+            "alias" => self.id.strip_prefix(DISK_PREFIX) == Some(wanted),
+            "assumed-role" => after_slash(self.id) == wanted || self.has_path(wanted),
+            // An issued certificate's ID follows its CA's, and a KMIP object's follows its space.
+            "certificate-authority" | "object" => after_slash(self.id) == wanted,
+            kind if KINDS_WITH_PATHS.contains(&kind) => self.ends_with_parts(wanted),
+            _ => self.is_path() && wanted.strip_prefix('/').is_some_and(|id| self.has_id(id)),
+        }
+    }
+
+    fn ends_with_parts(&self, wanted: &str) -> bool {
+        let start = self.id.len().saturating_sub(wanted.len());
+        let parts = self.id.split_at_checked(start);
+        parts.is_some_and(|(path, end)| path.ends_with('/') && end.eq_ignore_ascii_case(wanted))
+    }
+
+    /// Returns whether both are forms of one serial number: digits, or the ARN of a certificate.
+    fn has_serial(&self, wanted: &str) -> bool {
+        let number = |name: &Name<'_>| match name.kind {
+            "" if !name.id.contains('/') => serial(name.id),
+            "certificate-authority" => serial(name.id),
+            _ => None,
+        };
+        number(self).is_some_and(|own| number(&Name::of(wanted)) == Some(own))
     }
 
     /// A replica's ARN differs only in its Region.
@@ -102,10 +165,16 @@ impl<'n> Name<'n> {
     fn has_id(&self, id: &str) -> bool {
         once(self.id)
             .chain(self.short)
-            .any(|own| own.eq_ignore_ascii_case(id))
+            .any(|own| own == id || self.ignores_case && own.eq_ignore_ascii_case(id))
     }
 
     fn has_path(&self, path: &str) -> bool {
+        if self.kind == "assumed-role"
+            && let Some((own, other)) = self.id.split_once('/').zip(path.split_once('/'))
+        {
+            // IAM ignores the case of the role's name, but STS keeps that of the session's.
+            return own.0.eq_ignore_ascii_case(other.0) && own.1 == other.1;
+        }
         self.has_id(path)
             || KINDS_WITH_PATHS.contains(&self.kind)
                 && after_slash(self.id).eq_ignore_ascii_case(after_slash(path))
@@ -219,7 +288,54 @@ mod tests {
         let (serial, colons) = ("4a".repeat(16), ["4A"; 16].join(":"));
         let certificate =
             format!("arn:aws:acm-pca:r:1:certificate-authority/c/certificate/{serial}");
-        let cases: [(&str, &[&str], &[&str]); 11] = [
+        let (tenant, other_tenant) = (format!("a/{serial}"), format!("b/{serial}"));
+        let secret = format!("arn:aws:secretsmanager:r:1:secret:{tenant}-AbCdEf");
+        let alias = format!("arn:aws:kms:r:1:alias/{tenant}");
+        let cases: [(&str, &[&str], &[&str]); 23] = [
+            ("arn:aws:kmip:r:1:object/db/12", &["12", "db/12"], &["db"]),
+            (
+                "arn:aws:kms:r:1:alias/staging/release",
+                &["staging/release", "alias/staging/release"],
+                &["release", "alias/release", "Staging/release"],
+            ),
+            (
+                "arn:aws:kms:r:1:alias/Release",
+                &["Release", "alias/Release"],
+                &["release", "alias/release", "arn:aws:kms:r:1:alias/release"],
+            ),
+            (
+                "arn:aws:kms:r:1:alias/alias/a",
+                &["alias/alias/a"],
+                &["alias/a", "a"],
+            ),
+            (&alias, &[&tenant], &[&other_tenant, &serial]),
+            (&secret, &[&tenant], &[&other_tenant, &serial]),
+            (
+                "arn:aws:s3:::logs/2026/orders",
+                &["logs/2026/orders"],
+                &["orders", "Logs/2026/orders"],
+            ),
+            ("arn:aws:s3:::logs", &["logs"], &["Logs"]),
+            (
+                "arn:aws:cloudwatch:r:1:alarm:staging/errors",
+                &["staging/errors", "alarm:staging/errors"],
+                &["errors", "staging/Errors", "alarm/staging/errors"],
+            ),
+            (
+                "arn:aws:sts::1:assumed-role/Staff/ann",
+                &["ann", "staff/ann", "assumed-role/staff/ann"],
+                &["Ann", "assumed-role/Staff/Ann", "other/ann"],
+            ),
+            (
+                "arn:aws:iam::1:oidc-provider/id.example.com:app:repo:team/app:main",
+                &[],
+                &["main", "app:main"],
+            ),
+            (
+                "URI:spiffe://a/Web",
+                &["spiffe://a/Web"],
+                &["spiffe://a/web"],
+            ),
             (
                 "arn:aws:kms:r:1:key/mrk-12",
                 &["arn:aws:kms:s:1:key/mrk-12"],
@@ -249,6 +365,8 @@ mod tests {
                 ],
                 &[
                     "main",
+                    "DB/main",
+                    "secret/db/main",
                     "secret:db/main-Second",
                     "arn:aws:secretsmanager:s:1:secret:db/main-Second",
                 ],
@@ -256,11 +374,11 @@ mod tests {
             (
                 "arn:aws:ssm:r:1:parameter/db/main",
                 &["/db/main", "db/main", "parameter/db/main"],
-                &["main", "/main", "/db"],
+                &["main", "/main", "/db", "/DB/main"],
             ),
             ("arn:aws:iam::1:root", &["root"], &["user/root"]),
             ("CN=Web 1,O=Example", &["web 1"], &["Example", "é"]),
-            ("DNS:*.example.com", &["*.example.com"], &["example.com"]),
+            ("DNS:*.example.com", &["*.Example.com"], &["example.com"]),
             (&certificate, &[&serial, &colons], &["4a"]),
             (&colons, &[&serial, &certificate], &["4a"]),
         ];

@@ -169,6 +169,9 @@ impl Link {
                     &["commonName", "organization"],
                 );
                 names.truncate(1);
+                // As a subject, the name matches in any letter case. A comma would end it.
+                let whole = names.first().filter(|name| !name.contains(','));
+                names.extend(whole.map(|name| format!("CN={name}")));
                 (names, response("certificateAuthorityArn"))
             }
             ("acm" | "acm-pca", _) => {
@@ -220,7 +223,7 @@ fn is_renamable(name: &str) -> bool {
 /// The ARN of a sign-in ends with a subject, whose last part is not a name of its sessions.
 fn is_label(label: &str, wanted: &str) -> bool {
     match Name::of(label) {
-        name if name.kind == "oidc-provider" => label.eq_ignore_ascii_case(wanted),
+        name if name.kind == "oidc-provider" => label == wanted,
         name => name.matches(wanted),
     }
 }

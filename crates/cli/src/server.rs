@@ -263,6 +263,7 @@ pub(crate) async fn run(
     };
     http::serve(Arc::clone(&service), listeners, Box::pin(stop)).await;
     service.close().await;
+    service.note_audit_end();
     Ok(())
 }
 

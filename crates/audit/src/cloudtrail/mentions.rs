@@ -6,7 +6,7 @@ use super::Event;
 use crate::name::{
     Name, OBJECT_CONTEXT, after_slash, bucket_of, denied_resource, is_unsearched, role_id,
 };
-use crate::record::{IdentityKind, Outcome, Value};
+use crate::record::{IdentityKind, Outcome, Resource, Value};
 
 /// A condition on a name.
 type Test<'t> = &'t dyn Fn(Name<'_>) -> bool;
@@ -76,9 +76,11 @@ impl Event<'_> {
             issuer.map(|issuer| issuer.arn.as_str()),
             issuer.map(|issuer| issuer.principal_id.as_str()),
             self.signed_in_as(),
-            hsm.and_then(|details| details.get("user")?.as_text()),
         ];
-        names.into_iter().flatten().map(Name::of).any(test) || self.has_token_person(test)
+        let hsm_user = hsm.and_then(|details| details.get("user")?.as_text());
+        names.into_iter().flatten().map(Name::of).any(test)
+            || hsm_user.is_some_and(|user| test(Name::plain(user).in_any_case()))
+            || self.has_token_person(test)
     }
 
     /// Tests `HOST:claim` and the claim, for a sign-in with a token and the calls of its session.
@@ -194,14 +196,21 @@ impl Event<'_> {
             Some(declared) => (declared.kind, text.trim_start_matches('/')),
             None => (kind_in(service, member)?, text),
         };
+        // A secret's name or partial ARN is ambiguous, so the ARN that the call resolved it to decides.
+        let is_resolved = |(_, resource): (usize, &Resource)| Name::of(&resource.arn).matches(text);
+        if kind == "secret" && self.resources().any(is_resolved) {
+            return None;
+        }
         Name::of_arn(text).or_else(|| {
             let (kind, id) = match (kind, text.split_once(['/', '-'])) {
                 ("key", Some(("alias", name))) => ("alias", name),
                 ("", Some((kind @ ("backup" | "cluster"), _))) => (kind, text),
                 _ => (kind, text),
             };
-            let mut name = Name::plain(id);
-            name.kind = kind;
+            let mut name = Name::of_kind(kind, id);
+            if service == "iam" || member == "domainName" {
+                name = name.in_any_case();
+            }
             name.region = self.record.region.as_str();
             name.account = self.record.account.as_str();
             Some(name)

@@ -69,9 +69,10 @@ enum Action {
     /// The server must be unsealed. It removes whole segments, and keeps records
     /// that are not yet delivered. In a cluster, it prunes the logs of this node and of former nodes.
     Prune(prune::Arguments),
-    /// Stop reporting the records that were lost with former nodes, and record that
+    /// Stop reporting the records that were lost with a segment or a former node, and record that
     ///
-    /// The server must be unsealed. The command applies to all nodes.
+    /// The server must be unsealed, unless it is a standby. The gap of a former node is accepted for
+    /// all nodes.
     AcceptGaps {
         /// Stop waiting for the last uses of this serving standby instead. Stop it for good first
         #[arg(long, value_name = "NAME")]

@@ -2,6 +2,7 @@
 //! tell of, synced at most 10 ms later, chained, and signed for by the key process. A record that cannot be
 //! written fails its call; a failed sync ends the process. Nothing here waits for the key process.
 
+mod continuity;
 mod ending;
 mod keeper;
 mod known;
@@ -10,12 +11,15 @@ mod reserve;
 pub mod segments;
 mod signing;
 mod status;
+mod witness;
 mod writer;
 
+pub use continuity::last_break;
 pub use reserve::ReserveState;
 pub use segments::{LogPosition, segments};
 pub use signing::{CheckpointSigner, Signature, SignatureAnswer, ToSign};
 pub use status::{AuditStatus, LastCheckpoint};
+pub use witness::lost_end;
 
 use std::collections::HashSet;
 use std::fs::Metadata;
@@ -25,6 +29,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak, mpsc};
 use std::thread::JoinHandle;
 
 use arc_swap::ArcSwapOption;
+use strongroom_audit::Header;
 use strongroom_audit::log::{Chain, PAYLOAD_BYTES_MAX, PayloadKind, SegmentLimits};
 use strongroom_base::Env;
 use strongroom_store::make_folder;
@@ -38,6 +43,7 @@ use reserve::Reserve;
 use segments::Segment;
 use signing::Signing;
 use status::Cells;
+use witness::Witness;
 use writer::{Done, Writer};
 
 use crate::threads::sharded::locked;
@@ -97,6 +103,8 @@ pub struct AuditLog {
     /// Changes only while the writer is locked.
     origin: Mutex<Origin>,
     damaged: Vec<(PathBuf, Metadata)>,
+    /// The segment up to which breaks in the chain are accepted. Locked while the witness is written.
+    accepted: Mutex<u64>,
     messages: Option<Arc<mpsc::SyncSender<Message>>>,
     signing: Arc<Signing>,
     shared: Arc<Shared>,
@@ -132,7 +140,8 @@ struct Entry {
 
 impl AuditLog {
     /// Opens the log in `folder`, which is made if need be, in a segment of its own that goes on from the last
-    /// intact frame: what a crash left behind it stays as it is.
+    /// intact frame: what a crash left behind it stays as it is. If the folder lacks the end that
+    /// [`AuditLog::note_end`] noted, the log goes on from that end instead, and reports it as lost.
     ///
     /// # Errors
     /// When the folder cannot be read, or no segment can be begun.
@@ -140,7 +149,18 @@ impl AuditLog {
         make_folder(folder)?;
         replacement::finish(folder)?;
         let mut reserve = Reserve::take(folder, options.reserve_bytes)?;
-        let ending = Ending::read(folder)?;
+        let mut ending = Ending::read(folder)?;
+        let mut witness = Witness::read(folder)?.filter(|it| !it.end.is_replaced(folder));
+        if let Some(witness) = &mut witness
+            && witness.end.is_missing(folder)?
+        {
+            let end = witness.end;
+            (ending.chain, ending.last_checkpoint) = (Some(end.chain()), None);
+            ending.last_number = ending.last_number.max(end.position.segment);
+            witness.lost.get_or_insert(end);
+            // Otherwise the next start could take the new segment for the rest of a pruned log.
+            witness.write(folder)?;
+        }
         let mut chain = match ending.chain {
             Some(chain) => chain,
             None => Chain::new(env.random_bytes()),
@@ -159,7 +179,8 @@ impl AuditLog {
         let sender = Arc::new(sender);
         let signing = Arc::new(Signing::new(Arc::downgrade(&sender)));
         let signed = ending.last_checkpoint.map_or(0, |last| last.sequence);
-        let writer = Writer::new(segment, chain, signed, reserve, Arc::clone(&cells));
+        let mut writer = Writer::new(segment, chain, signed, reserve, Arc::clone(&cells));
+        writer.set_lost(witness.and_then(|witness| witness.lost));
         let shared = Arc::new(Shared {
             writer: Mutex::new(writer),
             cells,
@@ -176,6 +197,7 @@ impl AuditLog {
                 segment: number,
             }),
             damaged: ending.damaged,
+            accepted: Mutex::new(witness.map_or(0, |witness| witness.accepted)),
             messages: Some(sender),
             signing,
             shared,
@@ -300,7 +322,13 @@ impl AuditLog {
         if fork.log != self.id() {
             return Ok(());
         }
-        let (first, segment, chain) = replacement::run(env, &self.folder, fork, self.opened_at())?;
+        let mut trusted = self.opened_at();
+        if let Some(lost) = writer.lost() {
+            lost.set_foreign_aside(&self.folder)?;
+            let next = lost.position.segment.saturating_add(1);
+            trusted = trusted.max(LogPosition::start_of(next));
+        }
+        let (first, segment, chain) = replacement::run(env, &self.folder, fork, trusted)?;
         *locked(&self.origin) = Origin {
             id: chain.writer(),
             segment: first,
@@ -313,7 +341,76 @@ impl AuditLog {
 
     /// Returns the end of the durable frames, which no crash can change.
     pub fn durable_end(&self) -> LogPosition {
-        self.shared.writer().durable
+        self.shared.writer().durable.position
+    }
+
+    /// Continues in a new segment if the open one was removed, renamed, shortened or replaced, and
+    /// returns whether it was. It blocks.
+    pub fn leave_displaced_segment(&self) -> bool {
+        let is_displaced = self.shared.writer().leave_displaced_segment();
+        if is_displaced {
+            // The reserve may have been released for the new segment.
+            self.shared.call_keeper();
+        }
+        is_displaced
+    }
+
+    /// Notes the durable end outside the log's folder, for the next start to check. It blocks.
+    ///
+    /// # Errors
+    /// If that file cannot be written.
+    pub fn note_end(&self) -> io::Result<()> {
+        let accepted = locked(&self.accepted);
+        let witness = {
+            let writer = self.shared.writer();
+            Witness {
+                end: writer.durable,
+                lost: writer.lost(),
+                accepted: *accepted,
+            }
+        };
+        witness.write(&self.folder)
+    }
+
+    /// Returns the fork with which to [replace](AuditLog::replace) a log that has lost its end. It blocks.
+    ///
+    /// # Errors
+    /// If the remains of that segment cannot be read.
+    pub fn fork_of_lost_end(&self) -> io::Result<Option<Fork>> {
+        let Some(lost) = self.shared.writer().lost() else {
+            return Ok(None);
+        };
+        Ok(Some(Fork {
+            log: lost.log,
+            at: lost.fork(&self.folder)?,
+            reached: lost.position,
+            is_delivery_ambiguous: true,
+        }))
+    }
+
+    /// Stops reporting a lost end, on a server that cannot replace its log.
+    pub fn accept_lost_end(&self) {
+        self.shared.writer().set_lost(None);
+    }
+
+    /// Returns the [last break](last_break) in the chain, unless it is accepted. It blocks.
+    ///
+    /// # Errors
+    /// If the folder or a segment cannot be read.
+    pub fn unaccepted_break(&self) -> io::Result<Option<Header>> {
+        let found = last_break(&segments(&self.folder)?)?;
+        Ok(found.filter(|header| header.segment > *locked(&self.accepted)))
+    }
+
+    /// Accepts the breaks in the chain up to the header of `segment`. It blocks.
+    ///
+    /// # Errors
+    /// As of [`AuditLog::note_end`].
+    pub fn accept_breaks(&self, segment: u64) -> io::Result<()> {
+        let mut accepted = locked(&self.accepted);
+        *accepted = segment.max(*accepted);
+        drop(accepted);
+        self.note_end()
     }
 
     /// Returns whether [`AuditLog::append_once`] would omit this record.

@@ -1,4 +1,4 @@
-//! Keeps the audit log within its retention, and watches the disk (docs/design/audit.md).
+//! Keeps the audit log within its retention, and watches its files and the disk (docs/design/audit.md).
 //!
 //! Each pruning runs in a task of its own, so it is never cancelled halfway. It holds the open
 //! records only briefly, because sealing waits for them.
@@ -8,6 +8,7 @@ mod copies;
 mod cutoffs;
 mod disk;
 mod files;
+mod gaps;
 mod obstacle;
 mod pruner;
 mod reserve;
@@ -23,7 +24,6 @@ use strongroom_audit::retention::Retention;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_health::{Condition, Finding};
-use strongroom_service_cloudtrail::copies::accept_gaps;
 use tokio::sync::Mutex;
 
 use super::Server;
@@ -95,15 +95,6 @@ impl Server {
         pruning.await.map_err(|error| error.to_string())
     }
 
-    /// Ends the reports of records that were lost with a node. Returns each node with the cause.
-    pub async fn accept_audit_gaps(&self) -> Result<Vec<(String, String)>, String> {
-        let kms = self
-            .kms()
-            .ok_or("the server is sealed; run `strongroom unseal` first")?;
-        let accepted = accept_gaps(&kms).await;
-        accepted.map_err(|failure| format!("{failure}; check `strongroom status`, and try again"))
-    }
-
     /// Stops waiting for the reports of a standby that is gone. Returns it with what is lost.
     pub async fn accept_silent_standby(&self, name: &str) -> Result<Vec<(String, String)>, String> {
         let kms = self
@@ -135,7 +126,7 @@ impl Server {
         }
     }
 
-    /// Applies `settings` and watches the disk for as long as the server runs.
+    /// Applies `settings`, and watches the log and the disk, for as long as the server runs.
     pub(super) fn start_retention(&self, settings: Retention) {
         let settings = self.retention.settings.get_or_init(|| settings);
         self.audit.limit_segments(settings.segment_limits());
@@ -143,6 +134,7 @@ impl Server {
             tracing::warn!(%error, "cannot reserve space for pruning the audit log on a full disk");
         }
         strongroom_workers::spawn(keep_pruning(self.itself.clone()));
+        strongroom_workers::spawn(gaps::watch(self.itself.clone()));
         strongroom_workers::spawn(watch_disk(self.itself.clone()));
     }
 }

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use strongroom_core::kms::Kms;
 
+pub(crate) use health::announce_gap;
 pub(crate) use upkeep::run;
 pub use upkeep::{accept_gaps, hand_over, serve_again};
 

@@ -54,7 +54,7 @@ pub(crate) struct Merged {
     pub(crate) has_outdated_node: bool,
     /// Whether all nodes that answered follow sessions.
     pub(crate) follows_sessions: bool,
-    /// The latest time before which one of the logs was pruned.
+    /// The latest time before which one of the logs was pruned, or has a gap.
     pub(crate) pruned_before: Option<Millis>,
     /// The summary of each log, if its node made one.
     pub(crate) uses: Vec<Option<Uses>>,
@@ -197,9 +197,12 @@ pub(crate) fn register(kms: &Arc<Kms>) {
     kms.handle(|kms, copy: ReadCopy| async move { copy.run(&kms).await });
 }
 
-/// Returns whether events are in several logs: on a node, and on a server that was one.
+/// Returns whether events are in several logs: on a node, and on a server that was one or has
+/// replaced its log.
 pub(crate) fn is_needed(kms: &Kms) -> bool {
-    kms.nodes().is_some() || !Registry::read(kms).is_ok_and(|list| list.unattended(kms).is_empty())
+    // An expired log still limits the period that is complete.
+    let is_other = |log: &Log| log.id != kms.audit.id();
+    kms.nodes().is_some() || Registry::read(kms).map_or(true, |list| list.logs.iter().any(is_other))
 }
 
 /// Returns the key of the cursor in `log`. A node's number stays valid if the node returns or is
@@ -306,6 +309,7 @@ pub(crate) async fn events(
     let follows_sessions = pages.values().all(|page| page.follows_sessions);
     let has_outdated_node = pages.values().any(|page| page.pruned_before.is_none());
     let pruned_before = pages.values().filter_map(|page| page.pruned_before).max();
+    let pruned_before = pruned_before.max(sources::last_gap(kms, &registry).await);
     let mut uses = Vec::new();
     if query
         .filter

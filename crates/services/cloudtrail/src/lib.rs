@@ -24,6 +24,7 @@ use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use crate::history::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
 
 pub use events::{not_read, oldest_event_time};
+pub use reverts::replace_log_if_due;
 
 mod advanced_selectors;
 pub mod copies;
@@ -67,8 +68,7 @@ pub static DEFINITION: Definition = Definition {
         .even_on_hold(),
         Job::routine::<history::Indexer>("the index of events").even_on_hold(),
         Job::long_running("the copies of audit logs", |kms| {
-            let check =
-                |kms: std::sync::Arc<_>| async move { reverts::check(&kms).await.map(drop) };
+            let check = |kms: std::sync::Arc<_>| async move { replace_log_if_due(&kms).await };
             Box::pin(copies::run(kms, check))
         })
         .even_on_hold(),

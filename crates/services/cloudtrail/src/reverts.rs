@@ -1,6 +1,6 @@
 //! A log is continued only from its end. If the store or a copy shows that it went further than
-//! this server's folder, a new log replaces it, and it counts as that of a former node
-//! (docs/design/audit.md).
+//! this server's folder, or the log has lost its end, a new log replaces it, and it counts as that
+//! of a former node (docs/design/audit.md).
 
 use std::io;
 use std::sync::Arc;
@@ -26,11 +26,17 @@ use crate::records::{DeliveryStepRecord, LogPositionRecord, LogsRecord, TrailDel
 #[derive(Default)]
 struct Replacing(Arc<RwLock<()>>);
 
-/// Replaces the log if it was reverted. It looks once after the unsealing, and whenever a copy differs.
-/// Stored positions apply to the log for as long as the result exists.
+/// Does now what the next round of upkeep would: replaces a log that lacks records.
+pub async fn replace_log_if_due(kms: &Kms) -> Result<(), Failure> {
+    check(kms).await.map(drop)
+}
+
+/// Replaces the log if it was reverted. It looks once after the unsealing, whenever a copy differs,
+/// and when the log has lost its end. Stored positions apply to the log for as long as the result exists.
 pub(crate) async fn check(kms: &Kms) -> Result<OwnedRwLockReadGuard<()>, Failure> {
     let lock = Arc::clone(&kms.extensions.get::<Replacing>().0);
-    let is_due = || !forks::is_checked(kms) || forks::is_suspected(kms);
+    let is_due =
+        || !forks::is_checked(kms) || forks::is_suspected(kms) || kms.audit.status().has_lost_end;
     let shared = Arc::clone(&lock).read_owned().await;
     if !is_due() {
         return Ok(shared);
@@ -59,6 +65,9 @@ async fn replace_if_reverted(kms: &Kms) -> Result<(), Failure> {
     record_replacements(kms).await?;
     if let Some(fork) = find_fork(kms, unreached).await? {
         checked.0.store(false, Ordering::SeqCst);
+        if kms.audit.status().has_lost_end {
+            copies::announce_gap(kms);
+        }
         let (log, env) = (Arc::clone(&kms.audit), kms.env.clone());
         blocking(move || log.replace(&env, fork)).await?;
         record_replacements(kms).await?;
@@ -82,6 +91,18 @@ async fn find_fork(kms: &Kms, unreached: Option<LogPosition>) -> Result<Option<F
     let copy = forks::find(kms)
         .await
         .map_err(|error| Cause::Log(error.kind()))?;
+    let log = Arc::clone(&kms.audit);
+    let lost = blocking(move || log.fork_of_lost_end()).await?;
+    if let Some(lost) = lost {
+        // A copy shows exactly which frames of the remains are genuine.
+        let (at, end) = copy.unwrap_or((lost.at, lost.reached));
+        let reached = lost.reached.max(end);
+        return Ok(Some(Fork {
+            at,
+            reached,
+            ..lost
+        }));
+    }
     let opened = kms.audit.opened_at();
     let at = copy.map_or(opened, |(at, _)| at);
     // A server delivers its own branch only if the store does not reveal the revert.

@@ -341,7 +341,7 @@ impl Arguments {
             };
             if asks_for_earlier {
                 coverage.gaps.insert(format!(
-                    "Events before {time} may be too old, pruned or lost in a restore. Pass --from with a later time, or read a trail."
+                    "Events before {time} may be too old, pruned, deleted or lost in a restore. Pass --from with a later time, or read a trail."
                 ));
             }
         }

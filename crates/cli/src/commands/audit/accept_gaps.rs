@@ -1,4 +1,4 @@
-//! `strongroom audit accept-gaps`: ends the reports of records that were lost with a node.
+//! `strongroom audit accept-gaps`: ends the reports of records that were lost with a segment or a node.
 
 use std::io::Write;
 

@@ -21,7 +21,9 @@ use crate::table::printable;
 const ATTEMPTS_MAX: usize = 100;
 const COPY: &str = "copy";
 const FAULT: &str = "FAULT";
-const GAP: &str = "GAP";
+pub(super) const GAP: &str = "GAP";
+/// Ends the line of a problem that no longer fails the verification.
+const ACCEPTED: &str = "an operator accepted this gap";
 
 /// Lines of output, each with its label.
 type Lines = Vec<(&'static str, String)>;
@@ -33,11 +35,18 @@ pub(super) struct Outcome {
     pub(super) has_problem: bool,
     /// Whether one has a valid checkpoint.
     pub(super) is_signed: bool,
+    /// Whether one has a gap that is accepted.
+    pub(super) has_accepted_gap: bool,
 }
 
 /// Returns the logs of other nodes.
 pub(crate) fn logs(data: &Path) -> Result<Vec<Log>, Failed> {
     Ok(Registry::read_file(&audit_folder(data))?.logs)
+}
+
+/// Returns whether this server has replaced its log, and [`logs`] may lack the earlier one.
+pub(super) fn has_unlisted(data: &Path) -> Result<bool, Failed> {
+    Ok(!replacement::pending(&audit_folder(data))?.is_empty())
 }
 
 /// Returns the segments of the copy of `log` that are not pruned.
@@ -72,6 +81,7 @@ pub(super) fn verify(
         for (label, text) in verify_unpruned(data, log, keys, kept)? {
             outcome.has_problem |= matches!(label, FAULT | GAP);
             outcome.is_signed |= label == COPY;
+            outcome.has_accepted_gap |= text.ends_with(ACCEPTED);
             out.add(label, printable(&text))?;
         }
     }
@@ -131,10 +141,7 @@ fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Resu
             )]);
         }
         Err(fault) if is_excused => {
-            return Ok(vec![(
-                "caution",
-                format!("{name}: {fault}; an operator accepted this gap"),
-            )]);
+            return Ok(vec![("caution", format!("{name}: {fault}; {ACCEPTED}"))]);
         }
         Err(fault) => return Ok(vec![(FAULT, format!("{name}: {fault}"))]),
     };
@@ -149,20 +156,20 @@ fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Resu
         }
         None => ("note", format!("{name}: {records} records, none signed")),
     }];
-    // The successor has signed these records anew, which must not hide a fault in them.
+    // The successor has signed these records anew, which must not hide a fault in them from the operator.
     let branch = replacement::diverged_folder(&copy_folder(&audit_folder(data), &log.id));
     // One by one, because repeated reverts leave segments of several branches.
     for segment in files::list(&branch)? {
         if let Err(fault) = verify_segments(keys, &[], &[segment], Begins::Anywhere)? {
-            lines.push((FAULT, format!("{name}/diverged: {fault}")));
+            lines.push(match kept.is_empty() && log.accepts(extent) {
+                true => ("caution", format!("{name}/diverged: {fault}; {ACCEPTED}")),
+                false => (FAULT, format!("{name}/diverged: {fault}")),
+            });
         }
     }
     if let Some(cause) = log.shortfall(extent) {
         lines.push(if log.accepts(extent) {
-            (
-                "note",
-                format!("{name}: {cause}; an operator accepted this gap"),
-            )
+            ("note", format!("{name}: {cause}; {ACCEPTED}"))
         } else if log.ended.is_some() || log.coverage == Coverage::Diverged {
             (
                 GAP,

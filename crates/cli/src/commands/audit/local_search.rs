@@ -87,6 +87,8 @@ pub(super) fn search(
     };
     // A name can have been given on any node.
     let (mut linking, mut pruned_before) = (Vec::new(), None);
+    // The end of the last gap.
+    let mut lost_before = None;
     for log in &logs {
         let is_searched =
             others == OtherNodes::All || others == OtherNodes::Former && log.ended.is_some();
@@ -108,12 +110,17 @@ pub(super) fn search(
             continue;
         }
         coverage.start = coverage.start.max(start);
+        lost_before = lost_before.max(segments::broken_before(&segments)?);
         let has_gap = log.first != EXPIRED
-            && match log.ended {
+            && match log.ended.map(UnixMillis::from) {
                 None => segments.is_empty(),
                 Some(ended) => {
-                    UnixMillis::from(ended) >= *period.start()
-                        && log.may_hide_events(copies::extent(&segments)?, (*period.end()).into())
+                    let extent = copies::extent(&segments)?;
+                    // Accepting a gap does not make the history continuous.
+                    if log.accepted.is_some() || log.shortfall(extent).is_some() {
+                        lost_before = lost_before.max(Some(ended));
+                    }
+                    ended >= *period.start() && log.may_hide_events(extent, (*period.end()).into())
                 }
             };
         coverage
@@ -133,6 +140,11 @@ pub(super) fn search(
     // serving standby has all of its own calls.
     let is_unrecorded = data.join(MARKER_FILE).exists() && !has_served(data);
     let mut restored = is_unrecorded.then(|| Env::system().clock.now());
+    // The list of logs has a loss only once a server has recorded the replacement of the log.
+    let has_unlisted_gap = segments::lost_end(data)?.is_some() || copies::has_unlisted(data)?;
+    if has_unlisted_gap {
+        lost_before = lost_before.max(Some(Env::system().clock.now()));
+    }
     let mut origins = Origins::default();
     for (_, path) in listed {
         segments::read(&path, &mut |record| {
@@ -156,12 +168,14 @@ pub(super) fn search(
     }
     coverage.start = coverage.start.max(segments::missing_before(data)?);
     coverage.synonyms = filter.synonyms.names().cloned().collect();
+    coverage.start = coverage.start.max(lost_before);
     let pruned_before = pruned_before.max(coverage.start);
     coverage.start = coverage.start.max(restored);
     let sessions = filter.synonyms.sessions.len();
     coverage.sessions = Some(sessions);
     let is_origin_lost = origins.earliest.is_some() && origins.earliest < coverage.start;
     let gaps = [
+        has_unlisted_gap.then_some(Gap::MissingRecords),
         Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start()),
         Gap::of_standbys(&standbys::listed_in(data)?, *period.start(), *period.end()),
         Gap::of_empty_result(&filter).filter(|_| !coverage.has_events),

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::audit_folder;
-use strongroom_core::audit::log::segments;
+use strongroom_core::audit::log::{self, LogPosition, last_break, segments};
 use strongroom_service_cloudtrail::history;
 
 use crate::Failed;
@@ -43,9 +43,25 @@ pub(super) fn read_unpruned<T>(
     Err("the audit log is being pruned; try again".into())
 }
 
-/// Returns when the log of a data folder begins, if earlier records were removed.
+/// Returns since when the log of a data folder is continuous, if earlier records were removed.
 pub(crate) fn missing_before(data: &Path) -> Result<Option<UnixMillis>, Failed> {
-    read_unpruned(data, pruned_before)
+    read_unpruned(data, |listed| {
+        Ok(pruned_before(listed)?.max(broken_before(listed)?))
+    })
+}
+
+/// Returns when the log with these segments resumes after the last one that is missing or shortened.
+pub(super) fn broken_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMillis>, Failed> {
+    let found =
+        last_break(listed).map_err(|error| format!("cannot read the audit log: {error}"))?;
+    Ok(found.map(|header| UnixMillis(header.time)))
+}
+
+/// Returns a position up to which the server wrote the log of a data folder, if the log lacks it.
+pub(super) fn lost_end(data: &Path) -> Result<Option<LogPosition>, Failed> {
+    let folder = audit_folder(data);
+    let lost = log::lost_end(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    Ok(lost)
 }
 
 /// Returns when the log with these segments begins, if earlier records were removed.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::{Begins, Checkpoint, CheckpointKeyId, Fault, Note, Report, Stop, Verifier};
 use strongroom_aws::time::iso8601;
 use strongroom_base::{UnixMillis, hex};
+use strongroom_core::audit::log::LogPosition;
 use strongroom_service_cloudtrail::copies::registry::Log;
 
 use super::{Verdict, copies, exported, keys, segments};
@@ -85,6 +86,20 @@ fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, Failed> {
         .is_empty()
         .then(|| arguments.server.data())
         .transpose()?;
+    let lost = data
+        .as_deref()
+        .map(segments::lost_end)
+        .transpose()?
+        .flatten();
+    if let Some(LogPosition { segment, offset }) = lost {
+        out.add(
+            copies::GAP,
+            format_args!(
+                "the server wrote segment {segment} up to byte {offset}, but that file was removed, \
+                 shortened or replaced; on a running server, `strongroom status --all` shows the next step"
+            ),
+        )?;
+    }
     let others = data
         .as_deref()
         .map(copies::logs)
@@ -110,10 +125,14 @@ fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, Failed> {
             if report.checkpoints == 0 && !is_new_node {
                 return Err(NOTHING_SIGNED.into());
             }
-            match lacks_predecessor {
-                true => out.pass("intact, but the replaced log is absent")?,
-                false => out.pass("intact")?,
+            if lost.is_some() {
+                return Ok(Verdict::Fault);
             }
+            out.pass(match (lacks_predecessor, copied.has_accepted_gap) {
+                (true, _) => "intact, but the replaced log is absent",
+                (false, true) => "verified, except for the accepted gaps",
+                (false, false) => "intact",
+            })?;
             Ok(Verdict::Intact)
         }
         Err(fault) => {
@@ -301,8 +320,8 @@ fn show_limits(
     if kept.is_empty() {
         out.add(
             "caution",
-            "truncation of the log at a checkpoint cannot be detected without \
-             --checkpoint",
+            "anyone with write access to the data folder can hide a truncation of the log; \
+             pass --checkpoint",
         )?;
     }
     if report.unsigned > 0 {
@@ -368,8 +387,8 @@ fn told(note: &Note) -> String {
             iso8601(*time)
         ),
         Note::Replaced { time, .. } => format!(
-            "at {}, this log replaced one that lacked records, as after a return to a snapshot; \
-             its ReplaceAuditLog record names that one",
+            "at {}, this log replaced one that lacked records, as after a return to a snapshot \
+             or the loss of a segment; its ReplaceAuditLog record names that one",
             iso8601(*time)
         ),
         Note::Unreadable { segment, offset } => format!(

@@ -24,7 +24,7 @@ export function gapsOf(search, { start, gaps }) {
   const earliest = search.start ?? Math.min(search.end ?? Infinity, nowSeconds() - HISTORY_SECONDS);
   if (earliest >= start) return gaps;
   const time = `${new Date(start * 1000).toISOString().slice(0, 19)}Z`;
-  return [...gaps, `Events before ${time} may be too old, pruned or lost in a restore.`];
+  return [...gaps, `Events before ${time} may be too old, pruned, deleted or lost in a restore.`];
 }
 
 /**

@@ -144,7 +144,7 @@ pub fn move_segments(from: &Path, to: &Path, numbers: impl RangeBounds<u64>) -> 
     File::open(from)?.sync_all()
 }
 
-/// Replaces the log in the folder `log`, which this process has written since `opened`.
+/// Replaces the log in the folder `log`, whose frames from `opened` on only this process has written.
 /// Returns the new log's first number, last segment and chain.
 pub(super) fn run(
     env: &Env,
@@ -246,7 +246,7 @@ fn prepare(
     replace_file(log, PENDING_FILE, &bytes)?;
     tracing::warn!(
         log = hex::encode(&fork.log),
-        "the audit log lacks records, as after a return to a snapshot; continuing in a new log"
+        "the audit log lacks records, as after a return to a snapshot or the loss of a segment; continuing in a new log"
     );
     Ok((first, segment.moved_to(log), successor.chain))
 }

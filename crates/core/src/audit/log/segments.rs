@@ -3,7 +3,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -132,6 +132,17 @@ impl Segment {
     /// Returns its number, which also grows when a successor cannot be begun.
     pub(super) fn number(&self) -> u64 {
         self.number
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// Returns whether its name in the folder still leads to the open file.
+    pub(super) fn is_named(&self) -> io::Result<bool> {
+        let named = segment_path(&self.folder, self.end.segment).metadata()?;
+        let open = self.file.metadata()?;
+        Ok((named.dev(), named.ino()) == (open.dev(), open.ino()))
     }
 
     pub(super) fn end(&self) -> LogPosition {

@@ -31,6 +31,8 @@ pub struct AuditStatus {
     pub is_unwritable: bool,
     /// Whether a new segment cannot be started, for another reason than a full disk.
     pub needs_segment: bool,
+    /// Whether the log was found not to end where it was written, and has not been replaced since.
+    pub has_lost_end: bool,
 }
 
 /// The last checkpoint.
@@ -65,6 +67,7 @@ pub(super) struct Cells {
     passed_over: AtomicU64,
     is_unwritable: AtomicBool,
     needs_segment: AtomicBool,
+    has_lost_end: AtomicBool,
 }
 
 impl Cells {
@@ -81,6 +84,7 @@ impl Cells {
             passed_over: AtomicU64::new(0),
             is_unwritable: AtomicBool::new(false),
             needs_segment: AtomicBool::new(false),
+            has_lost_end: AtomicBool::new(false),
         }
     }
 
@@ -156,6 +160,10 @@ impl Cells {
         self.needs_segment.store(needs_segment, Ordering::Relaxed);
     }
 
+    pub(super) fn set_has_lost_end(&self, has_lost_end: bool) {
+        self.has_lost_end.store(has_lost_end, Ordering::Relaxed);
+    }
+
     pub(super) fn status(&self) -> AuditStatus {
         let time = self.checkpoint_time.load(Ordering::Relaxed);
         let sequence = self.checkpoint_sequence.load(Ordering::Relaxed);
@@ -169,6 +177,7 @@ impl Cells {
             passed_over: self.passed_over.load(Ordering::Relaxed),
             is_unwritable: self.is_unwritable.load(Ordering::Relaxed),
             needs_segment: self.needs_segment.load(Ordering::Relaxed),
+            has_lost_end: self.has_lost_end.load(Ordering::Relaxed),
         }
     }
 

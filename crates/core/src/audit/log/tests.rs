@@ -18,6 +18,7 @@ use super::{
 };
 
 mod crash;
+mod losses;
 mod replacing;
 mod signers;
 

@@ -11,11 +11,13 @@ use strongroom_audit::log::{
 };
 use strongroom_audit::{Chain, Checkpoint};
 use strongroom_base::Instant;
+use strongroom_store::make_folder;
 use tokio::sync::oneshot;
 
 use super::reserve::{Reserve, is_full};
-use super::segments::{LogPosition, Segment};
+use super::segments::Segment;
 use super::status::Cells;
+use super::witness::End;
 use super::{Durability, Entry, LastCheckpoint, NotWritten, ReserveState};
 
 /// How often room for the reserve is looked for.
@@ -39,7 +41,11 @@ pub(super) struct Writer {
     /// The records that the last checkpoint covers.
     signed: u64,
     /// The end of the bytes that are on the disk.
-    pub(super) durable: LogPosition,
+    pub(super) durable: End,
+    /// The first end that was found missing from the folder.
+    lost: Option<End>,
+    /// Whether readers no longer find what is appended to the segment.
+    is_displaced: bool,
     /// Who waits for the next sync.
     pub(super) waiting: Vec<Done>,
     /// Since when something is written and no sync has begun.
@@ -70,7 +76,7 @@ struct Run {
 /// Bytes that lie in the file, and who waits until they are on the disk.
 pub(super) struct Unsynced {
     pub(super) file: Arc<File>,
-    pub(super) end: LogPosition,
+    pub(super) end: End,
     pub(super) waiting: Vec<Done>,
 }
 
@@ -83,7 +89,9 @@ impl Writer {
         cells: Arc<Cells>,
     ) -> Self {
         let mut writer = Self {
-            durable: segment.end(),
+            durable: End::of(&chain, segment.end()),
+            lost: None,
+            is_displaced: false,
             segment,
             interner: Interner::new(&chain),
             rollover: Rollover::default(),
@@ -171,6 +179,10 @@ impl Writer {
 
     /// Appends `bytes`, at the price of the reserve if need be.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if self.is_displaced {
+            self.cells.set_unwritable(true);
+            return Err(io::ErrorKind::NotFound.into());
+        }
         let mut appended = self.segment.append(bytes);
         if appended.as_ref().is_err_and(is_full) && self.reserve.give_back() {
             appended = self.segment.append(bytes);
@@ -219,6 +231,13 @@ impl Writer {
         self.rollover.reset();
         // What the next segment goes on from must not be lost when that one is not.
         self.segment.sync();
+        // No later check would look at this segment.
+        self.check_place();
+        if self.is_displaced
+            && let Err(error) = make_folder(self.segment.folder())
+        {
+            tracing::error!(%error, "cannot create the folder of the audit log");
+        }
         let time = self.cells.clock().now();
         let mut next = self.segment.next(&mut self.chain, time);
         if next.as_ref().is_err_and(is_full) && self.reserve.give_back() {
@@ -229,12 +248,56 @@ impl Writer {
         self.cells.set_needs_segment(needs_segment);
         match next {
             Ok(segment) => {
-                self.durable = segment.end();
-                self.segment = segment;
+                self.durable = End::of(&self.chain, segment.end());
+                (self.segment, self.is_displaced) = (segment, false);
                 self.interner.begin_segment();
             }
             Err(error) => tracing::error!(%error, "cannot start a new segment of the audit log"),
         }
+    }
+
+    /// See [`AuditLog::leave_displaced_segment`](super::AuditLog::leave_displaced_segment).
+    pub(super) fn leave_displaced_segment(&mut self) -> bool {
+        self.check_place();
+        let is_displaced = self.is_displaced;
+        if is_displaced {
+            self.begin_segment();
+        }
+        is_displaced
+    }
+
+    /// Checks that the segment's name leads to the open file, and that this ends as it was written.
+    /// A file that cannot be examined now proves nothing.
+    fn check_place(&mut self) {
+        let end = self.end();
+        let Ok(is_whole) = end.is_in(self.segment.folder()) else {
+            return;
+        };
+        // A complete copy in its place has lost nothing yet.
+        self.is_displaced = !is_whole || self.segment.is_named().is_ok_and(|is_named| !is_named);
+        if !is_whole && self.lost.is_none() {
+            self.set_lost(Some(end));
+        }
+    }
+
+    pub(super) fn lost(&self) -> Option<End> {
+        self.lost
+    }
+
+    pub(super) fn set_lost(&mut self, lost: Option<End>) {
+        if let Some(End { position, .. }) = lost {
+            tracing::error!(
+                segment = position.segment,
+                offset = position.offset,
+                "the audit log no longer ends where the server wrote it, so records are missing; continuing in a new segment"
+            );
+        }
+        self.lost = lost;
+        self.cells.set_has_lost_end(lost.is_some());
+    }
+
+    fn end(&self) -> End {
+        End::of(&self.chain, self.segment.end())
     }
 
     /// Continues in the durable last segment of another log, which has no checkpoint yet.
@@ -247,8 +310,9 @@ impl Writer {
             .begin(chain.sequence(), Some(unsigned), self.reserve.state());
         self.rollover.reset();
         self.interner.begin_segment();
-        self.durable = segment.end();
         (self.segment, self.chain) = (segment, chain);
+        (self.durable, self.is_displaced) = (self.end(), false);
+        self.set_lost(None);
         (self.signed, self.unsigned_since) = (0, Some(self.now()));
     }
 
@@ -291,14 +355,16 @@ impl Writer {
         self.unsynced_since.take()?;
         Some(Unsynced {
             file: self.segment.file(),
-            end: self.segment.end(),
+            end: self.end(),
             waiting: std::mem::take(&mut self.waiting),
         })
     }
 
     /// Tells since when something waits for the next sync, after one.
-    pub(super) fn end_sync(&mut self, end: LogPosition) {
-        self.durable = self.durable.max(end);
+    pub(super) fn end_sync(&mut self, end: End) {
+        if end.position > self.durable.position {
+            self.durable = end;
+        }
         self.cells.unsynced(self.unsynced_since);
     }
 

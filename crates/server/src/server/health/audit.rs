@@ -75,6 +75,12 @@ pub(super) fn findings(status: &AuditStatus) -> Vec<Finding> {
             "make the audit folder writable; the server's log has the cause",
         ));
     }
+    if status.has_lost_end {
+        findings.push(Condition::AuditGap.found(
+            "the audit log does not end where this server wrote it: a segment was removed, shortened or replaced",
+            "find out what changed the audit folder, and then run `strongroom audit accept-gaps`",
+        ));
+    }
     if status.passed_over > 0 {
         findings.push(Condition::AuditRecordsLost.found(
             "the audit outbox has unreadable records, whose changes are missing from the log",

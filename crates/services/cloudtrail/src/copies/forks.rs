@@ -15,12 +15,10 @@ use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
 
 use super::files::{self, Tail};
-use super::registry::{Coverage, Log, Registry};
+use super::registry::{Coverage, Log, Registry, SINGLE_NAME};
 use super::{LogId, blocking, mirror, shipping, upkeep};
 
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
-/// Stands for the name of a node in the entries of a single server.
-const SINGLE_NAME: &str = "(single server)";
 
 /// Whether the log has passed the check for a revert since the unsealing.
 #[derive(Default)]

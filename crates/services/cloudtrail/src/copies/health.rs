@@ -13,11 +13,14 @@ use strongroom_core::threads::sharded::locked;
 use strongroom_health::{Condition, Finding};
 
 use super::LogId;
-use super::registry::Coverage;
+use super::registry::{Coverage, SINGLE_NAME};
 use super::sources::Source;
 
 /// A shorter lag is normal while a node starts or joins.
 const LAG_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// The source of the findings about the logs of former nodes.
+pub(super) const GAPS: &str = "audit gaps";
 
 /// By node, the copies of other nodes' logs that this node could not complete.
 #[derive(Default)]
@@ -55,10 +58,24 @@ pub(super) fn lags(kms: &Kms) -> Vec<Finding> {
     findings
 }
 
+/// Reports a gap from the replacement of the log until the next inspection of the copies.
+pub(crate) fn announce_gap(kms: &Kms) {
+    let finding = Condition::AuditGap.found(
+        "the audit log has lost records, and a new log is replacing it",
+        "run `strongroom status` again in a few seconds",
+    );
+    kms.health.post(GAPS, Some(finding));
+}
+
 /// Reports the gap in the log of a former node, if it has one.
 pub(super) fn gap(kms: &Kms, source: &Source) -> Option<Finding> {
     let (owner, cause) = (source.log.owner(), source.gap()?);
     let recovery = match source.log.coverage {
+        // A single server never signs off, so no files can prove its earlier log complete.
+        Coverage::Copied if source.log.name == SINGLE_NAME => format!(
+            "find out what removed the records, put any segments that you still have into audit/copies/{}, and",
+            hex::encode(&source.log.id)
+        ),
         Coverage::Copied => format!(
             "{}put the log's segments into audit/copies/{}; if this lasts,",
             start_absent_nodes(kms).unwrap_or_default(),

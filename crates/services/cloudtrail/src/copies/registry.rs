@@ -24,6 +24,8 @@ use super::files::{Extent, Tail};
 
 /// The value of [`Log::first`] once the whole log has expired.
 pub const EXPIRED: u64 = u64::MAX;
+/// Stands for the name of a node in the entries of a single server.
+pub(super) const SINGLE_NAME: &str = "(single server)";
 /// The most expired logs that are remembered, for nodes that have yet to remove their copies. The
 /// store's limit on a value bounds the others.
 const EXPIRED_MAX: usize = 64;
@@ -101,6 +103,9 @@ pub enum Coverage {
 impl Log {
     /// Returns whose log it is, for messages.
     pub fn owner(&self) -> String {
+        if self.name == SINGLE_NAME {
+            return "earlier run of this server".to_owned();
+        }
         let state = match (&self.stray, self.ended) {
             (Some(_), _) => "reverted ",
             (None, Some(_)) => "former ",

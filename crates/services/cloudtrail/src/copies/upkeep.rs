@@ -66,7 +66,9 @@ where
             && forks::is_checked(&kms)
             && Registry::read(&kms).is_ok_and(|list| list.logs.is_empty())
         {
-            return;
+            drop(kms);
+            sleep(INTERVAL).await;
+            continue;
         }
         let changes = kms
             .nodes()
@@ -213,7 +215,7 @@ async fn inspect(kms: &Kms) -> Result<(), Failure> {
     logs.retain(|log| log.ended.is_some());
     let sources = sources::locate(kms, logs).await;
     kms.health.post(
-        "audit gaps",
+        health::GAPS,
         sources
             .iter()
             .filter_map(|source| health::gap(kms, source).or_else(|| health::flaw(source))),

@@ -10,7 +10,7 @@ use strongroom_audit::cloudtrail::{Event, Synonyms, events};
 use strongroom_audit::log::{RESTORE_EVENT, SegmentLimits};
 use strongroom_audit::{Header, LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
-use strongroom_core::audit::log::segments;
+use strongroom_core::audit::log::{last_break, segments};
 use strongroom_core::storage::records::Millis;
 
 use super::cursor::{Cursor, Place, Rank};
@@ -140,9 +140,14 @@ pub(super) fn page_within(
 ) -> io::Result<Page> {
     let before = cursor.map(|cursor| cursor.before);
     let mut segments = segments(folder)?;
-    let pruned_before = segments
+    let mut pruned_before = segments
         .iter()
         .find_map(|(_, path)| missing_before(File::open(path).ok()?));
+    // It opens every segment, so only the first page of a search pays for it.
+    if query.filter.is_some() && cursor.is_none() {
+        let resumed = last_break(&segments)?.map(|header| UnixMillis(header.time));
+        pruned_before = pruned_before.max(resumed);
+    }
     let uses = query
         .filter
         .as_ref()

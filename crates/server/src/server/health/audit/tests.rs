@@ -16,6 +16,7 @@ fn status(sequence: u64, covered: u64) -> AuditStatus {
         passed_over: 0,
         is_unwritable: false,
         needs_segment: false,
+        has_lost_end: false,
     }
 }
 

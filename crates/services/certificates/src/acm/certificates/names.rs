@@ -21,25 +21,30 @@ pub async fn identifiers(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, F
         let subject = record.configuration()?.subject;
         let name = subject.common_name.as_ref().map(|name| name.as_str());
         let name = name.or(subject.organization.as_ref().map(|name| name.as_str()));
-        let is_named = name.is_some_and(|name| is_form_of(wanted, name));
-        Ok(Vec::from_iter(is_named.then(|| record.arn())))
+        let is_wanted = name.is_some_and(|name| is_named(wanted, name));
+        Ok(Vec::from_iter(is_wanted.then(|| record.arn())))
     });
     let certificates = select(call, |record: ManagedRecord| {
         let details = record.details()?;
         let arn = store::arn(&record.name);
         let others = [details.subject_text.as_str(), details.serial.as_str(), &arn];
-        let is_named = details
+        let is_wanted = details
             .hosts()
             .chain(details.common_name())
             .chain(others)
-            .any(|name| is_form_of(wanted, name));
-        if !is_named {
+            .any(|name| is_named(wanted, name));
+        if !is_wanted {
             return Ok(Vec::new());
         }
         let serial = Some(details.serial.clone()).filter(|serial| is_long_serial(serial));
         Ok([record.name.id].into_iter().chain(serial).collect())
     });
     Ok([authorities.await?, certificates.await?].concat())
+}
+
+/// RFC 5280 §7.1 and §7.2: subjects and DNS names match in any letter case.
+fn is_named(wanted: &str, name: &str) -> bool {
+    name.eq_ignore_ascii_case(wanted) || is_form_of(wanted, name)
 }
 
 async fn select<R: Keyed>(

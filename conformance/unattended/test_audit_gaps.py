@@ -1,0 +1,128 @@
+"""A server notices that files of its audit log are gone, continues, and reports the gap to every reader."""
+
+import json
+import os
+import pathlib
+import shutil
+import time
+from collections.abc import Callable, Iterator
+
+import health
+import pytest
+from access_api import AccessApi
+from audited_server import ACCOUNT, AuditedServer, now
+from deployment import eventually
+
+GAP = "audit_gap"
+HARMS: dict[str, Callable[[pathlib.Path], object]] = {
+    "remove": pathlib.Path.unlink,
+    "rename": lambda segment: segment.rename(segment.with_suffix(".old")),
+    "empty": lambda segment: os.truncate(segment, 0),
+    "shorten": lambda segment: os.truncate(segment, segment.stat().st_size // 2),
+    "overwrite": lambda segment: segment.write_bytes(b"something else\n"),
+    "remove the folder": lambda segment: shutil.rmtree(segment.parent),
+    "rename the folder": lambda segment: segment.parent.rename(segment.parent.with_suffix(".old")),
+}
+QUICK = {"remove", "shorten", "remove the folder"}
+
+
+@pytest.fixture
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[AuditedServer]:
+    with AuditedServer(tmp_path_factory.mktemp("g")) as server:
+        server.start()
+        yield server
+
+
+def restart(server: AuditedServer) -> None:
+    server.stop()
+    server.start()
+
+
+def listed(server: AuditedServer) -> set[str]:
+    lines = server.command("audit", "list", "--json").splitlines()
+    return {json.loads(line).get("requestID") for line in lines if not line.startswith("strongroom: ")}
+
+
+def check_history_starts_after(server: AuditedServer, loss: float) -> None:
+    api = AccessApi(server.endpoint, ACCOUNT)
+    for options in ({}, {"Summarize": True}):
+        assert api.search_events(**options)["HistoryStart"] >= int(loss), options
+    assert "deleted" in server.command("audit", "list", "--from=2020-01-01")
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+@pytest.mark.parametrize("harm", [pytest.param(it, marks=() if it in QUICK else pytest.mark.long) for it in HARMS])
+def test_a_lost_end_is_a_gap_until_it_is_accepted(server: AuditedServer, harm: str, is_running: bool) -> None:
+    before = server.call()
+    restart(server)
+    for _ in range(10):
+        server.call()
+    server.command("status", "--check")
+    if not is_running:
+        server.stop()
+    loss = time.time()
+    HARMS[harm](server.segments()[-1])
+    if not is_running:
+        assert "GAP" in server.verify(status=2 if "folder" in harm else 1)
+        if "folder" not in harm and harm != "overwrite":
+            assert "events may be missing" in server.command("audit", "list")
+        server.start()
+    server.call()
+    health.wait_for(server.status, server.metrics, GAP, "earlier run", "accept-gaps")
+    after = server.call()
+
+    for _ in range(2):
+        assert GAP in server.command("status", "--check", status=1)
+        assert "intact" not in server.verify(status=1)
+        found = listed(server)
+        assert (before in found, after in found) == ("folder" not in harm, True)
+        assert "events may be missing" in server.command("audit", "list")
+        page = AccessApi(server.endpoint, ACCOUNT).search_events()
+        assert "has a gap" in page["IncompleteReasons"][0] and after in str(page["Events"])
+        check_history_starts_after(server, loss)
+        restart(server)
+        health.wait_for(server.status, server.metrics, GAP, "earlier run")
+
+    assert "Accepted the gap" in server.command("audit", "accept-gaps")
+    health.wait_for_absence(server.status, server.metrics, GAP)
+    restart(server)
+    server.command("status", "--check")
+    assert server.verify().endswith("verified, except for the accepted gaps\n")
+    assert "IncompleteReasons" not in AccessApi(server.endpoint, ACCOUNT).search_events()
+    check_history_starts_after(server, loss)
+
+
+def test_a_missing_closed_segment_is_a_gap_until_it_returns_or_is_accepted(server: AuditedServer) -> None:
+    for _ in range(2):
+        server.call()
+        loss = time.time()
+        restart(server)
+    segment = server.segments()[1]
+    moved = segment.rename(server.folder / segment.name)
+    health.wait_for(server.status, server.metrics, GAP, "before number 3", "back into")
+    check_history_starts_after(server, loss)
+    moved.rename(segment)
+    health.wait_for_absence(server.status, server.metrics, GAP)
+    assert server.verify().endswith("intact\n")
+
+    segment.unlink()
+    health.wait_for(server.status, server.metrics, GAP)
+    assert "Accepted the gap" in server.command("audit", "accept-gaps")
+    restart(server)
+    assert "no gap" in server.command("audit", "accept-gaps")
+    assert "FAULT" in server.verify(status=1)
+    assert [event["eventName"] for event in server.events()].count("AcceptAuditGap") == 1
+
+
+def test_pruning_and_kills_are_no_gap(server: AuditedServer) -> None:
+    witness = server.data / "audit-end"
+    eventually(witness.exists)
+    for _ in range(2):
+        server.call()
+        outdated = witness.read_bytes()
+        server.prune(now())
+        server.kill()
+        witness.write_bytes(outdated)
+        assert server.verify().endswith("intact\n")
+        server.start()
+        assert "no gap" in server.command("audit", "accept-gaps")

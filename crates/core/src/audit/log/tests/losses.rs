@@ -1,0 +1,231 @@
+//! Segments that are removed, renamed, shortened or replaced, under an open and a closed log.
+
+use std::fs::{self, OpenOptions};
+use std::io::Write;
+use std::path::Path;
+
+use strongroom_audit::Chain;
+use strongroom_base::{Env, hex};
+
+use super::{Bench, Durability, append, event_id, record, segments};
+use crate::audit::log::segments::segment_path;
+use crate::audit::log::witness::{End, Witness};
+use crate::audit::log::{AuditLog, LogPosition, last_break, lost_end};
+
+/// A change of a segment.
+type Harm = fn(&Path);
+
+const HARMS: [(&str, Harm); 9] = [
+    ("removed", |path| fs::remove_file(path).unwrap()),
+    ("renamed", |path| {
+        fs::rename(path, path.with_extension("old")).unwrap()
+    }),
+    ("emptied", |path| fs::write(path, b"").unwrap()),
+    ("shortened", |path| {
+        let bytes = fs::read(path).unwrap();
+        fs::write(path, &bytes[..bytes.len() - 1]).unwrap();
+    }),
+    ("overwritten", |path| {
+        fs::write(path, vec![7; fs::read(path).unwrap().len()]).unwrap()
+    }),
+    ("replaced by another log's", |path| {
+        let mut chain = Chain::new([9; 16]);
+        let frames = [chain.header(2, 0), chain.append(&record(99)).unwrap()];
+        fs::write(path, frames.concat()).unwrap();
+    }),
+    ("renumbered", |path| {
+        fs::rename(path, segment_path(path.parent().unwrap(), 7)).unwrap()
+    }),
+    ("folder removed", |path| {
+        fs::remove_dir_all(path.parent().unwrap()).unwrap()
+    }),
+    ("folder renamed", |path| {
+        let folder = path.parent().unwrap();
+        fs::rename(folder, folder.with_extension("old")).unwrap();
+    }),
+];
+
+/// Returns a log with record 0 in a closed segment, and records 1 and 2 in the open one.
+async fn written(bench: &Bench) -> AuditLog {
+    append(&bench.open_signed(), 0..1).await;
+    let log = bench.open_signed();
+    append(&log, 1..3).await;
+    log.settle().await.unwrap();
+    log.note_end().unwrap();
+    log
+}
+
+/// Requires that the loss is reported until a replacement, which keeps a later record.
+async fn check(bench: &Bench, log: AuditLog, what: &str) {
+    assert!(log.status().has_lost_end, "{what}");
+    append(&log, 5..6).await;
+    log.settle().await.unwrap();
+    log.note_end().unwrap();
+    drop(log);
+
+    let log = bench.open_signed();
+    assert!(log.status().has_lost_end, "{what}");
+    let fork = log.fork_of_lost_end().unwrap().unwrap();
+    assert_eq!(
+        lost_end(&bench.path()).unwrap(),
+        Some(fork.reached),
+        "{what}"
+    );
+    log.replace(&Env::system(), fork).unwrap();
+    assert!(!log.status().has_lost_end, "{what}");
+    log.settle().await.unwrap();
+    // The witness still names the replaced log.
+    drop(log);
+
+    assert_eq!(lost_end(&bench.path()).unwrap(), None, "{what}");
+    assert!(!bench.open().status().has_lost_end, "{what}");
+    assert_eq!(bench.verify().unwrap().unsigned, 0, "{what}");
+    let found = bench.event_ids();
+    assert!(found.contains(&event_id(5)), "{what}");
+    assert!(!found.contains(&event_id(99)), "{what}");
+}
+
+#[tokio::test]
+async fn an_open_log_notices_the_loss_of_its_end() {
+    for (what, harm) in HARMS {
+        for later in [0..0, 3..5] {
+            let bench = Bench::new();
+            let log = written(&bench).await;
+            assert!(!log.leave_displaced_segment());
+            harm(&bench.last_segment());
+            // Frames that follow an overwritten part end as they were written. That is damage.
+            if what != "overwritten" {
+                append(&log, later).await;
+            }
+            assert!(log.leave_displaced_segment(), "{what}");
+            assert!(!log.leave_displaced_segment(), "{what}");
+            check(&bench, log, what).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_start_notices_the_loss_of_the_end() {
+    for (what, harm) in HARMS {
+        let bench = Bench::new();
+        let end = written(&bench).await.durable_end();
+        harm(&bench.last_segment());
+        assert_eq!(lost_end(&bench.path()).unwrap(), Some(end), "{what}");
+        // This start ends before it notes anything.
+        drop(bench.open());
+        check(&bench, bench.open_signed(), what).await;
+    }
+}
+
+#[tokio::test]
+async fn a_loss_just_before_the_next_segment_is_noticed() {
+    let bench = Bench::new();
+    let log = written(&bench).await;
+    fs::remove_file(bench.last_segment()).unwrap();
+    log.begin_segment();
+    check(&bench, log, "removed").await;
+}
+
+#[tokio::test]
+async fn no_record_is_acknowledged_until_a_new_segment_exists() {
+    let bench = Bench::new();
+    let log = written(&bench).await;
+    fs::remove_dir_all(bench.path()).unwrap();
+    fs::write(bench.path(), b"not a folder").unwrap();
+    assert!(log.leave_displaced_segment());
+    assert!(log.append(record(3), Durability::Written).await.is_err());
+    fs::remove_file(bench.path()).unwrap();
+    assert!(log.leave_displaced_segment());
+    check(&bench, log, "blocked").await;
+}
+
+#[tokio::test]
+async fn a_complete_copy_in_place_of_the_open_segment_loses_nothing() {
+    let bench = Bench::new();
+    let log = written(&bench).await;
+    let (path, copy) = (bench.last_segment(), bench.path().join("copy"));
+    fs::copy(&path, &copy).unwrap();
+    fs::rename(copy, path).unwrap();
+    assert!(log.leave_displaced_segment());
+    append(&log, 3..4).await;
+    assert!(!log.status().has_lost_end);
+    assert_eq!(bench.event_ids(), [0, 1, 2, 3].map(event_id));
+}
+
+#[tokio::test]
+async fn an_outdated_witness_and_a_torn_tail_are_no_loss() {
+    let bench = Bench::new();
+    let log = written(&bench).await;
+    append(&log, 3..4).await;
+    drop(log);
+    let last = OpenOptions::new().append(true).open(bench.last_segment());
+    last.unwrap().write_all(&[0, 0, 1]).unwrap();
+    fs::write(segment_path(&bench.path(), 3), b"").unwrap();
+    let log = bench.open();
+    assert!(!log.status().has_lost_end);
+    assert_eq!(log.unaccepted_break().unwrap(), None);
+    drop(log);
+
+    // A release without a witness has pruned the segment that it names.
+    for number in 1..=3 {
+        fs::remove_file(segment_path(&bench.path(), number)).unwrap();
+    }
+    assert!(!bench.open().status().has_lost_end);
+}
+
+#[tokio::test]
+async fn a_missing_closed_segment_is_a_break_until_it_is_accepted() {
+    for (what, harm) in &HARMS[..5] {
+        let bench = Bench::new();
+        let log = written(&bench).await;
+        let closed = bench.last_segment();
+        log.begin_segment();
+        harm(&closed);
+        let found = log.unaccepted_break().unwrap();
+        assert_eq!(found.map(|header| header.segment), Some(3), "{what}");
+        log.accept_breaks(3).unwrap();
+        drop(log);
+        assert_eq!(bench.open().unaccepted_break().unwrap(), None, "{what}");
+        assert_eq!(
+            last_break(&segments(&bench.path()).unwrap()).unwrap(),
+            found
+        );
+    }
+}
+
+#[test]
+fn the_witness_has_fixed_bytes_and_any_change_invalidates_it() {
+    let end = |segment, offset, sequence| {
+        let chain = Chain::resume([1; 16], sequence, [2; 32]);
+        End::of(&chain, LogPosition { segment, offset })
+    };
+    let witness = Witness {
+        end: end(3, 4, 5),
+        lost: None,
+        accepted: 6,
+    };
+    let bytes = witness.to_bytes().unwrap();
+    let content = format!(
+        "01838450{}820304055820{}f606",
+        "01".repeat(16),
+        "02".repeat(32)
+    );
+    assert_eq!(hex::encode(&bytes[..224]), format!("{content:0<448}"));
+    assert_eq!(Witness::from_bytes(&bytes), Some(witness));
+    for index in 0..bytes.len() {
+        let mut damaged = bytes.clone();
+        damaged[index] ^= 1;
+        assert_eq!(Witness::from_bytes(&damaged), None, "{index}");
+        assert_eq!(Witness::from_bytes(&bytes[..index]), None, "{index}");
+    }
+    let longest = end(u64::MAX, u64::MAX, u64::MAX);
+    let witness = Witness {
+        end: longest,
+        lost: Some(longest),
+        accepted: u64::MAX,
+    };
+    assert_eq!(
+        Witness::from_bytes(&witness.to_bytes().unwrap()),
+        Some(witness)
+    );
+}

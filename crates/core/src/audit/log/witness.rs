@@ -1,0 +1,206 @@
+//! Notes where the log ends, in a file outside its folder (docs/reference/formats.md). A log that
+//! is cut at a frame is a valid chain, so only such a witness reveals that its end is gone.
+//!
+//! The file is overwritten in place, which needs neither a sync nor free space. It names only
+//! durable frames, so neither an outdated nor a missing one causes a false report. All functions block.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, BufReader, ErrorKind};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use minicbor::{Decode, Encode};
+use strongroom_audit::log::Link;
+use strongroom_audit::{Chain, LogError, LogReader};
+use strongroom_crypto::digest::sha256;
+use strongroom_store::{folder_of, make_folder, read_file};
+
+use super::continuity::{ends_at, is_absent, read_header};
+use super::replacement::{diverged_folder, history, move_segments};
+use super::segments::{LogPosition, segment_path, segments};
+use crate::audit::copies::copy_folder;
+
+/// The name of the file, in the data folder.
+const FILE: &str = "audit-end";
+const FORMAT: u8 = 1;
+/// With its hash, the content fits into one sector, so a crash does not tear it.
+const CONTENT_BYTES: usize = 224;
+const FILE_BYTES_MAX: u64 = 256;
+
+/// The end of a frame in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) struct End {
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub(super) log: [u8; 16],
+    #[n(1)]
+    pub(super) position: LogPosition,
+    #[n(2)]
+    sequence: u64,
+    #[cbor(n(3), with = "minicbor::bytes")]
+    link: Link,
+}
+
+/// The content of the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Witness {
+    /// The end of the durable frames.
+    #[n(0)]
+    pub(super) end: End,
+    /// The first end that was found missing, until the log is replaced.
+    #[n(1)]
+    pub(super) lost: Option<End>,
+    /// The segment up to which an operator has accepted the breaks in the chain.
+    #[n(2)]
+    pub(super) accepted: u64,
+}
+
+/// Returns a position that the log in the folder `log` has reached and no longer has, unless a
+/// server has since replaced that log.
+///
+/// # Errors
+/// If a file cannot be read.
+pub fn lost_end(log: &Path) -> io::Result<Option<LogPosition>> {
+    let Some(witness) = Witness::read(log)? else {
+        return Ok(None);
+    };
+    let missing = witness.end.is_missing(log)?.then_some(witness.end);
+    // Checked last, because a running server may be moving the segments.
+    let lost = witness.lost.or(missing).filter(|end| !end.is_replaced(log));
+    Ok(lost.map(|end| end.position))
+}
+
+impl End {
+    /// Returns the end of `chain`, whose last frame ends at `position`.
+    pub(super) fn of(chain: &Chain, position: LogPosition) -> Self {
+        Self {
+            log: chain.writer(),
+            position,
+            sequence: chain.sequence(),
+            link: chain.link(),
+        }
+    }
+
+    /// Returns the chain that continues from it.
+    pub(super) fn chain(&self) -> Chain {
+        Chain::resume(self.log, self.sequence, self.link)
+    }
+
+    /// Returns whether its segment in the folder `log` has this frame.
+    pub(super) fn is_in(&self, log: &Path) -> io::Result<bool> {
+        let found = File::open(segment_path(log, self.position.segment))
+            .and_then(|file| ends_at(&file, self.position.offset, &self.link));
+        match found {
+            Err(error) if is_absent(&error) => Ok(false),
+            found => found,
+        }
+    }
+
+    /// Returns whether the folder `log` lacks this frame, although its segment was not pruned.
+    pub(super) fn is_missing(&self, log: &Path) -> io::Result<bool> {
+        if self.is_in(log)? {
+            return Ok(false);
+        }
+        let listed = match segments(log) {
+            Err(error) if is_absent(&error) => return Ok(true),
+            listed => listed?,
+        };
+        for (number, path) in listed {
+            let header = match read_header(&path) {
+                // Pruning removed it just now.
+                Err(error) if is_absent(&error) => continue,
+                header => header?,
+            };
+            // Verification checks that a statement explains a later start.
+            return Ok(!header.is_some_and(|first| {
+                (first.writer, first.segment) == (self.log, number)
+                    && number > self.position.segment
+            }));
+        }
+        Ok(true)
+    }
+
+    /// Returns whether a successor in the folder `log` has replaced its log, or is replacing it.
+    pub(super) fn is_replaced(&self, log: &Path) -> bool {
+        match history(log) {
+            Ok(all) => all.iter().any(|replaced| replaced.fork.log == self.log),
+            Err(error) => error.kind() == ErrorKind::ResourceBusy,
+        }
+    }
+
+    /// Returns where the folder `log` stops being a part of the log that had this lost end. A
+    /// segment that was only shortened still is one.
+    pub(super) fn fork(&self, log: &Path) -> io::Result<LogPosition> {
+        let LogPosition { segment, offset } = self.position;
+        let file = match File::open(segment_path(log, segment)) {
+            Err(error) if is_absent(&error) => return Ok(LogPosition::start_of(segment)),
+            opened => opened?,
+        };
+        let length = file.metadata()?.len();
+        let is_shortened = match LogReader::new(BufReader::new(file)).find_map(Result::err) {
+            Some(LogError::Read(error)) => return Err(error),
+            Some(LogError::Damaged { .. }) => false,
+            Some(LogError::Torn { .. }) | None => length < offset,
+        };
+        Ok(LogPosition {
+            segment,
+            offset: if is_shortened { length } else { 0 },
+        })
+    }
+
+    /// Moves the segments of other logs out of the folder `log`, so that no successor signs them.
+    pub(super) fn set_foreign_aside(&self, log: &Path) -> io::Result<()> {
+        let copy = copy_folder(log, &self.log);
+        for (number, path) in segments(log)? {
+            if read_header(&path)?.is_some_and(|header| header.writer != self.log) {
+                make_folder(folder_of(&copy))?;
+                make_folder(&copy)?;
+                move_segments(log, &diverged_folder(&copy), number..=number)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Witness {
+    /// Reads the witness of the folder `log`. An invalid one counts as absent.
+    pub(super) fn read(log: &Path) -> io::Result<Option<Self>> {
+        match read_file(&path(log), FILE_BYTES_MAX) {
+            Ok(bytes) => Ok(bytes.as_deref().and_then(Self::from_bytes)),
+            Err(error) if error.kind() == ErrorKind::FileTooLarge => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Stores it beside the folder `log`, unless the file is up to date.
+    pub(super) fn write(&self, log: &Path) -> io::Result<()> {
+        if Self::read(log)? == Some(*self) {
+            return Ok(());
+        }
+        let mut options = OpenOptions::new();
+        options.write(true).create(true).truncate(false).mode(0o600);
+        let file = options.open(path(log))?;
+        file.write_all_at(&self.to_bytes()?, 0)?;
+        file.set_len(FILE_BYTES_MAX)
+    }
+
+    pub(super) fn to_bytes(self) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![FORMAT];
+        bytes.extend(minicbor::to_vec(self).map_err(|_| ErrorKind::InvalidData)?);
+        bytes.resize(CONTENT_BYTES, 0);
+        let hash = sha256(&[&bytes]);
+        bytes.extend(hash);
+        Ok(bytes)
+    }
+
+    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (content, hash) = bytes.split_at_checked(CONTENT_BYTES)?;
+        if sha256(&[content]) != hash {
+            return None;
+        }
+        minicbor::decode(content.strip_prefix(&[FORMAT])?).ok()
+    }
+}
+
+fn path(log: &Path) -> PathBuf {
+    log.with_file_name(FILE)
+}
