@@ -67,7 +67,7 @@ def test_keys_change_only_for_the_same_provider_and_removal_ends_the_trust(me: W
 
     assert "The server is that of data" in me.refused(f"provider remove {issuer.host} --data data")
     assert accepted() == ["c"]
-    assert "sessions stay valid" in me.notes(f"provider delete {issuer.host} -y --data data")
+    assert "sessions have ended" in me.notes(f"provider delete {issuer.host} -y --data data")
     assert (accepted(), me.json("provider list --data data")) == ([], [])
     for option in ["", "-y"]:
         assert "no provider has this issuer" in me.refused(f"provider remove {issuer.host} {option} --data data")

@@ -170,7 +170,7 @@ def test_a_role_s_deletion_removes_only_what_it_listed_and_continues_after_a_fai
     expect(console.dialog).to_contain_text("You are signed in as this role")
 
 
-def test_sessions_are_revoked_by_the_server_s_clock_and_the_role_is_deleted(console: Console, account: Account) -> None:
+def test_sessions_are_revoked_whatever_the_clock_and_the_role_is_deleted(console: Console, account: Account) -> None:
     role, sts = account.role("deploy", allow("kms:*")), account.client("sts", account.user("bob", allow("sts:*")))
 
     def new_session() -> Client:
@@ -186,13 +186,13 @@ def test_sessions_are_revoked_by_the_server_s_clock_and_the_role_is_deleted(cons
     old.list_keys()
     console.click("Revoke sessions")
     expect(console.main).to_contain_text("Revoked the sessions of deploy.")
-    refused(old.list_keys, "AccessDeniedException")
+    refused(old.list_keys, "UnrecognizedClientException")
     new = new_session()
     new.list_keys()
     expect(console.value("Last used").locator("time")).to_be_visible()
 
     console.click("Delete role")
-    expect(console.rows("Attachments")).to_contain_text(["AWSDenyAll", "web", "AWSRevokeOlderSessions", "inline"])
+    expect(console.rows("Attachments")).to_contain_text(["AWSDenyAll", "web", "inline"])
     confirm(console, "Delete role", "deploy")
     assert account.iam.list_roles()["Roles"] == []
     refused(new.list_keys, "UnrecognizedClientException")
@@ -227,3 +227,39 @@ def test_no_step_of_a_role_s_deletion_gives_back_a_right(console: Console, accou
     expect(console.alert).to_contain_text("bob was not deleted")
     assert account.iam.list_role_policies(RoleName="bob")["PolicyNames"] == []
     check_denied()
+
+
+@pytest.mark.parametrize("change", ["key", "group", "policy", "trust", "role"])
+def test_a_change_ends_the_sessions_that_derive_from_it(console: Console, account: Account, change: str) -> None:
+    def assume(caller: dict[str, str], role: str) -> dict[str, str]:
+        return dict(account.client("sts", caller).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"])
+
+    bob, erin = account.user("bob", allow("kms:*")), account.user("erin", allow("sts:*"))
+    first, second = account.role("first", allow("sts:*")), account.role("second", allow("kms:*"))
+    account.iam.create_group(GroupName="staff")
+    account.iam.put_group_policy(GroupName="staff", PolicyName="sts", PolicyDocument=policy(allow("sts:*")))
+    account.iam.add_user_to_group(GroupName="staff", UserName="bob")
+    chained = account.client("kms", assume(assume(bob, first), second))
+    other = account.client("kms", assume(erin, second))
+    chained.list_keys()
+    if change == "key":
+        console.sign_in(account.root, "users/bob?tab=credentials")
+        console.click(f"Deactivate {bob['AccessKeyId']}", "Deactivate")
+    elif change == "group":
+        console.sign_in(account.root, "users/bob?tab=groups")
+        console.click("Remove staff", "Remove from group")
+    elif change == "policy":
+        console.sign_in(account.root, "groups/staff?tab=permissions")
+        console.click("Delete sts", "Delete inline policy")
+    elif change == "trust":
+        console.sign_in(account.root, "roles/first/trust")
+        trust = {"Effect": "Allow", "Principal": {"Service": "ec2.amazonaws.com"}, "Action": "sts:AssumeRole"}
+        console.field("Trust policy").fill(policy(trust))
+        console.click("Review changes", "Save changes")
+    else:
+        console.sign_in(account.root, "roles/first")
+        console.click("Delete role")
+        confirm(console, "Delete role", "first")
+    expect(console.flash).to_contain_text(re.compile("Deactivated|Removed|Deleted|Saved"))
+    refused(chained.list_keys, "UnrecognizedClientException")
+    other.list_keys()

@@ -9,7 +9,8 @@ use strongroom_base::hex;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
-use strongroom_core::identity::oidc::{PROVIDERS_MAX, Providers, Summary};
+use strongroom_core::identity::ended_sessions::{self, End, Source};
+use strongroom_core::identity::oidc::{PROVIDERS_MAX, Providers, Summary, host_of};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{AddedProviderRecord, ProviderKeys};
 use strongroom_core::storage::repository::Changes;
@@ -61,6 +62,13 @@ pub struct Trusted {
     pub effect: Effect,
     /// The other issuers that have one of its keys, and whose tokens it can therefore sign.
     pub shares_keys_with: Vec<String>,
+}
+
+/// Says that a removal has ended the provider's sessions.
+#[derive(Serialize, Deserialize)]
+pub struct SessionsEnded {
+    /// Names the standbys that may still accept them.
+    pub standbys: Option<String>,
 }
 
 /// A provider that the server trusts.
@@ -134,8 +142,9 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
     })
 }
 
-/// Removes a stored provider, even a damaged one. Call it on the leader.
-pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<(), Unchanged> {
+/// Removes a stored provider, even a damaged one, and ends its sessions if the stored version allows
+/// that. Call it on the leader.
+pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnded>, Unchanged> {
     kms.check_reserve()?;
     let turn = kms.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
@@ -150,14 +159,18 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<(), Unchanged> {
             false => "no provider has this issuer; see `strongroom provider list`".to_owned(),
         }));
     };
-    let changes = Changes::default().delete(name, version);
-    Ok(commit(
-        kms,
-        changes,
-        "RemoveIdentityProvider",
-        &[("issuer", issuer)],
-    )
-    .await?)
+    let mut changes = Changes::default().delete(name, version);
+    let can_end = ended_sessions::is_possible(&kms.records)?;
+    if can_end {
+        for source in [Source::Provider(host_of(issuer)), Source::UnnamedProvider] {
+            changes = End::all(source).stage(kms, changes)?;
+        }
+    }
+    let details = [("issuer", issuer)];
+    commit(kms, changes, "RemoveIdentityProvider", &details).await?;
+    Ok(can_end.then(|| SessionsEnded {
+        standbys: kms.sessions_on_standbys(),
+    }))
 }
 
 /// Returns the stored and the configured providers, by issuer.

@@ -13,5 +13,6 @@ pub mod replicas;
 pub mod repository;
 pub mod scan;
 pub mod secrets;
+pub mod session_source;
 pub mod spec;
 pub(crate) mod timers;

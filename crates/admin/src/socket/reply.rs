@@ -14,7 +14,7 @@ use strongroom_server::services::explain::Explanation;
 use super::{AnchorAnswer, Refusal, StatusAnswer};
 use crate::clock::ClockStatus;
 use crate::hsms::HsmAnswer;
-use crate::providers::{ListedProvider, Trusted};
+use crate::providers::{ListedProvider, SessionsEnded, Trusted};
 use crate::resume::WorkGroup;
 use crate::upgrade::UpgradeStatus;
 use crate::usage_report::StandingKey;
@@ -90,6 +90,8 @@ replies! {
     Guardrail(Guardrail),
     /// An identity provider is trusted.
     ProviderAdded(Trusted),
+    /// A provider was removed, and its sessions have ended.
+    SessionsEnded(SessionsEnded),
     /// The identity providers.
     Providers(Providers),
     /// What was removed from the audit log.
@@ -172,6 +174,20 @@ impl From<Refusal> for Answer {
             Refusal::TooFewShares => Self::TooFewShares,
             Refusal::Refused(reason) => Self::Refused { reason },
             Refusal::Uncertain(reason) => Self::Uncertain { reason },
+        }
+    }
+}
+
+/// Until an upgrade is finalized, no session ends, and nodes of either version know the answer.
+impl Reply for Option<SessionsEnded> {
+    fn into_answer(self) -> Answer {
+        self.map_or(Answer::Done, Answer::SessionsEnded)
+    }
+
+    fn from_answer(answer: Answer) -> Option<Self> {
+        match answer {
+            Answer::Done => Some(None),
+            answer => SessionsEnded::from_answer(answer).map(Some),
         }
     }
 }

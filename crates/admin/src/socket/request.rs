@@ -18,7 +18,7 @@ use super::reply::{
     RemovedNode, Reply, Rotated, SealedAll, Slots, SlotsChanged, UnsealProgress, WentBack,
 };
 use super::{Adoption, AnchorAnswer, StatusAnswer};
-use crate::providers::{NewProvider, Trusted};
+use crate::providers::{NewProvider, SessionsEnded, Trusted};
 use crate::read_only;
 use crate::upgrade::UpgradeStatus;
 
@@ -174,7 +174,7 @@ requests! {
     RemoveProvider {
         /// Its issuer.
         pub issuer: String,
-    } -> (), Leader, accounts::remove_provider;
+    } -> Option<SessionsEnded>, Leader, accounts::remove_provider;
     /// Stop reporting the audit records that were lost with former nodes.
     AcceptAuditGaps {} -> AuditGapsAccepted, Here, audit::accept_gaps;
     /// Stop waiting for the reports of a serving standby that is gone.

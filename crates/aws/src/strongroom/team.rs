@@ -304,6 +304,42 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     GroupMemberResponse {
         orphaned: HeldPermissionList = "Orphaned";
+        notes: TextList = "Notes";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RevokeSessionsRequest {
+        kind: HolderType = "Type", required;
+        name: PrincipalName = "Name", required;
+        is_disallowed_only: Switch = "DisallowedOnly";
+        deleted_id: PrincipalName = "DeletedId";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RevokeSessionsResponse {
+        notes: TextList = "Notes", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RevokeAccessKeyRequest {
+        user: PrincipalName = "User", required;
+        access_key_id: PrincipalName = "AccessKeyId", required;
+        is_deactivation: Switch = "Deactivate";
+        is_for_all_sessions: Switch = "AllSessions";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RevokeAccessKeyResponse {
+        have_sessions_ended: Switch = "SessionsEnded", required;
+        notes: TextList = "Notes", required;
     }
 }
 

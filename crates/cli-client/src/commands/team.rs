@@ -6,6 +6,7 @@ pub(super) mod change;
 mod orphans;
 pub(super) mod principals;
 mod removal;
+mod sessions;
 mod unused;
 pub(super) mod uses;
 

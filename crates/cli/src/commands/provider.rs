@@ -17,7 +17,7 @@ const GITHUB: &str = "https://token.actions.githubusercontent.com";
 const CLONE: &str = "If this is another cluster, such as a clone, each can assume the other's roles: \
                      give it an issuer and signing keys of its own, and add both with --replace.";
 const REMOVAL: Confirmation = Confirmation {
-    warning: "No pod or job of this provider can sign in afterwards, in any account.",
+    warning: "This ends the sessions of its pods and jobs, and none can sign in afterwards, in any account.",
     question: "Remove it?",
     declined: "the provider was not removed",
     action: "remove it",
@@ -44,7 +44,7 @@ enum Action {
         #[command(flatten)]
         server: Server,
     },
-    /// Stop trusting a provider that was added
+    /// Stop trusting a provider that was added, and end its sessions
     Remove(Remove),
 }
 
@@ -202,20 +202,30 @@ fn remove(
     let question = request::RemoveProvider {
         issuer: issuer.clone(),
     };
-    server.ask(question)?;
+    let ended = server.ask(question)?;
     let data = server.data()?;
     output::note(&printable(&format!(
         "Removed {issuer} from the server of {}.",
         data.display()
     )));
+    output::note(match ended {
+        Some(_) => "Its sessions have ended.",
+        None => {
+            "strongroom: warning: its sessions stay valid for up to 12 hours, because the upgrade \
+             is not finalized\n  to end them, run `strongroom upgrade finalize`, and `strongroom \
+             role end-sessions` for its roles"
+        }
+    });
+    if let Some(note) = ended.and_then(|ended| ended.standbys) {
+        output::note(&printable(&note));
+    }
     output::note(
         match entries.iter().any(|provider| provider.is_configured) {
             true => {
                 "strongroom: warning: its [[oidc]] table now applies, so the issuer is still trusted"
             }
             false => {
-                "Its sessions stay valid until they expire or you remove their roles. A provider that \
-             you add with this issuer can assume those roles; see `strongroom role list`."
+                "A provider that you add with this issuer can assume its roles; see `strongroom role list`."
             }
         },
     );

@@ -177,6 +177,8 @@ export const OPERATIONS = {
   "strongroom:ListUnusedAccess": "read",
   "strongroom:RemovePrincipal": "change",
   "strongroom:RevokeAccess": "change",
+  "strongroom:RevokeAccessKey": "change",
+  "strongroom:RevokeSessions": "change",
   "strongroom:SearchEvents": "read",
   "strongroom:SearchKeys": "read",
   "sts:DecodeAuthorizationMessage": "read",

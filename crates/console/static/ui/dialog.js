@@ -2,6 +2,7 @@
 
 import { cliCommand } from "../api/cli.js";
 import { call } from "../api/client.js";
+import { endDisallowedSessions } from "../api/sessions.js";
 import { reload, route } from "../app/router.js";
 import { button, iconButton, submitButton } from "./buttons.js";
 import { codeBlock, disclosure } from "./content.js";
@@ -90,7 +91,11 @@ export function confirmChange({ title, content, confirm, variant, changes, check
         await check?.();
         let response, warning;
         if (send) warning = await send(region);
-        else for (const { operation, input } of requests) response = await call(operation, input, region);
+        else {
+          for (const { operation, input } of requests) response = await call(operation, input, region);
+          const remaining = (await Promise.all(requests.map(endDisallowedSessions))).join(" ").trim();
+          if (remaining) warning = `${success} ${remaining}`;
+        }
         dialog.close();
         then(response);
         if (warning) flash(warning, "warning");

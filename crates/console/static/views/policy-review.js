@@ -24,8 +24,9 @@ export async function unknownActions(policy) {
  * @param {Change} options.change
  * @param {string} options.back The address to open afterwards.
  * @param {Child} [options.warning]
+ * @param {() => Promise<string | void>} [options.send] Sends the change itself, and can return a warning.
  */
-export async function reviewPolicy({ subject, opened, edited, read, change, back, warning }) {
+export async function reviewPolicy({ subject, opened, edited, read, change, back, warning, send }) {
   parseJsonInput("policy", edited);
   const stored = await read();
   if (indentJson(stored) === indentJson(edited)) {
@@ -47,6 +48,7 @@ export async function reviewPolicy({ subject, opened, edited, read, change, back
       }
     },
     changes: () => [change],
+    send,
     success: `Saved the ${subject}.`,
     then: () => navigate(back),
   });

@@ -8,8 +8,9 @@ use strongroom_base::UnixMillis;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{self as policy, CallerKind, CompiledPolicy, Grammar, folded, folds_to};
 
+use super::ended_sessions::{Validity, earlier};
 use super::principals::{federated_user_arn, role_arn, root_arn, session_arn, user_arn};
-use super::{Role, User, compile, ended_sessions};
+use super::{Role, User, compile};
 use crate::failure::{Failure, Unreadable, refuse};
 use crate::identity::accounts::{LONG_TERM_PREFIX, TEMPORARY_PREFIX};
 use crate::identity::oidc::WebIdentity;
@@ -61,6 +62,7 @@ pub struct Session {
     pub record: SessionRecord,
     /// Its inline policy.
     pub policy: Option<Arc<CompiledPolicy>>,
+    validity: Validity,
 }
 
 impl Session {
@@ -71,29 +73,13 @@ impl Session {
         Ok(Self {
             policy: policy.transpose()?,
             record,
+            validity: Validity::default(),
         })
     }
 
-    /// See [`Caller::origin`].
-    fn origin(&self) -> Option<&str> {
-        let record = &self.record;
-        let is_assumed = matches!(record.of, SessionOf::Role(_))
-            && record.provider.is_none()
-            && record.access_key_id.starts_with(TEMPORARY_PREFIX);
-        let own = is_assumed.then_some(record.access_key_id.as_str());
-        record.started_by.as_deref().or(own)
-    }
-
-    /// Returns whether it was begun by a user who was removed, or by a root that was reset since.
+    /// Returns whether one of its sources has ended since it began.
     pub(super) fn is_revoked(&self, records: &Repository) -> Result<bool, Failure> {
-        if let Some(origin) = self.origin() {
-            return ended_sessions::have_ended(records, origin);
-        }
-        let (SessionOf::Root(account) | SessionOf::FederatedByRoot(account)) = &self.record.of
-        else {
-            return Ok(false);
-        };
-        Ok(self.record.root_resets != records.root_resets(account)?)
+        self.validity.has_ended(records, &self.record)
     }
 }
 
@@ -181,7 +167,7 @@ impl Caller {
         Ok(user.map(|user| Self::user(user, key.id.clone(), region)))
     }
 
-    /// Whose session it is; `None` when the user or role is gone, or the root was reset.
+    /// Whose session it is; `None` when the user or role is gone, or the session was ended.
     pub fn of_session(
         records: &Repository,
         session: Arc<Session>,
@@ -270,7 +256,7 @@ impl Caller {
         })
     }
 
-    /// Sessions outlive the access key that began them; ids of another form are of development and of services.
+    /// Sessions are checked by their sources; ids of another form are of development and of services.
     fn require_access_key(&self, records: &Repository) -> Result<(), Failure> {
         if self.session.is_some() || !self.access_key_id.starts_with(LONG_TERM_PREFIX) {
             return Ok(());
@@ -458,17 +444,17 @@ impl Caller {
     pub fn person_id(&self) -> Option<&str> {
         self.origin()
             .filter(|origin| !origin.starts_with(TEMPORARY_PREFIX))
-            .filter(|origin| !origin.starts_with(ended_sessions::SIGN_IN_PREFIX))
+            .filter(|origin| !origin.starts_with(earlier::SIGN_IN_PREFIX))
     }
 
-    /// Returns the ID by which the role sessions that it starts can be ended: that of its user or
+    /// Returns the ID that the role sessions which it starts have as their origin: that of its user or
     /// of the person who signed in, or else the access key ID of the first assumed role in its chain. Tokens of 0.5.0 name no user.
     pub fn origin(&self) -> Option<&str> {
         match &self.identity {
             Identity::User(user) | Identity::FederatedUser(Some(user)) => {
                 Some(&user.record.entity.id)
             }
-            _ => self.session.as_ref()?.origin(),
+            _ => earlier::origin(&self.session.as_ref()?.record),
         }
     }
 

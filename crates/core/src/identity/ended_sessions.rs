@@ -1,84 +1,218 @@
-//! Ends role sessions, which are not stored, by their [origin](super::Caller::origin).
+//! Ends sessions, which are not stored, by their sources (docs/design/authorization.md, "Sessions
+//! and revocation").
 //!
-//! Only `strongroom user remove` does that. IAM's DeleteUser leaves them valid, as in AWS.
-//! The marks need stored version 3.
+//! A token names each [`Source`] of its session, with the mark that the source had then. Ending a
+//! source gives it a new mark, and a session is valid only while none of its marks has changed.
+//! Unlike a cut-off time, that holds whatever the clocks of the nodes say.
 
-use std::collections::BTreeSet;
+pub mod earlier;
+mod sources;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_audit::cloudtrail::session_name;
-use strongroom_base::id::AccountId;
-use strongroom_store::{Expect, Name, Table};
+use strongroom_base::UnixMillis;
+use strongroom_store::{Cursor, Expect, Name, StoreVersion, Table};
 
 use crate::failure::Failure;
-use crate::storage::records::records;
+use crate::state::State;
+use crate::storage::records::{Millis, SessionRecord, records};
 use crate::storage::repository::{Changes, Repository};
+use crate::storage::scan;
+use crate::storage::session_source::SessionSource;
+use earlier::EndedSessionsRecord;
+pub use sources::{FEDERATION, OWN_SESSION, Source, sources_for};
 
-const CACHE_GROUP: &str = "ended sessions";
-/// Begins the origin of a person who signs in through an identity provider.
-pub(super) const SIGN_IN_PREFIX: &str = "sso/";
-const ORIGINS_PER_COMMIT: usize = 128;
+/// STS API, GetSessionToken: the longest session of any kind.
+pub const SESSION_MAX: Duration = Duration::from_secs(36 * 60 * 60);
+/// STS API, AssumeRole: the longest session of a role.
+pub const ROLE_SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
+/// The most rights whose sessions one source can keep. It bounds the size of a record.
+pub const KEPT_RIGHTS_MAX: usize = 4096;
+/// Covers the differences between the clocks of nodes.
+const CLOCK_MARGIN: Duration = Duration::from_secs(5 * 60);
+const NO_MARK: Millis = Millis(0);
+const RECORDS_PER_COMMIT: usize = 64;
+const COMMIT_ATTEMPTS: usize = 8;
+const REVISION_GROUP: &str = "ended sources";
+/// Sets these records apart from the others in their table.
+const NAME_PREFIX: &[u8] = b"sources";
 
-/// Marks an origin whose sessions have ended. It is never deleted, so that no clock can revive them.
+/// The last end of a source's sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub(crate) struct EndedSessionsRecord {}
+pub(crate) struct EndedSourceRecord {
+    /// See [`SessionSource::name`].
+    #[n(0)]
+    name: String,
+    /// When all sessions that it ends have expired. It grows with each end, and is the source's mark.
+    #[n(1)]
+    mark: Millis,
+    /// The system time of the end. No decision on a request depends on it.
+    #[n(2)]
+    ended: Millis,
+    /// The rights whose sessions go on, each with the earliest mark that these may have.
+    #[n(3)]
+    kept: BTreeMap<String, Millis>,
+}
 
-records!(EndedSessionsRecord);
+records!(EndedSessionsRecord, EndedSourceRecord);
 
-/// Ends the sessions of `origins`. For a user, that takes effect with its deletion, so that it can
-/// still assume roles if its removal is abandoned.
-pub async fn end(records: &Repository, origins: &BTreeSet<String>) -> Result<(), Failure> {
-    let mut unmarked = Vec::new();
-    for origin in origins {
-        if !is_marked(records, origin)? {
-            unmarked.push(origin);
-        }
+impl EndedSourceRecord {
+    fn admits(&self, source: &SessionSource) -> bool {
+        let earliest = source.right.as_ref().and_then(|right| self.kept.get(right));
+        source.mark == self.mark || earliest.is_some_and(|earliest| source.mark >= *earliest)
     }
-    for chunk in unmarked.chunks(ORIGINS_PER_COMMIT) {
-        let mut changes = Changes::default().using_reserve();
-        for origin in chunk {
-            changes = changes
-                .put(store_name(origin), Expect::Absent, &EndedSessionsRecord {})
-                .indexing(CACHE_GROUP, origin.as_bytes());
+}
+
+/// The sessions of one source that are to end.
+pub struct End {
+    name: String,
+    kept: BTreeSet<String>,
+}
+
+impl End {
+    /// All of them.
+    pub fn all(source: Source<'_>) -> Self {
+        Self::except(source, BTreeSet::new())
+    }
+
+    /// All but those that `source` started with one of at most [`KEPT_RIGHTS_MAX`] rights.
+    pub fn except(source: Source<'_>, kept: BTreeSet<String>) -> Self {
+        let name = source.name();
+        Self { name, kept }
+    }
+
+    /// Adds it to `changes`. The store must be [able](is_possible) to hold it.
+    pub fn stage(&self, state: &State, changes: Changes) -> Result<Changes, Failure> {
+        let name = store_name(&self.name);
+        let (expect, before) = state.records.read_replaceable::<EndedSourceRecord>(&name)?;
+        let expiry = Millis::from(state.access_time().plus(SESSION_MAX + CLOCK_MARGIN));
+        let mark = match &before {
+            Some(before) => expiry.max(Millis(before.mark.0.saturating_add(1))),
+            None => expiry,
+        };
+        // INVARIANT: a right that returns revives no session. A damaged record may have ended any.
+        let earliest = |right: &String| match &before {
+            Some(before) => before.kept.get(right).copied().unwrap_or(before.mark),
+            None if expect == Expect::Absent => NO_MARK,
+            None => mark,
+        };
+        let kept = self.kept.iter();
+        let record = EndedSourceRecord {
+            name: self.name.clone(),
+            mark,
+            ended: state.env.clock.now().into(),
+            kept: kept.map(|right| (right.clone(), earliest(right))).collect(),
+        };
+        Ok(changes
+            .put(name, expect, &record)
+            .revising(REVISION_GROUP, b""))
+    }
+}
+
+/// Returns whether sessions can be ended by their sources. Version 0.7.0 would ignore that.
+pub fn is_possible(records: &Repository) -> Result<bool, Failure> {
+    Ok(records.version()? >= StoreVersion::V5)
+}
+
+/// Ends sessions on all nodes. Call it after the change that prevents new ones, if it [is
+/// possible](is_possible).
+pub async fn end(state: &State, ends: &[End]) -> Result<(), Failure> {
+    let rights = ends.iter().map(|end| end.kept.len()).max().unwrap_or(0);
+    let count = (KEPT_RIGHTS_MAX / rights.max(1)).clamp(1, RECORDS_PER_COMMIT);
+    for chunk in ends.chunks(count) {
+        for attempt in 1..=COMMIT_ATTEMPTS {
+            let mut changes = Changes::default().using_reserve();
+            for end in chunk {
+                changes = end.stage(state, changes)?;
+            }
+            match state.records.commit(changes).await {
+                Ok(()) => break,
+                Err(Failure::Conflict) if attempt < COMMIT_ATTEMPTS => {}
+                Err(failure) => return Err(failure),
+            }
         }
-        records.commit(changes).await?;
     }
     Ok(())
 }
 
-/// Returns the origin of the sessions that `person` starts through an identity provider from now on.
-/// It counts the earlier removals, so that a person who returns can sign in, whatever the clocks say.
-pub fn origin_of_person(
+/// Returns whether the last end of `source` covered a session that it started with `right` at the
+/// system time `started`. It serves reports, which have no token.
+pub fn was_ended(
     records: &Repository,
-    account: AccountId,
-    person: &str,
-) -> Result<String, Failure> {
-    let name = session_name(person).to_ascii_lowercase();
-    let mut removals = 0_u64;
-    loop {
-        let origin = format!("{SIGN_IN_PREFIX}{account}/{name}/{removals}");
-        if !is_marked(records, &origin)? {
-            return Ok(origin);
+    source: Source<'_>,
+    right: &str,
+    started: UnixMillis,
+) -> Result<bool, Failure> {
+    Ok(read(records, &source.name())?.is_some_and(|record| {
+        record.ended >= Millis::from(started) && !record.kept.contains_key(right)
+    }))
+}
+
+/// Deletes the records whose sessions have all expired.
+pub async fn forget_expired(state: &State) -> Result<(), Failure> {
+    let Some(_lead) = state.lead() else {
+        return Ok(());
+    };
+    let (records, now) = (&state.records, Millis::from(state.deletion_time()));
+    let list = |after: Option<&Cursor>, limit| {
+        let table = Table::EndedSessions;
+        let page = records.list_readable::<EndedSourceRecord>(table, &[NAME_PREFIX], after, limit);
+        let mut page = page?.with_versions();
+        page.records.retain(|stored| stored.record.mark < now);
+        Ok(page)
+    };
+    for chunk in scan::all(list).await?.chunks(RECORDS_PER_COMMIT) {
+        let mut changes = Changes::default().using_reserve();
+        for stored in chunk {
+            changes = changes.delete(store_name(&stored.record.name), stored.version);
         }
-        removals += 1;
+        match records.commit(changes).await {
+            // A source was ended again. The next round deletes the others.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+    Ok(())
+}
+
+/// Remembers that a session was valid, so that its requests read no record until a source ends.
+#[derive(Default)]
+pub(super) struct Validity(AtomicU64);
+
+impl Validity {
+    /// Returns whether a source of `session` has ended since it began.
+    pub(super) fn has_ended(
+        &self,
+        records: &Repository,
+        session: &SessionRecord,
+    ) -> Result<bool, Failure> {
+        if session.sources.is_none() && earlier::has_ended(records, session)? {
+            return Ok(true);
+        }
+        // INVARIANT: read before the records, because a commit raises it after they have changed.
+        let revision = records.revision(REVISION_GROUP).wrapping_add(1);
+        if self.0.load(Ordering::Relaxed) == revision {
+            return Ok(false);
+        }
+        for source in sources::of(session).iter() {
+            if read(records, &source.name)?.is_some_and(|record| !record.admits(source)) {
+                return Ok(true);
+            }
+        }
+        self.0.store(revision, Ordering::Relaxed);
+        Ok(false)
     }
 }
 
-pub(super) fn have_ended(records: &Repository, origin: &str) -> Result<bool, Failure> {
-    Ok(is_marked(records, origin)? && records.user_with_id(origin)?.is_none())
+fn read(records: &Repository, name: &str) -> Result<Option<EndedSourceRecord>, Failure> {
+    Ok(records.read(&store_name(name))?.map(|stored| stored.record))
 }
 
-fn is_marked(records: &Repository, origin: &str) -> Result<bool, Failure> {
-    // Every call of a session asks, so the absence of a record is cached too.
-    let cached = records.member(CACHE_GROUP, origin.as_bytes(), || {
-        let found = records.read::<EndedSessionsRecord>(&store_name(origin))?;
-        Ok(Some(found.is_some()))
-    })?;
-    Ok(cached.is_some_and(|is_marked| *is_marked))
-}
-
-fn store_name(origin: &str) -> Name {
-    Name::new(Table::EndedSessions, &[origin.as_bytes()])
+fn store_name(name: &str) -> Name {
+    Name::new(Table::EndedSessions, &[NAME_PREFIX, name.as_bytes()])
 }
 
 #[cfg(test)]

@@ -100,6 +100,21 @@ impl Kms {
         Ok(standbys)
     }
 
+    /// Returns a warning about those that may not learn of an end of sessions, if there are any.
+    pub fn sessions_on_standbys(&self) -> Option<String> {
+        let names = match self.silent_standbys() {
+            Ok(silent) if silent.is_empty() => return None,
+            Ok(silent) => Vec::from_iter(silent.into_iter().map(|it| it.name)).join(", "),
+            Err(failure) => {
+                tracing::warn!(%failure, "cannot read the list of standbys");
+                "unknown, because their list cannot be read".to_owned()
+            }
+        };
+        Some(format!(
+            "A standby accepts the ended sessions until it reads the journal. Silent standbys: {names}."
+        ))
+    }
+
     /// Returns whether something whose last use is `known` could wrongly look unused.
     pub fn may_lack_use(&self, known: Option<Millis>) -> Result<bool, Failure> {
         let is_recent =

@@ -6,6 +6,7 @@
 mod former_keys;
 mod gap;
 mod sessions;
+mod starts;
 
 use std::collections::BTreeSet;
 use std::mem::take;
@@ -34,6 +35,7 @@ use crate::recent_changes::log_recent_changes;
 pub use former_keys::{FormerKeys, HistoryGap, former_keys};
 pub use gap::{Gap, Scope};
 pub use sessions::{Sessions, sessions_of};
+pub use starts::{Start, Starter, Starts, starts};
 
 /// The format of the part of a marker that carries the synonyms.
 const SYNONYMS_FORMAT: u8 = 4;

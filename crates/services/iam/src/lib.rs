@@ -13,6 +13,7 @@ use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::harm;
 use strongroom_core::identity::accounts::new_unique_id;
+use strongroom_core::identity::ended_sessions;
 use strongroom_core::operation::{ErrorForm, Limit, Most, Place, Service};
 use strongroom_core::request::{self, query};
 use strongroom_core::storage::records::{Entity, GroupRecord, RoleRecord, Stored, UserRecord};
@@ -63,10 +64,16 @@ pub(crate) mod users;
 
 /// The operations of IAM.
 pub static DEFINITION: Definition = Definition {
-    jobs: &[Job::new(open_roles::JOB, Schedule::Tick, |kms| {
-        Box::pin(open_roles::report(kms))
-    })
-    .even_on_hold()],
+    jobs: &[
+        Job::new(open_roles::JOB, Schedule::Tick, |kms| {
+            Box::pin(open_roles::report(kms))
+        })
+        .even_on_hold(),
+        Job::new("the records of ended sessions", Schedule::Minute, |kms| {
+            Box::pin(ended_sessions::forget_expired(kms))
+        })
+        .destructive(),
+    ],
     ..Definition::new(&SERVICE, TABLES)
 };
 

@@ -1,13 +1,13 @@
 //! Replaces the credentials of an account's root for an operator.
 //!
-//! Sessions are not stored, so they cannot be deleted. Instead, the account counts its resets, and a
-//! session that the root began is valid only while it carries the current count. Unlike a cut-off
-//! time, that holds whatever the clocks of the nodes say.
+//! Before stored version 5, the account counts its resets, and a session that the root began is valid
+//! only while it carries the current count.
 
 use strongroom_aws::error::QueryException;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::identity::accounts::LONG_TERM_PREFIX;
+use strongroom_core::identity::ended_sessions::{self, End, Source};
 use strongroom_core::identity::{Identity, access_key_ids};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{AccessKeyRecord, AccountRecord, Stored};
@@ -29,6 +29,15 @@ pub async fn reset_root(
         changes = changes.delete_access_key(&key.record.id, key.version);
         changes = access_key_ids::remember_deleted(&kms.records, changes, &key.record)?;
     }
+    let changes = changes.put_access_key(Expect::Absent, new);
+    let changes = match ended_sessions::is_possible(&kms.records)? {
+        true => End::all(Source::Root(new.account)).stage(kms, changes)?,
+        false => count_reset(kms, changes, new)?,
+    };
+    kms.records.commit(changes).await
+}
+
+fn count_reset(kms: &Kms, changes: Changes, new: &AccessKeyRecord) -> Result<Changes, Failure> {
     let (expect, mut account) = match kms.records.account(&new.account)? {
         Some(Stored { version, record }) => (Expect::At(version), record),
         // A development server stores an account only when it changes.
@@ -38,10 +47,7 @@ pub async fn reset_root(
         ),
     };
     account.root_resets = Some(account.root_resets.unwrap_or(0).wrapping_add(1));
-    let changes = changes
-        .put_account(expect, &account)
-        .put_access_key(Expect::Absent, new);
-    kms.records.commit(changes).await
+    Ok(changes.put_account(expect, &account))
 }
 
 /// Returns the count of resets for a session that `call` begins. Errors: AccessDenied if a reset has
@@ -51,8 +57,8 @@ pub(crate) fn resets_for_session(call: &Call<'_>) -> Result<Option<u32>, Failure
     if !matches!(caller.identity, Identity::Root) {
         return Ok(None);
     }
-    // INVARIANT: an old key never obtains the new count. A reset commits both changes together, so
-    // the key is read second, and from the store: the cache is invalidated only after the commit.
+    // INVARIANT: an old key never obtains the new count or mark. A reset commits both changes
+    // together, so the key is read last, and from the store: the cache is invalidated only after the commit.
     let resets = records.root_resets(&caller.account)?;
     let key_id = &caller.access_key_id;
     if key_id.starts_with(LONG_TERM_PREFIX) && records.access_key_record(key_id)?.is_none() {

@@ -24,7 +24,7 @@ mod probe;
 mod relatives;
 pub(crate) mod removal;
 mod rights;
-mod sessions;
+pub(crate) mod sessions;
 mod sharing;
 mod trust;
 pub(crate) mod unused;

@@ -9,7 +9,7 @@ use strongroom_server::server::Server;
 use strongroom_server::services::explain::{self, Explanation, Unexplained};
 
 use super::{Context, Outcome, format_cursor, parse_cursor, unsealed};
-use crate::providers::{self, Trusted};
+use crate::providers::{self, SessionsEnded, Trusted};
 use crate::socket::reply::{Account, AccountAnswer, Accounts, Answer, Guardrail, Providers};
 use crate::socket::{Refusal, request};
 
@@ -107,7 +107,7 @@ pub(in crate::socket) async fn list_providers(
 pub(in crate::socket) async fn remove_provider(
     context: &Context<'_>,
     request: request::RemoveProvider,
-) -> Outcome<()> {
+) -> Outcome<Option<SessionsEnded>> {
     let kms = context.kms()?;
     providers::remove(&kms, &request.issuer)
         .await

@@ -3,14 +3,18 @@
 use std::io::Write;
 use std::path::PathBuf;
 
-use strongroom_aws::strongroom::{AccessKeySummary, HolderType};
+use strongroom_aws::shape;
+use strongroom_aws::strongroom::{
+    AccessKeySummary, HolderType, RevokeAccessKeyRequest, RevokeAccessKeyResponse, Switch,
+};
 use strongroom_aws::time::iso8601;
 use strongroom_base::Secret;
+use strongroom_client::{NotDone, Service};
 
-use super::{note, principals, say};
+use super::{note, principals, say, sessions, texts, to_json};
 use crate::Failed;
 use crate::commands::audit::source;
-use crate::customer::{Api, Customer, IAM, element};
+use crate::customer::{Api, Asked, Customer, IAM, element, unexpected};
 use crate::files::{self, Output, Readers};
 use crate::input::identifier;
 use crate::settings_file::{Ca, SettingsFile};
@@ -36,7 +40,7 @@ pub(super) struct Rotate {
     /// Delete the earlier key, once the new one has been used
     #[arg(long, conflicts_with_all = ["now", "output", "force", "url"])]
     finish: bool,
-    /// Delete all earlier keys at once, because one is lost or has leaked
+    /// Delete all earlier keys at once and end the user's sessions, because one is lost or has leaked
     #[arg(long)]
     now: bool,
     #[command(flatten)]
@@ -158,17 +162,50 @@ pub(super) fn rotate(arguments: &Rotate) -> Result<(), Failed> {
     }
     draft.complete(&mut customer, name)?;
     match keys.first() {
-        Some(old) if arguments.now => {
-            delete(&mut customer, name, old.id.as_str())?;
-            note(
-                "Sessions that the earlier keys started stay valid. To end them too, remove the user and add it again.",
-            );
-        }
+        Some(old) if arguments.now => revoke(&mut customer, name, old.id.as_str())?,
         Some(_) => note(&format!(
             "The earlier key still works. Once all clients have the new one, run: strongroom user rotate-key {name} --finish"
         )),
+        // A key that was deleted through IAM has left its sessions. The new file is the purpose
+        // here, so an older server is no reason to fail.
+        None if arguments.now => {
+            customer.switch_to(Service::STRONGROOM)?;
+            if let Err(error) = sessions::end(&mut customer, HolderType::User, name) {
+                note(&format!("Sessions of earlier keys may stay valid: {error}"));
+            }
+        }
         None => {}
     }
+    Ok(())
+}
+
+/// Deletes the last earlier key and ends the user's sessions in one call, because that key may be
+/// the caller's own.
+fn revoke(customer: &mut Customer, user: &str, id: &str) -> Result<(), Failed> {
+    const OPERATION: &str = "RevokeAccessKey";
+    let input = RevokeAccessKeyRequest {
+        user: user.into(),
+        access_key_id: id.into(),
+        is_deactivation: None,
+        is_for_all_sessions: Some(Switch(true)),
+    };
+    customer.switch_to(Service::STRONGROOM)?;
+    let response: RevokeAccessKeyResponse = match customer.try_call(OPERATION, &to_json(&input)?) {
+        Ok(output) => shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected())?,
+        // A leaked key must not outlast the command, whatever the server's version.
+        Err(NotDone::Refused { code, .. }) if code.starts_with("UnknownOperation") => {
+            customer.switch_to(IAM)?;
+            delete(customer, user, id)?;
+            return Err(format!("the keys are replaced, but this server cannot end their sessions; upgrade it, or remove {user} and add it again").into());
+        }
+        Err(error) => return Err(customer.explained(&error, &Asked::of(OPERATION))),
+    };
+    note(&format!("Deleted access key {id}."));
+    texts(&response.notes).for_each(note);
+    if !response.have_sessions_ended.0 {
+        return Err("the keys are replaced, but their sessions have not ended".into());
+    }
+    note(&format!("Ended the sessions of {user}."));
     Ok(())
 }
 

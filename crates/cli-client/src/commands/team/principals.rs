@@ -10,6 +10,7 @@ use strongroom_aws::time::iso8601;
 use super::access_keys::{self, Destination, Rotate};
 use super::orphans::Orphans;
 use super::removal::{self, Remove};
+use super::sessions::{self, EndSessions};
 use super::{call, note, say, texts, to_json};
 use crate::commands::audit::source;
 use crate::customer::{Api, Customer, unexpected};
@@ -54,6 +55,8 @@ enum UserAction {
     List(List),
     /// Replace a user's access key without an outage
     RotateKey(Rotate),
+    /// End all sessions that a user has started, also those of roles
+    EndSessions(EndSessions),
     /// Delete a user, end its sessions, and list the secrets to rotate
     Remove {
         #[command(flatten)]
@@ -72,7 +75,7 @@ enum GroupAction {
     List(List),
     /// Put a user into a group
     Join(Member),
-    /// Take a user out of a group
+    /// Take a user out of a group, and end the sessions that it could not start again
     Leave {
         #[command(flatten)]
         member: Member,
@@ -94,6 +97,8 @@ enum RoleAction {
     },
     /// List the roles, and whom they trust
     List(List),
+    /// End all sessions of a role, and those that they started
+    EndSessions(EndSessions),
     /// Delete a role, and end its sessions
     Remove(Remove),
 }
@@ -176,6 +181,7 @@ pub(crate) fn user(User { action }: &User) -> Result<(), Failed> {
         }
         UserAction::List(arguments) => arguments.print(HolderType::User),
         UserAction::RotateKey(arguments) => access_keys::rotate(arguments),
+        UserAction::EndSessions(arguments) => sessions::run(HolderType::User, arguments),
         UserAction::Remove {
             arguments,
             sso: true,
@@ -242,6 +248,7 @@ pub(crate) fn role(Role { action }: &Role) -> Result<(), Failed> {
             say(added.arn.as_str())
         }
         RoleAction::List(arguments) => arguments.print(HolderType::Role),
+        RoleAction::EndSessions(arguments) => sessions::run(HolderType::Role, arguments),
         RoleAction::Remove(arguments) => removal::run(HolderType::Role, arguments),
     }
 }
@@ -313,8 +320,9 @@ impl Member {
             user: self.user.as_str().into(),
         };
         let mut customer = source::open(&self.api, None)?;
-        let response = call(&mut customer, operation, &input)?;
+        let response: GroupMemberResponse = call(&mut customer, operation, &input)?;
         say(&format!("{} {result} {}.", self.user, self.group))?;
+        response.notes.iter().flat_map(texts).for_each(note);
         Ok((customer, response))
     }
 }

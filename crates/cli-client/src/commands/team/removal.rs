@@ -135,8 +135,7 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
         .orphans
         .offer(&mut customer, removed.orphaned.as_ref(), !arguments.yes);
     let rest = match kind {
-        HolderType::Group => Ok(()),
-        HolderType::Role => say("Sessions of other roles that it has assumed stay valid."),
+        HolderType::Group | HolderType::Role => Ok(()),
         HolderType::User => add_regions(&mut customer, &mut removed)
             .and_then(|()| list_legacy(&mut customer, &removed)),
     };
@@ -165,6 +164,7 @@ pub(super) fn person(arguments: &Remove) -> Result<(), Failed> {
         ..input
     };
     let mut removed: RemovePrincipalResponse = call(&mut customer, "RemovePrincipal", &input)?;
+    texts(&removed.notes).for_each(note);
     add_regions(&mut customer, &mut removed)?;
     sign_ins::require_known(&mut customer, &removed)?;
     say(&format!(

@@ -2,6 +2,7 @@
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
+import { awaitsUpgrade } from "../../api/sessions.js";
 import { session } from "../../api/worker.js";
 import { button, rowButton } from "../../ui/buttons.js";
 import { copyable, emptyState, mono, muted, note, notice, panel, properties, stateBadge } from "../../ui/content.js";
@@ -70,22 +71,37 @@ export async function lastUsed(AccessKeyId) {
 function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
   /** @type {(verb: string, consequence: string, operation: Operation, more?: object) => Child} */
   const action = (verb, consequence, operation, more) =>
-    rowButton(verb, AccessKeyId, () =>
+    rowButton(verb, AccessKeyId, () => {
+      const end = verb === "Activate" ? undefined : checkbox("End the sessions that it started", { checked: true });
+      const [input, success] = [{ UserName, AccessKeyId, ...more }, `${verb}d access key ${AccessKeyId}.`];
+      async function send() {
+        if (!end?.control.checked) return void (await call(operation, input));
+        // One call does both, because the key may be the caller's own.
+        const revocation = { User: UserName, AccessKeyId, Deactivate: verb === "Deactivate" };
+        const { Notes } = await call("strongroom:RevokeAccessKey", revocation).catch(async (error) => {
+          if (!awaitsUpgrade(error)) throw error;
+          await call(operation, input);
+          return { Notes: ["Its sessions stay valid for up to 36 hours, because a node runs an earlier version."] };
+        });
+        return Notes.length > 0 ? [success, ...Notes].join(" ") : undefined;
+      }
       confirmChange({
         title: `${verb} access key`,
         content: [
           properties(["Access key ID", mono(AccessKeyId)], ["Last used", lazy(lastUsed(AccessKeyId))]),
           note(consequence),
+          end?.element,
           Status === "Active" &&
             Arn === session().arn &&
             notice("warning", "This is your own access key", "If you signed in with it, you lose access at once."),
         ],
         confirm: verb,
         variant: verb === "Activate" ? "primary" : "danger",
-        changes: () => [{ operation, input: { UserName, AccessKeyId, ...more } }],
-        success: `${verb}d access key ${AccessKeyId}.`,
-      }),
-    );
+        changes: () => [{ operation, input }],
+        send,
+        success,
+      });
+    });
   return rowActions(
     Status === "Active"
       ? action("Deactivate", "Calls with this key fail until you activate it.", "iam:UpdateAccessKey", {

@@ -2,6 +2,7 @@
 
 import { call } from "../../api/client.js";
 import { isDenied, optional } from "../../api/error.js";
+import { endSessions } from "../../api/sessions.js";
 import { session } from "../../api/worker.js";
 import { href, navigate, reload } from "../../app/router.js";
 import { button, submitButton } from "../../ui/buttons.js";
@@ -35,7 +36,10 @@ export function deleteIamUser(user) {
 /** @param {Role} role */
 export function deleteRole(role) {
   if (isOwnRole(role)) refuseOwn("role");
-  else confirmDeletion("Role", role.RoleName, roleAttachments, properties(["Last used", roleLastUsed(role)]));
+  else {
+    const endChained = () => endSessions({ Type: "role", Name: role.RoleName, DeletedId: role.RoleId });
+    confirmDeletion("Role", role.RoleName, roleAttachments, properties(["Last used", roleLastUsed(role)]), endChained);
+  }
 }
 
 /** @param {string} noun */
@@ -49,8 +53,9 @@ function refuseOwn(noun) {
  * @param {string} name
  * @param {(name: string) => AttachmentList[]} attachments
  * @param {Child | Promise<Child>} summary
+ * @param {() => Promise<string>} [finish] Runs after the deletion, and can return a warning.
  */
-function confirmDeletion(kind, name, attachments, summary) {
+function confirmDeletion(kind, name, attachments, summary, finish) {
   const label = `Delete ${kind.toLowerCase()}`;
   /** @type {Change} */
   const deletion = { operation: `iam:Delete${kind}`, input: { [`${kind}Name`]: name } };
@@ -73,10 +78,12 @@ function confirmDeletion(kind, name, attachments, summary) {
         );
       }
     }
+    const warning = await finish?.();
     dialog.removeEventListener("close", reload);
     dialog.close();
     navigate(href([SECTIONS[kind]]));
-    flash(`Deleted ${name}.`);
+    if (warning) flash(`Deleted ${name}. ${warning}`, "warning");
+    else flash(`Deleted ${name}.`);
   }
 
   const dialog = openDialog(label, (close) =>

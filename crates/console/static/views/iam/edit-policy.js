@@ -2,10 +2,12 @@
 
 import { call } from "../../api/client.js";
 import { optional } from "../../api/error.js";
+import { endSessions } from "../../api/sessions.js";
 import { href, parameter } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
 import { card, notice, page } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
+import { checkbox } from "../../ui/fields.js";
 import { form, protectInput } from "../../ui/form.js";
 import { reviewPolicy } from "../policy-review.js";
 import { breadthWarning, documentField } from "./document.js";
@@ -44,13 +46,43 @@ export async function trustPolicyPage(RoleName) {
   const opened = await read();
   const policy = documentField("trust", opened);
   const header = { title: "Edit trust policy", parents: entityParents("Role", RoleName) };
-  return editorPage(header, href(["roles", RoleName], { tab: "trust" }), card(policy.element), () => ({
-    subject: "trust policy",
-    opened,
-    edited: policy.value(),
-    read,
-    change: { operation: "iam:UpdateAssumeRolePolicy", input: { RoleName, PolicyDocument: policy.value() } },
-  }));
+  const end = checkbox("If this removes or changes any trust, end all current sessions of the role", { checked: true });
+  return editorPage(header, href(["roles", RoleName], { tab: "trust" }), card(policy.element, end.element), () => {
+    const input = { RoleName, PolicyDocument: policy.value() };
+    async function send() {
+      const isEnding = end.control.checked && withdrawsTrust(await read(), input.PolicyDocument);
+      await call("iam:UpdateAssumeRolePolicy", input);
+      const warning = isEnding && (await endSessions({ Type: "role", Name: RoleName }));
+      return warning ? `Saved the trust policy. ${warning}` : undefined;
+    }
+    /** @type {Change} */
+    const change = { operation: "iam:UpdateAssumeRolePolicy", input };
+    return { subject: "trust policy", opened, edited: input.PolicyDocument, read, change, send };
+  });
+}
+
+/**
+ * Returns false if the new policy has each Allow of the old one, and no further Deny.
+ * @param {string} before
+ * @param {string} after
+ */
+function withdrawsTrust(before, after) {
+  /** Returns one text for each principal of each statement. @type {(policy: string, effect: string) => string[]} */
+  const entries = (policy, effect) =>
+    [JSON.parse(policy).Statement ?? []]
+      .flat()
+      .filter(({ Effect }) => Effect === effect)
+      .flatMap(({ Principal = "*", NotPrincipal, Action, NotAction, Condition }) =>
+        Object.entries(Principal)
+          .flatMap(([type, names]) => [names].flat().map((name) => [type, name]))
+          .map((principal) => JSON.stringify([principal, NotPrincipal, [Action].flat(), NotAction, Condition])),
+      );
+  /** @type {(one: string[], other: string[]) => boolean} */
+  const exceeds = (one, other) => one.some((entry) => !other.includes(entry));
+  return (
+    exceeds(entries(before, "Allow"), entries(after, "Allow")) ||
+    exceeds(entries(after, "Deny"), entries(before, "Deny"))
+  );
 }
 
 /** @param {string} PolicyArn */

@@ -1,11 +1,12 @@
-// The sessions of a role. They are not stored, so a policy revokes them by their time of issue.
+// The sessions of a role. Until an upgrade is finalized, a policy revokes them by their time of issue.
 
 import { call, sleep } from "../../api/client.js";
+import { awaitsUpgrade } from "../../api/sessions.js";
 import { request, session } from "../../api/worker.js";
 import { reload } from "../../app/router.js";
 import { button, submitButton } from "../../ui/buttons.js";
 import { muted, note, notice, properties } from "../../ui/content.js";
-import { commandPreview, openDialog } from "../../ui/dialog.js";
+import { openDialog } from "../../ui/dialog.js";
 import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { relativeTime } from "../../ui/format.js";
@@ -29,43 +30,36 @@ export function revokeSessions(role) {
     form({
       content: [
         properties(["Role", RoleName], ["Last used", roleLastUsed(role)]),
-        note(
-          `All current sessions of this role lose their permissions. The inline policy ${REVOCATION_POLICY} ` +
-            "is added or replaced; keep it until they have expired.",
-        ),
-        note(
-          "Anyone whom the role trusts can start a new session, so remove that access first. Sessions of other " +
-            "roles that were assumed from this one continue.",
-        ),
+        note("All current sessions of this role end, and so do those of other roles that were assumed from it."),
+        note("Anyone whom the role trusts can start a new session, so remove that access first."),
         isOwnRole(role) &&
           notice("warning", "This includes your own session", "You must sign in or switch roles again."),
-        commandPreview(() => [revocation(RoleName, Date.now())]),
       ],
       actions: [button("Cancel", close, "plain"), submitButton("Revoke sessions", "danger")],
       async submit() {
-        // The browser's clock can be minutes behind, which would spare the newest sessions.
-        const { operation, input } = revocation(RoleName, await request({ type: "serverTime" }));
-        await call(operation, input);
-        // A session that starts after the confirmation must work.
-        await sleep(MARGIN_MILLISECONDS);
+        const { Notes } = await call("strongroom:RevokeSessions", { Type: "role", Name: RoleName }).catch((error) => {
+          if (!awaitsUpgrade(error)) throw error;
+          return revokeByPolicy(RoleName);
+        });
         dialog.close();
         reload();
-        flash(`Revoked the sessions of ${RoleName}.`);
+        flash([`Revoked the sessions of ${RoleName}.`, ...Notes].join(" "), Notes.length > 0 ? "warning" : "success");
       },
     }),
   );
 }
 
-/**
- * @param {string} RoleName
- * @param {number} now
- * @returns {Change}
- */
-function revocation(RoleName, now) {
+/** @param {string} RoleName */
+async function revokeByPolicy(RoleName) {
+  // The browser's clock can be minutes behind, which would spare the newest sessions.
+  const now = await request({ type: "serverTime" });
   const Condition = { DateLessThan: { "aws:TokenIssueTime": new Date(now + MARGIN_MILLISECONDS).toISOString() } };
   const policy = { Version: "2012-10-17", Statement: [{ Effect: "Deny", Action: "*", Resource: "*", Condition }] };
-  return {
-    operation: "iam:PutRolePolicy",
-    input: { RoleName, PolicyName: REVOCATION_POLICY, PolicyDocument: JSON.stringify(policy) },
-  };
+  await call("iam:PutRolePolicy", { RoleName, PolicyName: REVOCATION_POLICY, PolicyDocument: JSON.stringify(policy) });
+  // A session that starts after the confirmation must work.
+  await sleep(MARGIN_MILLISECONDS);
+  const limits =
+    `The upgrade is not finalized, so the inline policy ${REVOCATION_POLICY} denies them; keep it until they have ` +
+    "expired. Sessions of other roles that were assumed from this one continue.";
+  return { Notes: [limits] };
 }

@@ -182,6 +182,7 @@ fn request(requester: &Requester<'_>, context: &RequestContext<'_, '_>) -> Optio
         session: caller.session.as_ref().map(|session| SessionRecord {
             secret: Vec::new(),
             padding: None,
+            sources: None,
             ..session.record.clone()
         }),
         region: context.region.clone(),

@@ -5,6 +5,7 @@ use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
 
 use super::{Millis, TagRecord, text};
+use crate::storage::session_source::SessionSource;
 
 /// What users, groups, roles and managed policies have in common.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -298,10 +299,13 @@ pub struct SessionRecord {
     /// How audit records name the person who assumed the role. No decision depends on it.
     #[n(20)]
     pub person: Option<String>,
+    /// What it derives from, through its whole chain. Absent before stored version 5.
+    #[n(21)]
+    pub sources: Option<Vec<SessionSource>>,
 }
 
 impl SessionRecord {
-    /// Returns a session without credentials, session policies or tags.
+    /// Returns a session without credentials, sources, session policies or tags.
     pub fn unlimited(of: SessionOf, name: &str, issued: Millis, expires: Millis) -> Self {
         Self {
             access_key_id: String::new(),
@@ -325,6 +329,7 @@ impl SessionRecord {
             root_resets: None,
             started_by: None,
             person: None,
+            sources: Some(Vec::new()),
         }
     }
 }

@@ -37,7 +37,7 @@ impl Query {
     fn resolves_identity(&self, event: &Event<'_>) -> bool {
         self.filter
             .as_ref()
-            .is_some_and(|filter| filter.is_resolving)
+            .is_some_and(|filter| filter.is_resolving || filter.session_query.is_some())
             && matches!(event.source().as_str(), GLOBAL_SOURCE | "sts.amazonaws.com")
     }
 

@@ -19,7 +19,8 @@ use strongroom_core::failure::Failure;
 use strongroom_core::identity::Role;
 use strongroom_core::identity::access_key_ids;
 use strongroom_core::identity::accounts::{TEMPORARY_PREFIX, new_secret};
-use strongroom_core::identity::ended_sessions::origin_of_person;
+use strongroom_core::identity::ended_sessions::earlier::origin_of_person;
+use strongroom_core::identity::ended_sessions::sources_for;
 use strongroom_core::storage::records::{Entity, SessionClaimsRecord, SessionOf, SessionRecord};
 
 use super::limits::Limits;
@@ -109,6 +110,13 @@ pub(super) async fn begin<O: Operation>(
     let access_key_id = access_key_ids::generate(&kms.env, TEMPORARY_PREFIX, &session.account);
     let made = new_secret(&kms.key_process, &session.account, &access_key_id).await?;
     let issued = kms.env.clock.now();
+    let sources = sources_for(
+        &kms.records,
+        request.caller(),
+        request.call().web_identity.get().map(|who| &**who),
+        &session.of,
+        session.role.as_ref(),
+    )?;
     // The call has waited. Decided after that time was read: what ends the right later can name this session by it.
     authorize::<O>(request.call(), input, &O::targets(input))?;
     // Answers show whole seconds, and a session ends when its answer said.
@@ -160,6 +168,7 @@ pub(super) async fn begin<O: Operation>(
             .filter(|clocks| clocks.domain > clocks.system)
             .map(|clocks| clocks.domain.0.saturating_sub(clocks.system.0)),
         root_resets: recovery::resets_for_session(request.call())?,
+        sources,
     };
     if let (Some(_), Some(person)) = (request.call().web_identity.get(), record.person.as_deref()) {
         request.call().note_additional(STARTED_BY, person.into());

@@ -198,7 +198,7 @@ fn assumption(
 ) -> Result<Level, Failure> {
     let (arn, owner) = (
         role_arn(call.region.partition(), &role.entity),
-        call.caller.account,
+        role.entity.account,
     );
     let tags = || {
         role.tags

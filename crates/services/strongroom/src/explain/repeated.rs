@@ -11,7 +11,6 @@ use strongroom_core::call::{Call, Source, Via};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::{Caller, Session};
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::SessionOf;
 use strongroom_core::storage::records::decisions::{DecisionRecord, RequestRecord, ResourceType};
 use strongroom_core::storage::secrets::DEFAULT_KEY;
 use strongroom_policy::{Arn, Decision, applicable};
@@ -231,13 +230,8 @@ fn caller(
     let (id, region) = (&request.principal_id, &request.region);
     if let Some(session) = &request.session {
         let mut session = session.clone();
-        // The role outlasts the user who assumed it.
-        session.started_by = None;
-        session.access_key_id.clear();
-        // A reset ends the root's sessions, but the root still exists.
-        if let SessionOf::Root(root) | SessionOf::FederatedByRoot(root) = session.of {
-            session.root_resets = kms.records.root_resets(&root)?;
-        }
+        // The principal outlasts the sources of its session.
+        session.sources = Some(Vec::new());
         let session = Arc::new(Session::new(session)?);
         return Caller::of_session(&kms.records, session, region);
     }

@@ -21,7 +21,7 @@ use super::policy::{AccessPolicy, Giver, Permission};
 use super::relatives::{self, Remarks};
 use super::rights::Right;
 use super::verification::{self, Goal, Selection};
-use super::{invalid, is_on, orphans, own_access_key};
+use super::{invalid, is_on, orphans, own_access_key, sessions};
 use crate::permissions::SIMULATE;
 use crate::question::text_list;
 
@@ -341,6 +341,9 @@ impl<'c> Change<'c> {
                         .retain(|held| self.iam.may_show(held.pattern.as_str()));
                     (!list.0.is_empty()).then_some(list)
                 });
+                // The check has seen only the roles that they can still assume.
+                let notes = sessions::end_disallowed(call, &members).await?;
+                self.remarks.notes.extend(notes);
             }
         }
         Ok(ChangeAccessResponse {

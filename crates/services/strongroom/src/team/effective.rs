@@ -21,6 +21,7 @@ use super::owner::{self, Owner};
 use super::policy::covers;
 use super::probe::Actor;
 use super::rights::{RIGHTS, Right, list_action};
+use super::sessions::remaining::{self, About};
 use super::{invalid, is_on, outsiders, relatives, trust};
 use crate::access::directory::Directory;
 use crate::access::evaluator::{Evaluator, Sight};
@@ -135,6 +136,8 @@ impl Page<'_> {
         };
         if self.marker.is_none() {
             self.notes.extend(actor.unknown_actions()?);
+            let about = About::Principal(&holder.entity().id);
+            self.notes.extend(remaining::notes(call, about).await?);
             self.notes.insert(format!(
                 "The list covers only this account's resources in {}. Pass --region for another Region.",
                 call.region
@@ -198,6 +201,7 @@ impl Page<'_> {
             Holder::list(call, kind, after, limit)
         })
         .await?;
+        let mut roles = BTreeSet::new();
         for holder in &listed.records {
             let known = self.rows.len();
             if !holder.is_visible(iam)? {
@@ -210,6 +214,7 @@ impl Page<'_> {
             self.add(&actor, &scope.assets).await?;
             self.add(&actor, &actor.future_parts(scope)?).await?;
             if self.rows.len() > known && holder.kind() == HolderType::Role {
+                roles.insert(holder.entity().id.clone());
                 self.add_assumers(&actor.subject.name, known).await?;
                 // An owner learns nothing about a role but its name.
                 for trusted in trust::describe(call, holder)?
@@ -220,6 +225,10 @@ impl Page<'_> {
                         .insert(format!("{} trusts {trusted}.", holder.label()));
                 }
             }
+        }
+        if !roles.is_empty() {
+            let about = About::Roles(&roles);
+            self.notes.extend(remaining::notes(call, about).await?);
         }
         Ok(position.next(call, listed.next.as_ref()))
     }

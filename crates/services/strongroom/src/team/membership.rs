@@ -7,7 +7,8 @@ use strongroom_core::failure::Failure;
 use super::administrators::{Change, require_one_left};
 use super::holder::Holder;
 use super::iam::Iam;
-use super::{invalid, orphans};
+use super::{invalid, orphans, sessions};
+use crate::question::text_list;
 
 pub(crate) struct AddGroupMember;
 pub(crate) struct RemoveGroupMember;
@@ -26,7 +27,10 @@ impl Operation for AddGroupMember {
         let (group, user) = find(&iam, request.input()).await?;
         iam.run(&group.step("AddUserToGroup", &[("UserName", &user.entity().name)]))
             .await?;
-        Ok(GroupMemberResponse { orphaned: None })
+        Ok(GroupMemberResponse {
+            orphaned: None,
+            notes: None,
+        })
     }
 }
 
@@ -60,8 +64,13 @@ impl Operation for RemoveGroupMember {
         .await?;
         iam.run(&group.step("RemoveUserFromGroup", &[("UserName", &user.entity().name)]))
             .await?;
-        let orphaned = orphans::of(iam.call, &[user]).await?;
-        Ok(GroupMemberResponse { orphaned })
+        let members = [user];
+        let orphaned = orphans::of(iam.call, &members).await;
+        let notes = sessions::end_disallowed(iam.call, &members).await?;
+        Ok(GroupMemberResponse {
+            orphaned: orphaned?,
+            notes: (!notes.is_empty()).then(|| text_list(notes)),
+        })
     }
 }
 

@@ -1,5 +1,5 @@
 //! RemovePrincipal: deletes a user, group or role with everything that it holds. The first step ends
-//! the direct access of a user or role; a user's role sessions end when the user is deleted. A repeated
+//! the direct access of a user or role; its sessions end before it is deleted. A repeated
 //! call finishes an interrupted one.
 
 use std::collections::BTreeSet;
@@ -87,10 +87,16 @@ impl Operation for RemovePrincipal {
         }
         let (notes, orphaned) = match is_on(input.is_dry_run) {
             true => (Vec::new(), None),
-            false => (
-                plan.run(&iam, &holder).await?,
-                orphans::of(call, &members).await?,
-            ),
+            false => {
+                let notes = plan.run(&iam, &holder).await;
+                let orphaned = orphans::of(call, &members).await;
+                // Even after a failure, because a repeated call does not know the former members.
+                let of_members = match holder {
+                    Holder::Group(_) => sessions::end_disallowed(call, &members).await,
+                    Holder::User(_) | Holder::Role(_) => Ok(Vec::new()),
+                };
+                ([notes?, of_members?].concat(), orphaned?)
+            }
         };
         Ok(RemovePrincipalResponse {
             arn: holder.arn().into(),
@@ -198,8 +204,8 @@ impl Plan {
             result.map_err(|failure| self.with_progress(failure, holder, done))?;
         }
         let mut notes = Vec::new();
-        if let Holder::User(user) = holder {
-            notes.extend(sessions::end(iam.call, &user.entity.id).await?);
+        if let Some(source) = sessions::source(holder) {
+            notes.extend(sessions::end_all(iam.call, source, &holder.entity().id).await?);
         }
         let result = iam.run(&holder.step("Delete{}", &[])).await;
         result.map_err(|failure| self.with_progress(failure, holder, self.steps.len()))?;
@@ -257,7 +263,7 @@ async fn remove_person(
         &format!("user/{}", session_name(name)),
     );
     iam.require("iam:DeleteUser", &Thing::Own(&arn, &[]), &arn)?;
-    sessions::end_sign_ins(call, name, is_on(input.is_dry_run)).await?;
+    let notes = sessions::end_sign_ins(call, name, is_on(input.is_dry_run)).await?;
     Ok(RemovePrincipalResponse {
         arn: name.into(),
         id: name.into(),
@@ -265,7 +271,7 @@ async fn remove_person(
         holdings: TextList::default(),
         regions: text_list(vec![call.region.to_string()]),
         orphaned: None,
-        notes: TextList::default(),
+        notes: text_list(notes),
     })
 }
 
@@ -308,11 +314,12 @@ fn key_policy(call: &Call<'_>, name: &KeyName, holder: &Holder) -> Result<Option
 /// A caller who removed its own permissions could not finish.
 fn require_other(call: &Call<'_>, holder: &Holder, members: &[Holder]) -> Result<(), Failure> {
     let is_own = |holder: &Holder| call.caller.unique_id() == holder.entity().id;
+    let is_behind_caller = sessions::source(holder).is_some_and(|it| it.is_behind(&call.caller));
     let message = match holder {
         Holder::Group(_) if members.iter().any(is_own) => {
             "You are in this group. Leave it first: strongroom group leave GROUP USER"
         }
-        _ if is_own(holder) || call.caller.person_id() == Some(&holder.entity().id) => {
+        _ if is_own(holder) || is_behind_caller => {
             "You cannot remove yourself. Ask another administrator."
         }
         _ => return Ok(()),

@@ -1,20 +1,36 @@
-//! Ends the role sessions of a user who is being removed.
-//!
-//! A session's token names that user, unless version 0.5.0 or earlier issued it. Only the audit log
-//! ties those sessions to the user.
+//! Ends the sessions that derive from a principal, or from a right that it has lost. Each function
+//! returns a note for whatever may stay valid, and authorizes nothing.
+
+pub(super) mod remaining;
+pub(crate) mod revocation;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use strongroom_aws::error::KmsException;
+use strongroom_aws::time::iso8601;
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Failure, log_failure, refuse_with};
-use strongroom_core::identity::ended_sessions;
+use strongroom_core::failure::{Failure, log_failure, refuse_with, skip_damage};
+use strongroom_core::identity::Role;
+use strongroom_core::identity::ended_sessions::{
+    self, End, FEDERATION, KEPT_RIGHTS_MAX, OWN_SESSION, ROLE_SESSION_MAX, Source, earlier,
+};
+use strongroom_core::storage::records::RoleRecord;
+use strongroom_core::storage::scan;
+use strongroom_core::threads::aside::aside;
 use strongroom_service_cloudtrail::search::{Gap, Sessions, sessions_of};
-use strongroom_store::StoreVersion;
+use strongroom_store::{Cursor, StoreVersion, Table};
+
+use super::holder::Holder;
+use super::iam::with_remark;
+use super::probe::Actor;
+use crate::access::directory::can_assume;
 
 const REMEDY: &str = "revoke the sessions of each role that the user could assume";
+const UNFINALIZED: &str = "because the server's upgrade is not finalized. To end them earlier, ask \
+                           the operator to run `strongroom upgrade finalize`";
 
-/// Refuses the removal while a program that ignores ended sessions can use the store.
+/// Refuses the removal of a user while a program that ignores ended sessions can use the store.
 pub(super) fn require_endable(call: &Call<'_>) -> Result<(), Failure> {
     let refuse: fn(String) -> Failure = |cause| {
         let message = format!(
@@ -27,27 +43,63 @@ pub(super) fn require_endable(call: &Call<'_>) -> Result<(), Failure> {
     records.require_version(StoreVersion::V3, "Ending a user's role sessions", refuse)
 }
 
-/// Returns a note if some may stay valid. The caller must be allowed to delete the user.
-pub(super) async fn end(call: &Call<'_>, user_id: &str) -> Result<Option<String>, Failure> {
-    // An unreadable log must not keep a person from being removed.
+/// Returns a user or role as the source of sessions. A group is none.
+pub(super) fn source(holder: &Holder) -> Option<Source<'_>> {
+    match holder {
+        Holder::User(user) => Some(Source::User(&user.entity.id)),
+        Holder::Role(role) => Some(Source::Role(role.entity.account, &role.entity.id)),
+        Holder::Group(_) => None,
+    }
+}
+
+/// Ends all sessions of the user or role with the unique ID `id`, and those that they started.
+/// Before stored version 5, that works only for a user who is then deleted.
+pub(super) async fn end_all(
+    call: &Call<'_>,
+    source: Source<'_>,
+    id: &str,
+) -> Result<Vec<String>, Failure> {
+    let (records, is_user) = (&call.kms.records, matches!(source, Source::User(_)));
+    let is_possible = ended_sessions::is_possible(records)?;
+    if !is_possible && !is_user {
+        return Ok(vec![format!(
+            "Sessions of other roles that it has assumed stay valid until they expire, \
+             {UNFINALIZED}, and run `strongroom role end-sessions` for those roles."
+        )]);
+    }
+    // Only the audit log ties an earlier version's tokens to every link of their chains. An
+    // unreadable log must not keep a person from being removed.
     let Sessions {
-        access_key_ids: mut origins,
+        mut access_key_ids,
         gaps,
-    } = sessions_of(call, user_id).await.unwrap_or_else(|failure| {
+    } = sessions_of(call, id).await.unwrap_or_else(|failure| {
         log_failure(&failure, call.request_id, call.op.name);
         Sessions {
             access_key_ids: BTreeSet::new(),
             gaps: [Gap::MissingRecords].into(),
         }
     });
-    origins.insert(user_id.to_owned());
-    ended_sessions::end(&call.kms.records, &origins).await?;
-    Ok((!gaps.is_empty()).then(|| {
-        format!(
+    if is_possible {
+        let found = access_key_ids.iter().map(|id| Source::EarlierSession(id));
+        let ends = Vec::from_iter([source].into_iter().chain(found).map(End::all));
+        ended_sessions::end(call.kms, &ends).await?;
+    } else {
+        access_key_ids.insert(id.to_owned());
+        earlier::end(records, &access_key_ids).await?;
+    }
+    let gap = (!gaps.is_empty()).then(|| match is_user {
+        true => format!(
             "The user's role sessions have ended, except any that version 0.5.0 or earlier issued: \
              the audit log does not show them all. To end those, {REMEDY}."
-        )
-    }))
+        ),
+        false => "The role's sessions have ended. So have those that they started, except any \
+                  from before the upgrade to 0.8.0 was finalized: the audit log does not show them \
+                  all. Each lasts for an hour at most."
+            .to_owned(),
+    });
+    Ok(Vec::from_iter(
+        gap.into_iter().chain(call.kms.sessions_on_standbys()),
+    ))
 }
 
 /// Ends the sessions that `person` has started through an identity provider, and those that they started.
@@ -55,17 +107,101 @@ pub(super) async fn end_sign_ins(
     call: &Call<'_>,
     person: &str,
     is_dry_run: bool,
-) -> Result<(), Failure> {
-    let records = &call.kms.records;
+) -> Result<Vec<String>, Failure> {
+    let (records, account) = (&call.kms.records, call.caller.account);
     let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
     records.require_version(StoreVersion::V4, "Ending a person's sessions", refuse)?;
-    let origin = ended_sessions::origin_of_person(records, call.caller.account, person)?;
-    if call.caller.origin() == Some(&origin) {
+    let source = Source::Person(account, person);
+    if source.is_behind(&call.caller) {
         let message = "You cannot remove yourself. Ask another administrator.";
         return Err(refuse_with(KmsException::Conflict, message));
     }
-    match is_dry_run {
-        true => Ok(()),
-        false => ended_sessions::end(records, &[origin].into()).await,
+    if is_dry_run {
+        return Ok(Vec::new());
     }
+    if ended_sessions::is_possible(records)? {
+        ended_sessions::end(call.kms, &[End::all(source)]).await?;
+    } else {
+        let origin = earlier::origin_of_person(records, account, person)?;
+        earlier::end(records, &[origin].into()).await?;
+    }
+    Ok(Vec::from_iter(call.kms.sessions_on_standbys()))
+}
+
+/// Ends the sessions that `members` could not start again, and those that these started. Call it
+/// after a change of their permissions, and last, because the caller's own session may end.
+pub(super) async fn end_disallowed(
+    call: &Call<'_>,
+    members: &[Holder],
+) -> Result<Vec<String>, Failure> {
+    if members.is_empty() {
+        return Ok(Vec::new());
+    }
+    let result = narrow(call, members).await;
+    result.map_err(|failure| {
+        let remark = "The change is made, but sessions may remain. End them with `strongroom user \
+                      end-sessions` or `strongroom role end-sessions`.";
+        with_remark(failure, remark)
+    })
+}
+
+async fn narrow(call: &Call<'_>, members: &[Holder]) -> Result<Vec<String>, Failure> {
+    let roles = roles_within_reach(call, members).await?;
+    if !ended_sessions::is_possible(&call.kms.records)? {
+        let latest = iso8601(call.kms.env.clock.now().plus(ROLE_SESSION_MAX));
+        return Ok(Vec::from_iter((!roles.is_empty()).then(|| {
+            format!(
+                "Role sessions that are already open may stay valid until {latest}, {UNFINALIZED}, \
+                 and run `strongroom user end-sessions`."
+            )
+        })));
+    }
+    let mut ends = Vec::new();
+    for member in members {
+        let actor = Actor::with_id(call, &member.entity().id)?;
+        let (Some(source), Some(Actor { subject, .. })) = (source(member), actor) else {
+            continue;
+        };
+        let mut kept = BTreeSet::from([OWN_SESSION.to_owned()]);
+        if subject.could_have("sts:GetFederationToken") {
+            kept.insert(FEDERATION.to_owned());
+        }
+        for role in &roles {
+            aside().await;
+            if kept.len() < KEPT_RIGHTS_MAX && can_assume(call, &subject, role)? {
+                kept.insert(role.record.entity.id.clone());
+            }
+        }
+        ends.push(End::except(source, kept));
+    }
+    ended_sessions::end(call.kms, &ends).await?;
+    Ok(Vec::from_iter(call.kms.sessions_on_standbys()))
+}
+
+/// Returns the roles of the caller's account, and then those of others that may trust `members`.
+/// A damaged role is left out, so that its sessions end.
+async fn roles_within_reach(
+    call: &Call<'_>,
+    members: &[Holder],
+) -> Result<Vec<Arc<Role>>, Failure> {
+    let (records, account) = (&call.kms.records, call.caller.account);
+    // Stored policies name users and roles by their unique IDs.
+    let ids = members.iter().map(|member| member.entity().id.as_str());
+    let names = Vec::from_iter(ids.chain([account.as_str(), "*"]));
+    let list = |after: Option<&Cursor>, limit| {
+        let page = records.list_readable::<RoleRecord>(Table::Roles, &[], after, limit)?;
+        let mut page = page.without_versions();
+        page.records.retain(|role| {
+            role.entity.account == account || names.iter().any(|name| role.trust.contains(name))
+        });
+        Ok(page.map(|role| role.entity))
+    };
+    let mut entities = scan::all(list).await?;
+    entities.sort_by_key(|entity| entity.account != account);
+    let mut roles = Vec::new();
+    for entity in &entities {
+        aside().await;
+        roles.extend(skip_damage(records.role_with_id(&entity.id))?.flatten());
+    }
+    Ok(roles)
 }

@@ -1,4 +1,5 @@
 mod own;
+mod sessions;
 mod sharing;
 
 use std::collections::BTreeMap;
@@ -119,6 +120,7 @@ impl Team {
         let (role, _) = answer.one("AssumedRoleId").split_once(':').unwrap();
         SessionRecord {
             access_key_id: answer.one("AccessKeyId").to_owned(),
+            sources: None,
             ..self.bench.session(SessionOf::Role(role.to_owned()), name)
         }
     }
@@ -568,6 +570,7 @@ async fn removing_a_user_ends_the_sessions_that_an_earlier_version_issued() {
     // It begins after the log was searched.
     let late = SessionRecord {
         started_by: first.origin().map(str::to_owned),
+        sources: None,
         ..team.bench.session(direct.of.clone(), "late")
     };
     let sessions = [direct, named_after_id, chained, late, other];

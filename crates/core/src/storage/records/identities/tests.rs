@@ -2,6 +2,7 @@ use strongroom_base::hex;
 
 use super::{Entity, SessionOf, SessionRecord};
 use crate::storage::records::{AccountRecord, Millis, Record};
+use crate::storage::session_source::SessionSource;
 
 fn session() -> SessionRecord {
     SessionRecord {
@@ -26,6 +27,7 @@ fn session() -> SessionRecord {
         root_resets: None,
         started_by: None,
         person: None,
+        sources: None,
     }
 }
 
@@ -96,6 +98,21 @@ fn the_origin_keeps_its_encoding() {
         ..session()
     };
     let golden = "0194616141018203816175616e0102f4f6808080f6f6f6f6f6f6f6f6616f";
+    assert_eq!(hex::encode(&record.to_bytes()), golden);
+    assert_eq!(SessionRecord::from_bytes(&record.to_bytes()), Ok(record));
+}
+
+#[test]
+fn the_sources_keep_their_encoding() {
+    let record = SessionRecord {
+        sources: Some(vec![SessionSource {
+            name: "s".into(),
+            right: Some("r".into()),
+            mark: Millis(3),
+        }]),
+        ..session()
+    };
+    let golden = "0196616141018203816175616e0102f4f6808080f6f6f6f6f6f6f6f6f6f681836173617203";
     assert_eq!(hex::encode(&record.to_bytes()), golden);
     assert_eq!(SessionRecord::from_bytes(&record.to_bytes()), Ok(record));
 }

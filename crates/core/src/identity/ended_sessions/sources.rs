@@ -1,0 +1,141 @@
+//! The sources that a session names.
+
+use std::borrow::Cow;
+
+use strongroom_audit::cloudtrail::session_name;
+use strongroom_aws::error::QueryException;
+use strongroom_base::id::AccountId;
+
+use super::{NO_MARK, earlier, is_possible, read};
+use crate::failure::{Failure, refuse_with};
+use crate::identity::oidc::WebIdentity;
+use crate::identity::{Caller, Identity};
+use crate::storage::records::{Entity, SessionOf, SessionRecord};
+use crate::storage::repository::Repository;
+use crate::storage::session_source::SessionSource;
+
+/// The right to start the session of a federated user.
+pub const FEDERATION: &str = "federation";
+/// Stands for the right to be a user or role in a session of its own, which no policy gives.
+pub const OWN_SESSION: &str = "self";
+/// The most sources of one session. Roles that assume each other in a cycle add none.
+const SOURCES_MAX: usize = 128;
+
+/// Something from which sessions derive.
+#[derive(Clone, Copy)]
+pub enum Source<'s> {
+    /// A long-term access key, by its ID.
+    AccessKey(&'s str),
+    /// The root of an account.
+    Root(AccountId),
+    /// A user, by its unique ID.
+    User(&'s str),
+    /// A role, by its unique ID.
+    Role(AccountId, &'s str),
+    /// An identity provider, by its host and path.
+    Provider(&'s str),
+    /// A person who signs in to an account through any identity provider, by name.
+    Person(AccountId, &'s str),
+    /// A role session whose token names no sources, by its access key ID.
+    EarlierSession(&'s str),
+    /// The access key behind such a token, which can be any key of the user with this unique ID.
+    UnnamedAccessKey(&'s str),
+    /// The identity provider at the start of such a token's chain, which can be any.
+    UnnamedProvider,
+}
+
+impl Source<'_> {
+    pub(super) fn name(self) -> String {
+        match self {
+            Self::AccessKey(id) => format!("key/{id}"),
+            Self::Root(account) => format!("root/{account}"),
+            Self::User(id) => format!("user/{id}"),
+            Self::Role(account, id) => format!("role/{account}/{id}"),
+            Self::Provider(host) => format!("provider/{host}"),
+            Self::Person(account, person) => {
+                let name = session_name(person).to_ascii_lowercase();
+                format!("{}{account}/{name}", earlier::SIGN_IN_PREFIX)
+            }
+            Self::EarlierSession(id) => format!("session/{id}"),
+            Self::UnnamedAccessKey(user) => format!("any-key/{user}"),
+            Self::UnnamedProvider => "any-provider".to_owned(),
+        }
+    }
+
+    /// Returns whether the session of `caller` derives from it.
+    pub fn is_behind(self, caller: &Caller) -> bool {
+        let (name, session) = (self.name(), caller.session.as_ref());
+        session.is_some_and(|session| of(&session.record).iter().any(|own| own.name == name))
+    }
+
+    pub(super) fn using(self, right: Option<&str>) -> SessionSource {
+        SessionSource {
+            name: self.name(),
+            right: right.map(str::to_owned),
+            mark: NO_MARK,
+        }
+    }
+}
+
+/// Returns the sources of a session that `caller`, or else `web_identity`, is about to start, if
+/// the store can end them. `role` is the role that it assumes.
+///
+/// INVARIANT: the call is authorized again afterwards. A source gets its mark only after the change
+/// that takes its right, so a session with the new mark is refused there.
+pub fn sources_for(
+    records: &Repository,
+    caller: &Caller,
+    web_identity: Option<&WebIdentity>,
+    session: &SessionOf,
+    role: Option<&Entity>,
+) -> Result<Option<Vec<SessionSource>>, Failure> {
+    if !is_possible(records)? {
+        return Ok(None);
+    }
+    let right = match session {
+        SessionOf::Role(id) => id.as_str(),
+        SessionOf::FederatedByRoot(_) | SessionOf::FederatedByUser(_) => FEDERATION,
+        SessionOf::Root(_) | SessionOf::User(_) => OWN_SESSION,
+    };
+    let mut added = Vec::new();
+    // INVARIANT: a chain inherits its marks. A newer one could be that of the end of its parent.
+    let mut sources = Vec::new();
+    if let Some(who) = web_identity {
+        let person = role.zip(who.person());
+        added.extend(person.map(|(role, name)| Source::Person(role.account, name).using(None)));
+        added.push(Source::Provider(who.host()).using(None));
+    } else {
+        match &caller.session {
+            Some(parent) => sources = of(&parent.record).into_owned(),
+            None => added.push(Source::AccessKey(&caller.access_key_id).using(None)),
+        }
+        let starter = match &caller.identity {
+            Identity::Root => Source::Root(caller.account),
+            Identity::Role(..) => Source::Role(caller.account, caller.unique_id()),
+            _ => Source::User(caller.unique_id()),
+        };
+        added.push(starter.using(Some(right)));
+    }
+    added.extend(role.map(|role| Source::Role(role.account, &role.id).using(Some(OWN_SESSION))));
+    for mut source in added {
+        let is_same =
+            |known: &SessionSource| known.name == source.name && known.right == source.right;
+        if !sources.iter().any(is_same) {
+            source.mark = read(records, &source.name)?.map_or(NO_MARK, |record| record.mark);
+            sources.push(source);
+        }
+    }
+    if sources.len() > SOURCES_MAX {
+        let message = "The chain of roles is too long. Assume this role by a shorter one.";
+        return Err(refuse_with(QueryException::Validation, message));
+    }
+    Ok(Some(sources))
+}
+
+/// Returns the sources that a token names, or else those that follow from its other fields.
+pub(super) fn of(session: &SessionRecord) -> Cow<'_, [SessionSource]> {
+    match &session.sources {
+        Some(sources) => Cow::Borrowed(sources),
+        None => Cow::Owned(earlier::sources_of(session)),
+    }
+}

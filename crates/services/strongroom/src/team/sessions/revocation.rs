@@ -1,0 +1,145 @@
+//! RevokeSessions and RevokeAccessKey. Both need only permissions of IAM.
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::strongroom::{
+    HolderType, RevokeAccessKeyRequest, RevokeAccessKeyResponse, RevokeSessionsRequest,
+    RevokeSessionsResponse, Switch,
+};
+use strongroom_aws::time::iso8601;
+use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::identity::ended_sessions::{self, End, SESSION_MAX, Source};
+use strongroom_core::identity::iam_arn;
+use strongroom_store::StoreVersion;
+
+use super::{UNFINALIZED, end_all, end_disallowed, source};
+use crate::question::text_list;
+use crate::team::holder::{self, Holder};
+use crate::team::iam::{Iam, PARTITION, with_remark};
+use crate::team::{invalid, is_on, not_found};
+
+pub(crate) struct RevokeSessions;
+pub(crate) struct RevokeAccessKey;
+
+impl Operation for RevokeSessions {
+    type Input = RevokeSessionsRequest;
+    type Output = RevokeSessionsResponse;
+
+    fn targets(_: &RevokeSessionsRequest) -> Vec<Target<'_>> {
+        Vec::new()
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<RevokeSessionsResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let (iam, records) = (Iam::new(call)?, &call.kms.records);
+        let (kind, name) = (input.kind, input.name.as_str());
+        let is_selective = is_on(input.is_disallowed_only);
+        let deleted = input.deleted_id.as_ref().map(|id| id.as_str());
+        let action = match (kind, is_selective, deleted) {
+            (HolderType::Role, false, Some(_)) => "iam:DeleteRole",
+            (HolderType::User, false, None) => "iam:DeleteAccessKey",
+            (HolderType::User, true, None) => "iam:PutUserPolicy",
+            (HolderType::Group, true, None) => "iam:PutGroupPolicy",
+            (HolderType::Role, _, None) => "iam:PutRolePolicy",
+            _ => {
+                return Err(invalid(
+                    "A group needs DisallowedOnly, and DeletedId is only for all sessions of a role.",
+                ));
+            }
+        };
+        let holder = Holder::read(call, kind, name)?.filter(|_| deleted.is_none());
+        match &holder {
+            Some(holder) if is_selective && may_withdraw(&iam, holder)? => {}
+            Some(holder) => holder.require(&iam, action)?,
+            None => {
+                let label = format!("{}/{name}", kind.as_str());
+                let arn = iam_arn(PARTITION, &call.caller.account, &label);
+                iam.require(action, &Thing::Own(&arn, &[]), &label)?;
+            }
+        }
+        let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
+        records.require_version(StoreVersion::V5, "Ending sessions", refuse)?;
+        let notes = match (&holder, deleted) {
+            (Some(holder), _) => match source(holder).filter(|_| !is_selective) {
+                Some(source) => end_all(call, source, &holder.entity().id).await?,
+                None => end_disallowed(call, &holder.members(call).await?).await?,
+            },
+            (None, Some(id)) => {
+                let (account, role) = (call.caller.account, records.role_with_id(id)?);
+                if !id.starts_with("AROA")
+                    || role.is_some_and(|role| role.record.entity.account == account)
+                {
+                    return Err(invalid("DeletedId is not the ID of a deleted role."));
+                }
+                end_all(call, Source::Role(account, id), id).await?
+            }
+            (None, None) => return Err(not_found(kind.as_str(), name, None, "")),
+        };
+        Ok(RevokeSessionsResponse {
+            notes: text_list(notes),
+        })
+    }
+}
+
+/// Returns whether the caller can take permissions from `holder`.
+fn may_withdraw(iam: &Iam<'_>, holder: &Holder) -> Result<bool, Failure> {
+    Ok(holder.may(iam, "iam:Delete{}Policy")? || holder.may(iam, "iam:Detach{}Policy")?)
+}
+
+impl Operation for RevokeAccessKey {
+    type Input = RevokeAccessKeyRequest;
+    type Output = RevokeAccessKeyResponse;
+
+    fn targets(_: &RevokeAccessKeyRequest) -> Vec<Target<'_>> {
+        Vec::new()
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<RevokeAccessKeyResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let (name, id) = (input.user.as_str(), input.access_key_id.as_str());
+        let (key, user) = (("AccessKeyId", id), HolderType::User);
+        let step = match is_on(input.is_deactivation) {
+            true => holder::step(
+                user,
+                name,
+                "UpdateAccessKey",
+                &[key, ("Status", "Inactive")],
+            ),
+            false => holder::step(user, name, "DeleteAccessKey", &[key]),
+        };
+        let stored = call.kms.records.access_key(id)?;
+        // IAM authorizes the caller, and refuses the key of another user.
+        Iam::new(call)?.run(&step).await?;
+        let owner = stored.and_then(|stored| stored.record.user.clone());
+        let owner = owner.ok_or(Failure::Conflict)?;
+        if !ended_sessions::is_possible(&call.kms.records)? {
+            let latest = iso8601(call.kms.env.clock.now().plus(SESSION_MAX));
+            return Ok(RevokeAccessKeyResponse {
+                have_sessions_ended: Switch(false),
+                notes: text_list([format!(
+                    "Its sessions may stay valid until {latest}, {UNFINALIZED}, and run \
+                     `strongroom user end-sessions {name}`."
+                )]),
+            });
+        }
+        let result = match is_on(input.is_for_all_sessions) {
+            true => end_all(call, Source::User(&owner), &owner).await,
+            false => {
+                let ends = [Source::AccessKey(id), Source::UnnamedAccessKey(&owner)].map(End::all);
+                let result = ended_sessions::end(call.kms, &ends).await;
+                result.map(|()| Vec::from_iter(call.kms.sessions_on_standbys()))
+            }
+        };
+        let notes = result.map_err(|failure| {
+            let remark = format!(
+                "The key is revoked, but its sessions may remain. End them with `strongroom user \
+                 end-sessions {name}`."
+            );
+            with_remark(failure, &remark)
+        })?;
+        Ok(RevokeAccessKeyResponse {
+            have_sessions_ended: Switch(true),
+            notes: text_list(notes),
+        })
+    }
+}
