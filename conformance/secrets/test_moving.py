@@ -13,7 +13,7 @@ import pytest
 from databases import MariaDb
 from dev_server import Client
 from pages import Shell, block, free_ports
-from secret_clients import labels, value
+from secret_clients import allow, create_user, labels, policy, value
 from workstation import Workstation
 
 PAGE = "docs/operations/migration.md"
@@ -189,6 +189,18 @@ def test_an_import_never_reuses_the_number_of_a_destroyed_version(
     assert ours.read("gap/data/a?version=3") is None
 
 
+def test_an_import_leaves_no_gap_that_the_source_could_fill(bao: Client, me: Workstation) -> None:
+    openbao.mount(bao, "hidden")
+    for number in range(1, 4):
+        put(bao, "hidden", "a", number)
+    bao.secrets.kv.v2.delete_secret_versions("a", [1, 2], "hidden")
+    assert "its versions 1-2 are deleted" in me.refused("secret import --from-vault hidden")
+    assert me.json("secret list") == []
+    assert actions(me, "--from-vault hidden --allow-gaps") == {"hidden/a": "new"}
+    put(bao, "hidden", "a", 4)
+    assert actions(me, "--from-vault hidden") == {"hidden/a": "changed"}
+
+
 def test_a_full_path_drops_versions_only_if_its_source_does(bao: Client, me: Workstation) -> None:
     def retention(name: str) -> str:
         [tag] = me.client("secretsmanager").describe_secret(SecretId=f"full/{name}")["Tags"]
@@ -257,6 +269,64 @@ def test_another_secrets_manager_keeps_version_ids_and_labels(
     )
     assert actions(me, "--from-profile aws") == {"db": "changed", "empty": "skipped"}
     assert labels(ours, "db") == labels(theirs, "db")
+
+
+def test_no_import_drops_a_deny_unasked(me: Workstation, other: Workstation) -> None:
+    theirs, command = other.client("secretsmanager"), "secret import --from-profile aws"
+    allowed = allow("secretsmanager:GetSecretValue", Principal={"AWS": other.account})
+    denied = allowed | {"Effect": "Deny", "Condition": {"StringEquals": {"aws:username": "intern"}}}
+    for name, statement in [("open", allowed), ("payroll", denied)]:
+        theirs.create_secret(Name=name, SecretString="1")
+        theirs.put_resource_policy(SecretId=name, ResourcePolicy=policy(statement))
+    for options in ["", " --dry-run", " --current-only"]:
+        assert "payroll: its resource policy has a Deny" in me.refused(command + options)
+    assert me.json("secret list") == []
+    [imported] = me.json(f"{command} --exclude payroll")["secrets"]
+    assert imported["note"] == "not imported: its resource policy"
+
+    theirs.put_resource_policy(SecretId="open", ResourcePolicy=policy(allowed, denied))
+    theirs.put_secret_value(SecretId="open", SecretString="2")
+    assert "open: its resource policy has a Deny" in me.refused(f"{command} --exclude payroll")
+    assert me.run("secret get open") == b"1"
+    assert me.run(f"{command} --drop-restrictions").count(b"dropped: its resource policy has a Deny") == 2
+
+
+def test_an_import_refuses_a_policy_that_it_cannot_read(me: Workstation, other: Workstation) -> None:
+    other.run("secret put db", b"1")
+    reader = create_user(other.client("iam"), allow("secretsmanager:List*", "secretsmanager:GetSecretValue"))
+    profile = other.profile("reader").replace(other.account, reader["AccessKeyId"])
+    me.write("config", profile.replace("= test", f"= {reader['SecretAccessKey']}"))
+    assert "may have a Deny, but cannot be read" in me.refused("secret import --from-profile reader")
+    assert actions(me, "--from-profile reader --drop-restrictions") == {"db": "new"}
+
+
+def test_no_import_drops_the_protection_of_a_key_or_tag_unasked(me: Workstation, other: Workstation) -> None:
+    theirs, command = other.client("secretsmanager"), "secret import --from-profile aws"
+    key = other.json("key create --alias theirs")["Arn"]
+    theirs.create_secret(Name="db", SecretString="1", KmsKeyId="alias/theirs")
+    assert "its readers need its KMS key" in me.refused(command)
+    me.run("key create --alias ours")
+    assert actions(me, "--from-profile aws --key ours") == {"db": "new"}
+
+    tags = [{"Key": "class", "Value": "secret"}]
+    theirs.tag_resource(SecretId="db", Tags=tags)
+    assert "lacks its tag class=secret" in me.refused(command)
+    me.client("secretsmanager").tag_resource(SecretId="db", Tags=tags)
+    assert actions(me, "--from-profile aws") == {"db": "unchanged"}
+
+    allowed = allow("kms:*", Principal={"AWS": other.account})
+    denied = allowed | {"Effect": "Deny", "Condition": {"StringEquals": {"aws:username": "intern"}}}
+    other.client("kms").put_key_policy(KeyId=key, Policy=policy(allowed, denied))
+    assert "the policy of its key alias/theirs has a Deny" in me.refused(command)
+
+
+def test_a_path_without_a_readable_version_stops_no_program(me: Workstation, vault_port: str) -> None:
+    ours = hvac.Client(vault_port, me.json("vault-token", **me.user("secretsmanager:*"))["token"])
+    for name in ["kept", "gone"]:
+        put(ours, "app", name, 1)
+    ours.secrets.kv.v2.delete_latest_version_of_secret("gone", "app")
+    assert [secret["Name"] for secret in me.json("secret list")] == ["app/gone", "app/kept"]
+    me.run("run --prefix app -- true")
 
 
 def test_the_limit_of_its_source_costs_an_import_no_version(me: Workstation, other: Workstation) -> None:

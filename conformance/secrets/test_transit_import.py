@@ -92,7 +92,8 @@ def test_three_versions_of_each_key_work_after_the_source_has_stopped(port: Port
                 assert not bao.read("transit/keys/orders")["data"]["exportable"]
                 assert me.client("kms").list_keys()["Keys"] == []
                 shell.run(block(PAGE, "import-transit").rstrip() + " --yes")
-        assert actions(me) == dict.fromkeys(KEYS, "imported")
+        assert "would move alias/ec to a new KMS key" in me.refused("key import-transit transit")
+        assert actions(me, "--drop-restrictions") == dict.fromkeys(KEYS, "imported")
         assert actions(me) == dict.fromkeys(KEYS, "verified")
     ours = port.client(me, "kms:*")
     for path, body, expected in requests:
@@ -139,7 +140,9 @@ def test_an_import_never_mixes_keys(port: Port, me: Workstation) -> None:
         foreign = post(bao, "encrypt/taken", plaintext=TEXT)["ciphertext"]
         assert send(ours, "POST transit/decrypt/taken", {"ciphertext": foreign})[0] == 400
         rest = "key import-transit transit --exclude convergent --exclude taken"
-        assert b"versions below 27 do not move" in me.run(rest)
+        assert "exports no version below 27" in me.refused(rest)
+        assert b"versions below 27 do not move" in me.run(f"{rest} --allow-gaps")
+        me.run(rest)
         ciphertext = post(bao, "encrypt/long", plaintext=TEXT)["ciphertext"]
         assert post(ours, "decrypt/long", ciphertext=ciphertext) == {"plaintext": TEXT}
         for client in [bao, ours]:
@@ -162,7 +165,7 @@ def test_another_key_with_the_same_name_changes_nothing(port: Port, me: Workstat
         bao.sys.enable_secrets_engine("transit")
         post(bao, "keys/k", type=kind, exportable=True)
         post(bao, "keys/k/rotate")
-        assert "cannot confirm that version 1" in me.refused("key import-transit transit")
+        assert "cannot confirm that version 1" in me.refused("key import-transit transit --drop-restrictions")
         post(bao, "keys/k/config", min_decryption_version=2)
         assert "may be another key" in me.refused("key import-transit transit")
     assert send(ours, "GET transit/keys/k") == before
@@ -264,12 +267,14 @@ def test_an_import_trusts_no_key_that_another_has_prepared(
         post(bao, f"keys/{name}/rotate")
         # The source then computes nothing with version 1.
         post(bao, f"keys/{name}/config", min_encryption_version=2)
+        assert "min_encryption_version does not move" in me.refused("key import-transit transit")
+        command = "key import-transit transit --drop-restrictions"
         if refusal:
-            assert refusal in me.refused("key import-transit transit")
+            assert refusal in me.refused(command)
             assert filled_keys() <= {prepared}
             kms.delete_alias(AliasName=f"alias/{alias}")
         for _ in range(2):
-            me.run("key import-transit transit")
+            me.run(command)
     assert (prepared in filled_keys()) == is_filled
     assert kms.describe_key(KeyId=f"alias/{alias}")["KeyMetadata"]["Arn"] in filled_keys() - {prepared}
 
@@ -285,7 +290,7 @@ def test_an_importer_may_be_limited_to_the_aliases_of_a_mount(me: Workstation) -
         assert send(bao, "POST team/keys/mac", {"exportable": True, **KEYS["mac"]})[0] == 200
         for version in [2, 3]:
             assert send(bao, "POST team/keys/mac/rotate", {})[0] == 200
-            assert f"up to version {version}".encode() in me.run("key import-transit team", **keys)
+            assert f"up to version {version}".encode() in me.run("key import-transit team --drop-restrictions", **keys)
 
 
 def test_naming_a_key_anew_revives_no_version(port: Port, me: Workstation) -> None:
@@ -311,6 +316,25 @@ def test_naming_a_key_anew_revives_no_version(port: Port, me: Workstation) -> No
         me.run("key import-transit transit")
 
 
+def test_a_retired_version_is_refused_under_its_own_name_and_stops_no_import(port: Port, me: Workstation) -> None:
+    ours, _ = port.client(me, "kms:*"), me.write("file", "text")
+    with openbao.running(me.folder) as bao:
+        me.environment |= openbao.variables(bao)
+        bao.sys.enable_secrets_engine("transit")
+        post(bao, "keys/ec", exportable=True, **KEYS["ec"])
+        post(bao, "keys/ec/rotate")
+        me.run("key import-transit transit")
+        me.run("sign file --key ec/-v1")
+        post(ours, "keys/ec/rotate")
+        for minimum in [2, 3]:
+            post(ours, "keys/ec/config", min_decryption_version=minimum)
+            for command in ["verify file --key ec/-v1", "sign file -o other --key ec/-v1", "key public ec/-v1"]:
+                assert "version 1 is disallowed" in me.refused(command)
+            assert actions(me) == {"ec": "verified"}
+    post(ours, "keys/ec/config", min_decryption_version=1)
+    me.run("verify file --key ec/-v1")
+
+
 def test_an_imported_key_rotates_and_no_later_import_hides_its_versions(port: Port, me: Workstation) -> None:
     ours = port.client(me, "kms:*")
     with openbao.running(me.folder) as bao:
@@ -332,6 +356,6 @@ def test_an_imported_key_rotates_and_no_later_import_hides_its_versions(port: Po
         # The server refuses too, for an importer who cannot see the rotations.
         user = create_user(me.client("iam"), allow("kms:*"), allow("kms:ListKeyRotations", Effect="Deny"))
         keys = {"AWS_ACCESS_KEY_ID": user["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": user["SecretAccessKey"]}
-        assert "both sides have rotated" in me.refused("key import-transit transit", **keys)
+        assert "both sides have rotated" in me.refused("key import-transit transit --drop-restrictions", **keys)
     assert [post(ours, "verify/ec", input=TEXT, signature=it)["valid"] for it in signatures] == [True] * 5
     assert len({key["public_key"] for key in send(ours, "GET transit/keys/ec")[1]["keys"].values()}) == 3

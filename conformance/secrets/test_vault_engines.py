@@ -124,6 +124,9 @@ def delete_and_undelete(call: Transcript) -> None:
         call(line, **body)
         for path in ["data/a", "data/a?version=1", "metadata/a"]:
             call(f"GET kv/{path}")
+    call("POST kv/data/hidden/only", data={"n": 1})
+    call("DELETE kv/data/hidden/only")
+    assert call("GET kv/metadata/hidden?list=true")["keys"] == ["only"]
 
 
 def prune_and_destroy(call: Transcript) -> None:

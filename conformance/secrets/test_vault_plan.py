@@ -109,6 +109,7 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
     bao.write(
         "identity/mfa/login-enforcement/a", mfa_method_ids=totp, auth_method_accessors=accessor_of(bao, "guarded")
     )
+    bao.write("auth/approle/role/job", secret_id_ttl="1h")
     add_policy(bao, "unused", {"kv/*": READ})
     ciphertext = send(bao, "POST transit/encrypt/orders", {"plaintext": TEXT})[1]["ciphertext"]
     add_policy(bao, "inspector", {"*": ["read", "list"]})
@@ -137,6 +138,9 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
         ]:
             assert words in left, left
         assert "role/web:" not in left
+        with pytest.raises(AssertionError, match="fewer limits than in the source"):
+            shell.run(block(PAGE, "vault-plan"))
+        shell.environment["WIDER_CREDENTIALS"] = "accept"
         with pytest.raises(AssertionError, match="ISSUER_1"):
             shell.run(block(PAGE, "vault-plan"))
         assert port.server.client("secretsmanager").list_secrets()["SecretList"] == []

@@ -35,6 +35,8 @@ pub(crate) const CURRENT: &str = "AWSCURRENT";
 pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 pub(crate) const TOKENS: [&str; 2] = ["NextToken"; 2];
+/// The start of the server's message for a secret whose versions Vault clients have all deleted.
+const ALL_DELETED: &str = "All versions of the secret were deleted";
 const LIST: (&str, &str) = ("ListSecrets", "SecretList");
 
 /// The value of one version.
@@ -220,6 +222,7 @@ impl Secrets {
     }
 
     /// Returns the current values below `prefix`, under the rest of their names. There is at least one.
+    /// A secret whose versions are all deleted is left out, as a deleted secret is.
     pub(crate) fn get_all(
         &mut self,
         prefix: &str,
@@ -235,6 +238,7 @@ impl Secrets {
             let rest = name.strip_prefix(prefix).unwrap_or(name).to_owned();
             match self.find_version(name, None)? {
                 Some(content) => values.push((rest, refuse_placeholder(name, content)?)),
+                None if self.has_only_deleted_versions(name) => {}
                 None => without_value(name)?,
             }
         }
@@ -246,6 +250,13 @@ impl Secrets {
             .into());
         }
         Ok(values)
+    }
+
+    fn has_only_deleted_versions(&mut self, name: &str) -> bool {
+        let read = self
+            .0
+            .try_call("GetSecretValue", &json!({ "SecretId": name }));
+        matches!(read, Err(NotDone::Refused { message, .. }) if message.starts_with(ALL_DELETED))
     }
 
     /// Returns the descriptions of all versions, oldest first.

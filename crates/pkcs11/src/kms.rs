@@ -8,6 +8,7 @@ mod api;
 mod certificates;
 mod key;
 mod listing;
+mod shapes;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -19,7 +20,7 @@ use cryptoki_sys::{
     CKR_OBJECT_HANDLE_INVALID,
 };
 use strongroom_aws::kms::{
-    CiphertextType, DecryptRequest, DecryptResponse, PlaintextType, SignRequest, SignResponse,
+    CiphertextType, DecryptRequest, DecryptResponse, PlaintextType, SignResponse,
 };
 use strongroom_base::env::SystemClock;
 use strongroom_base::id::KeyId;
@@ -33,6 +34,7 @@ pub(crate) use self::algorithms::{check_parameter, uses};
 use self::api::Api;
 use self::certificates::Certificates;
 use self::key::{Key, Kind, Object};
+use self::shapes::SignRequest;
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;
 use crate::sync::lock;
@@ -173,13 +175,12 @@ impl Token {
         let key = self.private_key(handle)?;
         let signing = algorithms::signing(mechanism, key.kind, input)?;
         let request = SignRequest {
-            // Not the alias, which may by now name another key than the program has seen.
+            // The alias or the current version may by now be another key than the program has seen.
             key_id: key.arn.as_str().into(),
+            key_version: key.version,
             message: PlaintextType(signing.message.into()),
-            message_type: Some(signing.message_type),
+            message_type: signing.message_type,
             signing_algorithm: signing.algorithm,
-            grant_tokens: None,
-            dry_run: None,
         };
         let response: SignResponse = self
             .api

@@ -151,7 +151,7 @@ fn print_public_key(
     }: &Public,
 ) -> Result<(), Failed> {
     let mut out = destination.open()?;
-    let input = json!({ "KeyId": target.key });
+    let input = json!({ "KeyId": target.key, "KeyVersion": super::sign::CURRENT_VERSION });
     let public = target
         .open()?
         .call(&Asked::about("GetPublicKey", &target.key), &input)?;

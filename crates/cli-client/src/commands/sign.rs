@@ -4,6 +4,7 @@ mod message;
 mod public_key;
 
 use std::io::{Read, Write};
+use std::iter;
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
@@ -21,6 +22,8 @@ use crate::{Failed, input, output};
 use message::Message;
 use public_key::PublicKey;
 
+/// The KeyVersion that selects the current version of a key that the Vault port has rotated.
+pub(super) const CURRENT_VERSION: u32 = 0;
 const ENDING: &str = ".sig";
 /// KMS API, Verify: the longest Signature, with room for base64.
 const SIGNATURE_BYTES_MAX: usize = 2 * 6144;
@@ -74,6 +77,10 @@ struct Prepared {
     key: String,
     /// The member of the JSON output that has `key`.
     key_member: &'static str,
+    /// The version to use, if the key has several.
+    version: Option<u64>,
+    /// The other versions that are not retired.
+    other_versions: Vec<u64>,
     message: Message,
     bytes: u64,
 }
@@ -136,8 +143,9 @@ pub(crate) fn verify(arguments: &Verify) -> Result<(), Failed> {
         ).into()),
         false => Err(format!(
             "this is not a valid {}\n  the file or the signature has changed, or it \
-             needs another key or --algorithm",
-            prepared.text()
+             needs another key or --algorithm{}",
+            prepared.text(),
+            if prepared.version.is_some() { ", or a version below min_decryption_version" } else { "" }
         )
         .into()),
     }
@@ -178,13 +186,20 @@ impl Signer {
         signature: &[u8],
     ) -> Result<(Prepared, bool), Failed> {
         let mut customer = self.api.open_for(key)?;
-        let prepared = self.prepare(&mut customer, key, input)?;
-        let is_valid = match customer.try_call("Verify", &prepared.request(Some(signature))) {
-            Ok(response) => member(&response, "SignatureValid") == true,
-            Err(NotDone::Refused { code, .. }) if code == "KMSInvalidSignatureException" => false,
-            Err(error) => return Err(customer.explained(&error, &Asked::about("Verify", key))),
-        };
-        Ok((prepared, is_valid))
+        let mut prepared = self.prepare(&mut customer, key, input)?;
+        // A signature does not name its version.
+        let current = prepared.version;
+        let others = std::mem::take(&mut prepared.other_versions).into_iter();
+        for version in iter::once(current).chain(others.map(Some)) {
+            prepared.version = version;
+            match customer.try_call("Verify", &prepared.request(Some(signature))) {
+                Ok(response) => return Ok((prepared, member(&response, "SignatureValid") == true)),
+                Err(NotDone::Refused { code, .. }) if code == "KMSInvalidSignatureException" => {}
+                Err(error) => return Err(customer.explained(&error, &Asked::about("Verify", key))),
+            }
+        }
+        prepared.version = current;
+        Ok((prepared, false))
     }
 
     fn verify_locally(
@@ -199,6 +214,8 @@ impl Signer {
         let prepared = Prepared {
             key: file.display().to_string(),
             key_member: "publicKey",
+            version: None,
+            other_versions: Vec::new(),
             message: key.message(algorithm.as_deref(), &mut input)?,
             bytes: Progress::bytes(&input),
         };
@@ -212,7 +229,9 @@ impl Signer {
         key: &str,
         input: Input,
     ) -> Result<Prepared, Failed> {
-        let key = customer.call(&Asked::about("GetPublicKey", key), &json!({ "KeyId": key }))?;
+        let request = json!({ "KeyId": key, "KeyVersion": CURRENT_VERSION });
+        let key = customer.call(&Asked::about("GetPublicKey", key), &request)?;
+        let others = items(&key, "OtherKeyVersions").iter();
         let offered: Vec<_> = items(&key, "SigningAlgorithms")
             .iter()
             .filter_map(Value::as_str)
@@ -220,9 +239,11 @@ impl Signer {
         let algorithm = self.algorithm.as_deref().map(input::constant);
         let mut input = Progress::of(input, &Env::system());
         Ok(Prepared {
-            // An alias may move to another key while the file is read.
+            // While the file is read, an alias may move to another key, and a key may rotate.
             key: text(&key, "KeyId").to_owned(),
             key_member: "keyArn",
+            version: member(&key, "KeyVersion").as_u64(),
+            other_versions: others.filter_map(Value::as_u64).collect(),
             message: Message::read(
                 &blob(&key, "PublicKey")?,
                 &offered,
@@ -238,6 +259,7 @@ impl Prepared {
     fn request(&self, signature: Option<&[u8]>) -> Value {
         json!({
             "KeyId": self.key,
+            "KeyVersion": self.version,
             "SigningAlgorithm": self.message.algorithm,
             "MessageType": self.message.kind,
             "Message": STANDARD.encode(&self.message.bytes),
@@ -246,20 +268,26 @@ impl Prepared {
     }
 
     fn text(&self) -> String {
+        let version = self.version.map(|number| format!("version {number} of "));
         printable(&format!(
-            "{} signature of {} by {}",
+            "{} signature of {} by {}{}",
             self.message.algorithm,
             size(self.bytes),
+            version.unwrap_or_default(),
             self.key
         ))
     }
 
     fn json(&self, name: &str, result: Value) -> Value {
-        json!({
+        let mut report = json!({
             name: result,
             "bytes": self.bytes,
             self.key_member: self.key,
             "signingAlgorithm": self.message.algorithm,
-        })
+        });
+        if let Some((members, version)) = report.as_object_mut().zip(self.version) {
+            members.insert("keyVersion".to_owned(), version.into());
+        }
+        report
     }
 }

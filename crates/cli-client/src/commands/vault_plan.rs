@@ -2,6 +2,7 @@
 //! source, and calls no Strongroom.
 //!
 //! INVARIANT: the script gives no role a permission that it lacks in the source. Whatever is in doubt is listed instead.
+//! If the credentials of a role have fewer limits here, the script stops until a person accepts that.
 
 mod acl;
 mod engines;
@@ -23,7 +24,6 @@ const HEAD: &str = "\
 #!/bin/sh
 # Read this script, and run it as an administrator of Strongroom, with the variables of the source.
 # Whoever reads a secret here also sees its metadata, and whoever writes one can patch it.
-# Credentials are not limited as in the source: see the audiences and secret IDs at the end.
 # If a line fails, correct the cause, and delete the lines that have run.
 set -e
 ";

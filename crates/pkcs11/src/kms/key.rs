@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cryptoki_sys::CKR_DEVICE_ERROR;
-use strongroom_aws::kms::{GetPublicKeyRequest, GetPublicKeyResponse, KeySpec, KeyUsageType};
+use strongroom_aws::kms::{KeySpec, KeyUsageType};
 use strongroom_base::id::KeyId;
 use strongroom_client::Service;
 use strongroom_crypto::digest::sha256;
@@ -14,6 +14,7 @@ use strongroom_hsm_api::mechanism::{self, uses};
 
 use super::algorithms;
 use super::api::Api;
+use super::shapes::{GetPublicKeyRequest, GetPublicKeyResponse, Version};
 use crate::error::{Result, Rv};
 use crate::log;
 
@@ -24,6 +25,8 @@ const ED25519: &[u8] = &[6, 3, 0x2b, 0x65, 0x70];
 /// The public facts about a key, under one of its names.
 pub(super) struct Key {
     pub(super) arn: String,
+    /// The version that `spki` belongs to, if the key has several.
+    pub(super) version: Option<Version>,
     pub(super) label: String,
     pub(super) kind: Kind,
     /// The DER SubjectPublicKeyInfo.
@@ -65,14 +68,15 @@ pub(super) fn reference(label: &str) -> String {
 }
 
 impl Key {
-    /// Fetches a key. If it is missing, withheld or unsuitable, logs why and returns `None`.
+    /// Fetches the current version of a key. If it is missing, withheld or unsuitable, logs why and
+    /// returns `None`.
     ///
     /// # Errors
     /// `CKR_DEVICE_ERROR` if the server cannot be called.
     pub(super) fn fetch(api: &Api, reference: &str, label: &str) -> Result<Option<Arc<Self>>> {
         let request = GetPublicKeyRequest {
             key_id: reference.into(),
-            grant_tokens: None,
+            key_version: Version::CURRENT,
         };
         match api.call(Service::KMS, "GetPublicKey", &request) {
             Ok(response) => {
@@ -146,6 +150,7 @@ impl Key {
         };
         Some(Self {
             arn: response.key_id?.as_str().to_owned(),
+            version: response.key_version,
             label: label.to_owned(),
             kind,
             spki,

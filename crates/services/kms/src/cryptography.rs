@@ -9,7 +9,7 @@ use strongroom_aws::kms::{
 use strongroom_aws::text;
 use strongroom_base::hex;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation};
-use strongroom_core::failure::{Failure, refuse, refuse_with};
+use strongroom_core::failure::{Cause, Failure, refuse, refuse_with};
 use strongroom_core::key_process::{Answer, CallError};
 use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
@@ -18,6 +18,9 @@ use strongroom_hsm_api::context::canonical;
 use strongroom_hsm_api::key::MaterialId;
 use strongroom_hsm_api::wire::Field;
 use strongroom_hsm_api::{Code, ciphertext};
+
+use crate::versions;
+use crate::versions::retirement::require_unretired;
 
 /// The longest encryption context: the bytes of all keys and values. How AWS counts its 8 KiB is not documented.
 pub(super) const CONTEXT_BYTES_MAX: usize = 8192;
@@ -97,22 +100,27 @@ pub(super) fn usable_key<'r, O: Operation>(
     Ok(key)
 }
 
-/// The material that `key` works with unless a ciphertext or the Vault port names another, on the trail when symmetric.
+/// Returns the material that `key` works with unless a ciphertext names another, and notes it for
+/// the audit record. Refuses a retired version.
 pub(super) fn material_in_use<'k, O: Operation>(
     request: &Authorized<'_, O>,
     key: &'k Key,
 ) -> Result<(&'k MaterialId, &'k [u8]), Failure> {
-    if let Some(version) = request.call().key_version
-        && key.record.spec != KeySpec::SymmetricDefault
-    {
-        let material = crate::versions::material_of(key, version)?;
-        let number = version.to_string();
-        request.call().note_additional("keyVersion", number.into());
-        let absent = strongroom_core::failure::Cause::Inconsistent("a usable key has no token");
-        return Ok((&material.id, material.token.as_deref().ok_or(absent)?));
-    }
-    let (material, token) = key.material_in_use()?;
+    let call = request.call();
+    let (material, token) = match versions::selected(call, key)? {
+        None => key.material_in_use()?,
+        Some(material) => {
+            if (call.key_version.is_some() || versions::is_rotated(key))
+                && let Some(version) = versions::number_of(key, &material.id)
+            {
+                call.note_additional("keyVersion", version.to_string().into());
+            }
+            let absent = Cause::Inconsistent("a usable key has no token");
+            (&material.id, material.token.as_deref().ok_or(absent)?)
+        }
+    };
     note_material(request, key, material);
+    require_unretired(&call.kms.records, key, material)?;
     Ok((material, token))
 }
 

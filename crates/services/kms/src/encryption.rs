@@ -31,6 +31,7 @@ use super::cryptography::{
 use super::key_stores::StoreKey;
 use super::recipient::{self, Audience};
 use super::turns;
+use super::versions::retirement::require_unretired;
 use source::Source;
 
 mod source;
@@ -401,7 +402,8 @@ fn require_decryption(
 }
 
 /// The material of `key` that a ciphertext names. Errors: InvalidCiphertextException when the blob is
-/// none of ours, IncorrectKeyException when it names another key's material.
+/// none of ours, IncorrectKeyException when it names another key's material, and
+/// KMSInvalidStateException when that version is retired.
 pub(super) fn named_material<'k, O: Operation>(
     request: &'k Authorized<'_, O>,
     key: &'k Key,
@@ -418,6 +420,7 @@ pub(super) fn named_material<'k, O: Operation>(
     // Material that is not in use yet has encrypted nothing; a ciphertext that names it is forged.
     let token = material.token.as_deref().filter(|_| !material.is_pending());
     let token = token.ok_or_else(|| refuse(KmsException::InvalidCiphertext))?;
+    require_unretired(&request.kms().records, key, id)?;
     Ok((&material.id, Cipher::Token(token)))
 }
 

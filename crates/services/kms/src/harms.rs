@@ -165,7 +165,7 @@ fn retired_versions(subject: &Subject<'_>) -> Option<Description> {
         let tag = format!("TagKey={MIN_DECRYPTION_VERSION_TAG},TagValue={former}");
         Description::new(
             format!(
-                "The min_decryption_version of the key {} rose from {former} to {new}. Vault clients can no longer use data of earlier versions.",
+                "The min_decryption_version of the key {} rose from {former} to {new}. Ciphertexts and signatures of earlier versions no longer work.",
                 key_name(subject)
             ),
             subject.aws("kms tag-resource", &[("key-id", subject.arn()), ("tags", &tag)]),

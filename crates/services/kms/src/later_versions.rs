@@ -1,7 +1,8 @@
 //! The versions that rotations add to a key that signs or computes MACs.
 //!
 //! They are materials of that key, so its state, policy, grants, backups and deletion cover them all.
-//! KMS's own API keeps using the first material, as such a key never changes in AWS.
+//! Such a key never changes in AWS, so a call that selects no version uses the first one, and is
+//! refused once that is retired.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::RotateKeyOnDemandResponse;

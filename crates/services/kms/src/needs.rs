@@ -1,6 +1,5 @@
 //! The keys that give the same access as another: its replicas, and the versions of a transit key.
 
-use strongroom_aws::transit::named_alias;
 use strongroom_core::access::key_versions;
 use strongroom_core::access::needs::{Needs, Relation, Relative, key_with_arn};
 use strongroom_core::failure::Failure;
@@ -45,18 +44,15 @@ fn relatives(records: &Repository, arn: &str) -> Result<Vec<Relative>, Failure> 
     for replica in replicas::of_key(records, &key)? {
         add(&replica, Relation::Replica);
     }
-    let Some(own) = key_versions::number(&key) else {
+    if key_versions::number(&key).is_none() {
         return Ok(found);
-    };
+    }
     let aliases = records.list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?;
     for alias in aliases.records {
         for (number, version) in key_versions::earlier(records, &key, &alias.name)? {
             add(&version, Relation::Version(number, alias.name.clone()));
         }
-        if let Some(name) = named_alias(&alias.name)
-            && let Some(named) = key_versions::with_alias(records, &key, name)?
-            && key_versions::find(records, &named, name, own)?.is_some_and(|found| found.arn == arn)
-        {
+        if let Some((name, named)) = crate::versions::governor(records, &key, &alias.name)? {
             add(&named, Relation::Governor(name.to_owned()));
         }
     }

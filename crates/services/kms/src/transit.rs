@@ -20,6 +20,10 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyState, MaterialRecord, TagRecord};
+use strongroom_core::storage::repository::Repository;
+
+use crate::versions::retirement::{own_minimum, require_unretired};
+use crate::versions::{material_of, number_of};
 
 pub use crate::rotation::RotateTransit;
 pub use crate::versions::versions;
@@ -47,40 +51,24 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Reads the settings of `key`. A minimum that is no number allows no version.
+    /// Reads the settings of `key`.
     pub fn of(key: &Key) -> Self {
         let tag = |name: &str| value_of(&key.record.tags, name);
-        let number = |name: &str| tag(name).map_or(1, |text| text.parse().unwrap_or(u32::MAX));
         let first_version = key_versions::first(key);
         let count = u32::try_from(key.record.used_materials().count()).unwrap_or(u32::MAX);
         // A key that awaits its import has no material, and no version if it is symmetric.
         let count = count.max((key.record.spec != KeySpec::SymmetricDefault).into());
         let current = key.record.used_materials().next_back();
-        let position = current.and_then(|current| number_of(key, current));
-        let current_version = (first_version - 1).saturating_add(position.unwrap_or(count));
+        let current_version = current.and_then(|current| number_of(key, &current.id));
         let latest_version = (first_version - 1).saturating_add(count);
         Self {
             is_derived: tag(DERIVED_TAG) == Some("true"),
             is_deletion_allowed: tag(DELETION_ALLOWED_TAG) == Some("true"),
-            min_decryption_version: number(MIN_DECRYPTION_VERSION_TAG).max(1),
+            min_decryption_version: own_minimum(key),
             first_version,
-            current_version,
+            current_version: current_version.unwrap_or(latest_version),
             latest_version,
         }
-    }
-
-    /// Errors: ValidationException for a version that does not exist or is too old.
-    pub fn require_version(self, version: u32) -> Result<(), Failure> {
-        if version > self.latest_version {
-            return Err(invalid(format!("the key has no version {version}")));
-        }
-        if version < self.min_decryption_version {
-            return Err(invalid(format!(
-                "version {version} is disallowed by policy (too old); lower the key's \
-                 min_decryption_version to use it"
-            )));
-        }
-        Ok(())
     }
 }
 
@@ -111,6 +99,18 @@ pub(crate) fn require_settings_kept(key: &Key, tags: &[TagRecord]) -> Result<(),
             let message = format!(
                 "Removing the tag {MIN_DECRYPTION_VERSION_TAG} would allow retired versions again. \
                  Have your tool ignore it, or set it to 1 first."
+            );
+            Err(refuse_with(KmsException::Tag, message))
+        }
+        // The right to tag a key must not be enough to stop it.
+        (old, Some(new)) if old != Some(new) => {
+            let latest = Settings::of(key).latest_version.max(1);
+            if new.parse().is_ok_and(|minimum: u32| minimum <= latest) {
+                return Ok(());
+            }
+            let message = format!(
+                "The tag {MIN_DECRYPTION_VERSION_TAG} must be the number of a version, up to \
+                 {latest}. To stop using the latest version, rotate or disable the key."
             );
             Err(refuse_with(KmsException::Tag, message))
         }
@@ -162,24 +162,17 @@ fn value_of<'t>(tags: &'t [TagRecord], name: &str) -> Option<&'t str> {
     found.map(|tag| tag.value.as_str())
 }
 
-/// Returns the position of `material` in [`versions`], from 1. Every call asks, so it sorts nothing.
-fn number_of(key: &Key, material: &MaterialRecord) -> Option<u32> {
-    let date = |material: &MaterialRecord| material.rotated.map(|mark| mark.date);
-    let mut materials = key.record.used_materials();
-    let index = materials.position(|other| other.id == material.id)?;
-    let all = key.record.used_materials().enumerate();
-    let earlier = all.filter(|(place, other)| (date(other), *place) < (date(material), index));
-    u32::try_from(earlier.count() + 1).ok()
-}
-
-/// Returns an allowed version of a symmetric key, by default the current one.
-fn material(key: &Key, version: Option<Number>) -> Result<&MaterialRecord, Failure> {
-    let settings = Settings::of(key);
-    let version = version.map_or(settings.current_version, |number| number.0.unsigned_abs());
-    settings.require_version(version)?;
-    let mut numbered = (1..).zip(versions(key));
-    let found = numbered.find_map(|(number, material)| (version == number).then_some(material));
-    found.ok_or_else(|| invalid("the key has no material"))
+/// Returns a version of a symmetric key that is not retired, by default the current one.
+fn material<'k>(
+    records: &Repository,
+    key: &'k Key,
+    version: Option<Number>,
+) -> Result<&'k MaterialRecord, Failure> {
+    let current = || Settings::of(key).current_version;
+    let version = version.map_or_else(current, |number| number.0.unsigned_abs());
+    let material = material_of(key, version)?;
+    require_unretired(records, key, &material.id)?;
+    Ok(material)
 }
 
 /// Checks a ciphertext that names `material`, and was labelled with `version` when it was
@@ -190,14 +183,14 @@ fn require_material(
     version: Option<Number>,
 ) -> Result<(), Failure> {
     let mismatch = || refuse(KmsException::InvalidCiphertext);
-    let number = number_of(key, material).ok_or_else(mismatch)?;
+    let number = number_of(key, &material.id).ok_or_else(mismatch)?;
     let date = |material: &MaterialRecord| material.rotated.map(|mark| mark.date);
     if version.is_some_and(|label| label.0.unsigned_abs() > number)
         && key.record.used_materials().is_sorted_by_key(date)
     {
         return Err(mismatch());
     }
-    Settings::of(key).require_version(number)
+    Ok(())
 }
 
 fn invalid(message: impl Into<String>) -> Failure {

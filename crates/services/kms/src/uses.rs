@@ -17,12 +17,14 @@ use super::cipher::require_usable;
 use super::cryptography::{usable_key, would_have_succeeded};
 use super::data_keys::GenerateDataKey;
 use super::encryption::{Decrypt, Encrypt, ReEncrypt};
+use super::versions::retirement;
 
 /// Whether a service may use its cached copy of a data key instead of calling KMS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Caching {
     Allowed,
-    /// The key is in a custom key store, whose owner can revoke it without telling KMS.
+    /// The key is in a custom key store, whose owner can revoke it without telling KMS, or it has
+    /// retired versions, under which the data key may be.
     Forbidden,
 }
 
@@ -95,6 +97,7 @@ fn decide<O: Operation>(call: &Call<'_>, input: &O::Input) -> Result<Caching, Fa
     key.require_encryption_algorithm(None)?;
     match key.record.key_store {
         Some(_) => Ok(Caching::Forbidden),
+        None if retirement::minimum(&call.kms.records, key)? > 1 => Ok(Caching::Forbidden),
         None => key.material_in_use().map(|_| Caching::Allowed),
     }
 }

@@ -13,6 +13,10 @@ use super::rules::invalid_request;
 pub(super) const DELETED: &str =
     "The version was deleted through the Vault API. To use it, undelete it there.";
 
+/// The message for a read of a secret that has no version left. `strongroom run` knows its start.
+pub(super) const ALL_DELETED: &str = "All versions of the secret were deleted through the Vault API. \
+                                      To use it, undelete one there, or call RestoreSecret.";
+
 /// Returns the number of the version with AWSCURRENT, or the last number if it was destroyed.
 pub fn current_number(record: &SecretRecord) -> Option<u32> {
     match record.labelled(CURRENT) {
@@ -24,7 +28,33 @@ pub fn current_number(record: &SecretRecord) -> Option<u32> {
 /// Returns whether the secret was deleted as a whole, and not version by version. Vault clients
 /// then see no trace of it.
 pub fn is_removed(record: &SecretRecord) -> bool {
-    record.deletion.is_some() && !are_all_deleted(record)
+    record.deletion.is_some() && !needs_rescue(record)
+}
+
+/// Returns whether the secret's deletion was scheduled only because its last version was deleted,
+/// which programs up to 0.7.0 do.
+///
+/// INVARIANT: this program stores no such record, because it calls [`keep_one`] whenever it
+/// schedules a deletion.
+pub(super) fn needs_rescue(record: &SecretRecord) -> bool {
+    let Some(deletion) = record.deletion.filter(|_| are_all_deleted(record)) else {
+        return false;
+    };
+    // A later DeleteSecret has another time than any version. If a version is gone, it may have had
+    // this time, and the doubt must not destroy the others.
+    let versions = || record.versions.iter();
+    let count = versions()
+        .filter(|version| version.number.is_some())
+        .count();
+    versions().any(|version| version.deleted == Some(deletion.requested))
+        || u32::try_from(count) != Ok(record.last_number)
+}
+
+/// Cancels the deletion of a secret that [`needs_rescue`]. Its versions stay deleted.
+pub(super) fn rescue(record: &mut SecretRecord) {
+    if needs_rescue(record) {
+        record.deletion = None;
+    }
 }
 
 /// Returns whether the secret has versions, and each one is deleted.

@@ -59,6 +59,7 @@ impl Operation for DeleteSecret {
             let (requested, due) = (now.into(), due.into());
             draft.record.deletion = Some(DeletionRecord { requested, due });
             runs::turn_off(&mut draft.record);
+            deleted_versions::keep_one(&mut draft.record);
             save(&request, draft).await?;
         } else {
             let changes = kms
@@ -128,10 +129,16 @@ impl Operation for RestoreSecret {
             return Err(invalid_parameter(text::ON_REPLICA));
         }
         let mut draft = Draft::of(&secret);
-        if draft.record.deletion.take().is_some() {
+        let was_scheduled = draft.record.deletion.take().is_some();
+        if was_scheduled {
             // A stored secret can be scheduled for deletion with its rotation still on.
             runs::turn_off(&mut draft.record);
+        }
+        // The owner of a replica must not read a version that its primary has deleted.
+        if was_scheduled || draft.record.primary.is_none() {
             deleted_versions::keep_one(&mut draft.record);
+        }
+        if draft.record != secret.record {
             save(&request, draft).await?;
         }
         Ok(RestoreSecretResponse {

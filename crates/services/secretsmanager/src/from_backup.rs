@@ -141,7 +141,11 @@ impl SavedSecret {
 
     /// Returns the versions that `draft` lacks, with the current and other labelled ones first.
     fn missing(&self, draft: &Draft) -> Result<Vec<VersionRecord>, Unchanged> {
-        let saved = &self.record;
+        let mut saved = self.record.clone();
+        if draft.old.is_none() {
+            // The secret comes back scheduled for deletion.
+            deleted_versions::keep_one(&mut saved);
+        }
         let mut missing = saved.versions.clone();
         missing.retain(|version| {
             let known = draft.record.version(&version.id);

@@ -8,6 +8,7 @@ use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::aside::aside;
 
 use crate::change::{lock_for_timer, save_for_timer};
+use crate::deleted_versions::needs_rescue;
 use crate::draft::Draft;
 use crate::queries;
 use crate::records::SecretTimerRecord;
@@ -34,6 +35,9 @@ async fn review_secret(kms: &Kms, work: &mut HeldWork, name: &SecretName) -> Res
     let Some(secret) = kms.records.secret(name)? else {
         return Ok(());
     };
+    if needs_rescue(&secret.record) {
+        return Ok(());
+    }
     let Some(mut deletion) = secret.record.deletion else {
         let due = SecretTimerRecord::of(&secret.record).map(|timer| UnixMillis::from(timer.due));
         if secret.record.rotation.is_some() && due.is_some_and(|due| due <= work.horizon()) {

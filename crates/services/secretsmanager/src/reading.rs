@@ -54,10 +54,14 @@ impl Operation for GetSecretValue {
         let (call, secret) = (request.call(), existing(&request)?);
         let record = &secret.record;
         require_active(record)?;
-        let (version, value) = select(record, request.input())?;
-        if version.deleted.is_some() {
-            return Err(not_found(deleted_versions::DELETED));
-        }
+        let (version, value) = match select(record, request.input()) {
+            Ok((version, value)) if version.deleted.is_none() => (version, value),
+            _ if deleted_versions::are_all_deleted(record) => {
+                return Err(not_found(deleted_versions::ALL_DELETED));
+            }
+            Ok(_) => return Err(not_found(deleted_versions::DELETED)),
+            Err(failure) => return Err(failure),
+        };
         let value = call.kms.records.secret_value(&secret, value)?;
         let mut plaintext = Keyring {
             call,

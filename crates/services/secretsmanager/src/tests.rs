@@ -7,6 +7,7 @@ mod access;
 mod lifecycle;
 mod lists;
 mod replicas;
+mod rescue;
 mod retention;
 mod rotation;
 mod values;

@@ -8,7 +8,7 @@ use super::draft::Draft;
 use super::queries::SecretQueries;
 use super::records::SecretTimerRecord;
 use super::views::timers::SecretTimers;
-use super::{accesses, invocations, overdue, replication, retention, runs};
+use super::{accesses, deleted_versions, invocations, overdue, replication, retention, runs};
 use crate::queries;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
@@ -26,10 +26,10 @@ const DUE_SECRETS_MAX: usize = 1_024;
 /// The maximum number of secrets whose access dates one round stores.
 const ACCESSES_MAX: usize = 256;
 const DUE_SECRETS_JOB: &str = "a secret that is due";
-/// The number of secrets that one round of [`find_nearly_full`] reads.
+/// The number of secrets that one round of [`review_stored`] reads.
 const SEARCHED_SECRETS_MAX: usize = 64;
 
-/// How far [`find_nearly_full`] has come since the server was unsealed.
+/// How far [`review_stored`] has come since the server was unsealed.
 #[derive(Clone, Default)]
 struct Search {
     after: Option<Cursor>,
@@ -48,7 +48,7 @@ pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
     };
     let counted = overdue::count(kms).await;
     let rebuilt = rebuild_timers(kms).await;
-    let searched = find_nearly_full(kms).await;
+    let searched = review_stored(kms).await;
     led.and(accesses::flush(kms, ACCESSES_MAX).await)
         .and(counted)
         .and(rebuilt)
@@ -66,9 +66,9 @@ async fn rebuild_timers(kms: &Kms) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads the next few secrets, and writes the timers of the nearly full ones, which an older program
-/// has filled without one.
-async fn find_nearly_full(kms: &Kms) -> Result<(), Failure> {
+/// Reads the next few secrets, and repairs what an older program has left: a nearly full secret
+/// without a timer, and a deletion that nobody asked for.
+async fn review_stored(kms: &Kms) -> Result<(), Failure> {
     let progress = kms.extensions.get::<Mutex<Search>>();
     let Search { after, is_done } = locked(&progress).clone();
     if is_done || !kms.may(Activity::RunSchedules) {
@@ -87,11 +87,31 @@ async fn find_nearly_full(kms: &Kms) -> Result<(), Failure> {
             let _guard = lock_for_timer(kms, &name).await;
             skip_damage(queries::rebuild_timer(&kms.records, &name).await)?;
         }
+        if deleted_versions::needs_rescue(record) {
+            let name = record.full_name();
+            let _guard = lock_for_timer(kms, &name).await;
+            skip_damage(rescue(kms, &name).await)?;
+        }
     }
     *locked(&progress) = Search {
         is_done: page.next.is_none(),
         after: page.next,
     };
+    Ok(())
+}
+
+/// Cancels the deletion of a locked secret, if only its versions were deleted.
+async fn rescue(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
+    let secret = kms.records.secret(name)?;
+    if let Some(secret) = secret.filter(|secret| deleted_versions::needs_rescue(&secret.record)) {
+        let mut draft = Draft::of(&secret);
+        deleted_versions::rescue(&mut draft.record);
+        save_for_timer(kms, draft).await?;
+        tracing::info!(
+            secret = secret.arn,
+            "deletion canceled because only the secret's versions were deleted"
+        );
+    }
     Ok(())
 }
 
@@ -196,6 +216,8 @@ async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     if !kms.may(Activity::Destroy) {
         return Ok(());
     }
+    // The date can come before `review_stored` has reached the secret.
+    rescue(kms, name).await?;
     let now = kms.domain_time().into();
     let secret = kms.records.secret(name)?;
     let is_due =

@@ -1,5 +1,5 @@
-//! Handlers of DeleteSecret and RestoreSecret for Vault clients, which delete single versions. A
-//! secret's recovery window begins when its last version is deleted.
+//! Handlers of DeleteSecret and RestoreSecret for Vault clients, which delete single versions. As
+//! in Vault, deleting versions destroys nothing, even if none is left.
 
 use std::collections::BTreeSet;
 
@@ -11,9 +11,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::secrets::{DeletionRecord, SecretRecord};
 
 use super::change::{lock, save};
-use super::deleted_versions::{
-    are_all_deleted, cancel_deletion, current_number, delete, is_removed, keep_one,
-};
+use super::deleted_versions::{cancel_deletion, current_number, delete, keep_one, rescue};
 use super::deletion::{DAY, WINDOW_DAYS};
 use super::draft::Draft;
 use super::harms;
@@ -50,27 +48,23 @@ impl Operation for DeleteVersions {
         require_unreplicated(kms, &secret)?;
         let mut draft = Draft::of(&secret);
         let record = &mut draft.record;
-        let mut hidden = BTreeSet::new();
-        let (is_whole, now) = (input.is_whole == Some(Flag(true)), kms.env.clock.now());
-        if is_whole {
+        let now = kms.env.clock.now().into();
+        rescue(record);
+        if input.is_whole == Some(Flag(true)) {
             keep_one(record);
             vault_settings::clear(record);
+            runs::turn_off(record);
+            record.deletion.get_or_insert(DeletionRecord {
+                requested: now,
+                due: kms.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
+            });
         } else if record.deletion.is_none() {
-            hidden = selected(record, input);
-            delete(record, now.into(), |number| hidden.contains(&number));
+            let hidden = selected(record, input);
+            delete(record, now, |number| hidden.contains(&number));
             if !hidden.is_empty() {
                 // A test of the rotation function may hold a copy of one of these values.
                 runs::end_test(record);
             }
-        }
-        if record.deletion.is_none() && (is_whole || are_all_deleted(record)) {
-            record.deletion = Some(DeletionRecord {
-                requested: now.into(),
-                due: kms.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
-            });
-            runs::turn_off(record);
-        }
-        if record.deletion.is_none() {
             let versions = harms::listed(hidden.into_iter());
             request
                 .call()
@@ -109,6 +103,7 @@ impl Operation for DestroyVersions {
                 .call()
                 .note_additional(harms::DESTROYED_VERSIONS, numbers);
             let mut draft = Draft::of(&secret);
+            rescue(&mut draft.record);
             // A test of the rotation function may hold a copy of one of these values.
             runs::end_test(&mut draft.record);
             versions::destroy(&mut draft.record, |_, version| {
@@ -116,11 +111,8 @@ impl Operation for DestroyVersions {
                     .number
                     .is_some_and(|number| destroyed.contains(&number))
             });
-            // Destroying versions neither shows nor hides the secret's metadata.
-            if is_removed(&secret.record) {
+            if draft.record.deletion.is_some() {
                 keep_one(&mut draft.record);
-            } else if is_removed(&draft.record) {
-                draft.record.deletion = None;
             }
             save(&request, draft).await?;
         }

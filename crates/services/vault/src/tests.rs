@@ -2,7 +2,9 @@ mod full_paths;
 mod kv;
 mod logins;
 mod mounts;
+mod retired_versions;
 mod signing_versions;
+mod soft_deletion;
 mod transit;
 
 use http::{HeaderMap, Method, Uri};

@@ -34,6 +34,15 @@ pub(super) struct Arguments {
     /// Leave out the key with this name; can be repeated
     #[arg(long, value_name = "NAME", value_parser = input::identifier)]
     exclude: Vec<String>,
+    /// Import keys although a restriction will no longer apply to them
+    ///
+    /// The min_encryption_version of a key does not move. A new version of a signing or HMAC key is
+    /// a new KMS key, to which no key policy, grant or IAM statement of the former one applies.
+    #[arg(long)]
+    drop_restrictions: bool,
+    /// Leave out the versions below min_decryption_version; no later import adds them to a key that encrypts
+    #[arg(long)]
+    allow_gaps: bool,
     /// Show what would be imported, and change nothing on either side
     #[arg(long)]
     dry_run: bool,
@@ -126,7 +135,9 @@ fn plan(
                 SYMMETRIC => symmetric::count_missing(customer, &key)?,
                 _ => standalone::count_missing(customer, &key)?,
             };
-            Ok(Plan { key, missing })
+            let plan = Plan { key, missing };
+            refuse_losses(arguments, customer, &plan)?;
+            Ok(plan)
         });
         match planned {
             Ok(plan) => plans.push(plan),
@@ -144,6 +155,45 @@ fn plan(
         true => Err("the mount has no keys to import".into()),
         false => Ok(plans),
     }
+}
+
+/// Fails if the import of a key loses something that no option accepts.
+fn refuse_losses(
+    arguments: &Arguments,
+    customer: &mut Customer,
+    Plan { key, missing }: &Plan,
+) -> Result<(), Failed> {
+    let is_symmetric = key.kind.spec == SYMMETRIC;
+    let is_first = *missing > key.latest - key.oldest;
+    if is_symmetric && is_first && key.oldest > key.oldest_kept && !arguments.allow_gaps {
+        return Err(format!(
+            "the source exports no version below {}, and no later import could add them; lower \
+             its min_decryption_version, or pass --allow-gaps",
+            key.oldest
+        )
+        .into());
+    }
+    if arguments.drop_restrictions {
+        return Ok(());
+    }
+    if key.oldest_provable > key.oldest {
+        return Err(format!(
+            "its min_encryption_version does not move, so the versions below {} could sign or \
+             compute HMACs again; to accept that, pass --drop-restrictions",
+            key.oldest_provable
+        )
+        .into());
+    }
+    if !is_symmetric && standalone::moves_alias(customer, key)? {
+        return Err(format!(
+            "its new version would move {} to a new KMS key, to which no Deny, permission, grant \
+             or key policy of the present one applies; pass --drop-restrictions, and repeat them \
+             for the new key",
+            key.alias
+        )
+        .into());
+    }
+    Ok(())
 }
 
 fn import(mount: &mut Mount, customer: &mut Customer, key: &SourceKey) -> Result<(), Failed> {

@@ -4,6 +4,7 @@
 mod batch;
 mod file;
 mod plan;
+mod restrictions;
 mod secrets_manager;
 mod vault;
 
@@ -56,6 +57,14 @@ pub(super) struct Arguments {
     /// Copy only current values; version numbers change, so never use this for database keys
     #[arg(long, conflicts_with = "file")]
     current_only: bool,
+    /// Import secrets of --from-profile although a Deny, a KMS key or a tag will not protect them here
+    ///
+    /// No policy is copied. Deny the same principals here before you pass this option.
+    #[arg(long, conflicts_with_all = ["file", "from_vault"])]
+    drop_restrictions: bool,
+    /// Leave out the deleted versions that --from-vault could undelete; no later import adds them
+    #[arg(long, conflicts_with_all = ["file", "from_profile"])]
+    allow_gaps: bool,
     /// The KMS key of the secrets; defaults to aws/secretsmanager
     #[arg(short, long, value_parser = input::key)]
     key: Option<String>,
@@ -77,7 +86,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if let Some(key) = key {
         require_key(&mut target.0, key).map_err(unchanged)?;
     }
-    let plans = compare(&mut target, &items, key).map_err(unchanged)?;
+    let plans = compare(&mut target, &items, arguments).map_err(unchanged)?;
     if !arguments.dry_run {
         for (plan, loss) in plans.iter().filter_map(|plan| Some((plan, plan.loss()?))) {
             output::note(&printable(&format!(
@@ -131,12 +140,20 @@ fn require_key(customer: &mut Customer, key: &str) -> Result<(), Failed> {
 fn compare<'a>(
     target: &mut Secrets,
     items: &'a [Item],
-    key: Option<&str>,
+    arguments: &Arguments,
 ) -> Result<Vec<Plan<'a>>, Failed> {
+    let key = arguments.key.as_deref();
     let mut meter = Meter::counting("secrets compared", Some(items.len() as u64), &Env::system());
     let (mut plans, mut problems) = (Vec::new(), Vec::new());
     for item in items {
-        match Plan::make(target, item, key)? {
+        let verdict = match Plan::make(target, item, key)? {
+            Ok(mut plan) => {
+                plan.dropped_restrictions = restrictions::dropped(target, item, key)?;
+                unaccepted_loss(arguments, &plan).map_or(Ok(plan), Err)
+            }
+            Err(reason) => Err(reason.to_owned()),
+        };
+        match verdict {
             Ok(plan) => plans.push(plan),
             Err(reason) => problems.push(printable(&format!("{}: {reason}", item.origin))),
         }
@@ -153,6 +170,24 @@ fn compare<'a>(
         )
         .into()),
     }
+}
+
+/// Returns the reason to refuse a plan that loses something, unless an option accepts that loss.
+fn unaccepted_loss(arguments: &Arguments, plan: &Plan<'_>) -> Option<String> {
+    if !plan.dropped_restrictions.is_empty() && !arguments.drop_restrictions {
+        return Some(format!(
+            "{}; restrict its readers here and pass --drop-restrictions, or pass --exclude",
+            plan.dropped_restrictions.join("; ")
+        ));
+    }
+    let gaps = plan.avoidable_gaps();
+    (!gaps.is_empty() && !arguments.allow_gaps).then(|| {
+        format!(
+            "its versions {} are deleted, and no later import could add them; undelete them in \
+             the source, or pass --allow-gaps",
+            batch::ranges(&gaps)
+        )
+    })
 }
 
 fn report(arguments: &Arguments, plans: &[Plan<'_>]) -> Result<(), Failed> {

@@ -32,6 +32,8 @@ const CREDENTIALS: [(&str, &str); 4] = [
     ("secret_id_num_uses", "the user's token has no such limit"),
     ("secret_id_ttl", "the user's token does not expire"),
 ];
+const WIDENING_CHECK: &str = "[ \"$WIDER_CREDENTIALS\" = accept ] || { echo 'Some credentials would \
+    have fewer limits than in the source; see WIDER_CREDENTIALS in this script.' >&2; exit 1; }";
 
 /// A role of the source that moves.
 pub(super) struct Role {
@@ -51,6 +53,7 @@ pub(super) struct Role {
 pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Failed> {
     let (mut roles, mut unknown_issuers) = (Vec::<Role>::new(), 0);
     let mut identities = identities::read(client)?;
+    let mut is_widened = false;
     for (mount, settings) in mounts(client, "sys/auth")? {
         let (mount, method) = (format!("auth/{mount}"), text(&settings, "type"));
         let issuer = match method {
@@ -109,6 +112,7 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Fa
             for (setting, effect) in CREDENTIALS {
                 if is_set(member(&source, setting)) {
                     plan.leave(&path, format!("{setting}; {effect}"));
+                    is_widened = true;
                 }
             }
             roles.push(Role {
@@ -133,6 +137,15 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Fa
             plan.steps.insert(unknown_issuers, step);
             unknown_issuers += 1;
         }
+    }
+    if is_widened {
+        let step = Step {
+            about: "Some roles lose the limits of their secret IDs or audiences, as listed at the \
+                    end. To accept that, set WIDER_CREDENTIALS to accept."
+                .to_owned(),
+            commands: vec![WIDENING_CHECK.to_owned()],
+        };
+        plan.steps.insert(0, step);
     }
     Ok(roles)
 }

@@ -9,6 +9,9 @@ import { relativeTime } from "../../ui/format.js";
 
 /** @typedef {{ key: Key, name: string }} NamedKey The name is the first alias, or else the key ID. */
 
+/** The KeyVersion that selects the current version of a key that the Vault port has rotated. */
+export const CURRENT_VERSION = 0;
+
 /** @type {Record<string, string>} */
 export const USAGE_LABELS = {
   ENCRYPT_DECRYPT: "Encrypt and decrypt",

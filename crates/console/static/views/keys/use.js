@@ -9,7 +9,7 @@ import { fill, h } from "../../ui/dom.js";
 import { field, input, plainOptions, select } from "../../ui/fields.js";
 import { form } from "../../ui/form.js";
 import { usagePanel } from "../how-to-use.js";
-import { isSymmetric } from "./key.js";
+import { CURRENT_VERSION, isSymmetric } from "./key.js";
 
 const FILE = "note";
 
@@ -72,7 +72,8 @@ function trial(key) {
     fill(result);
     const [KeyId, data] = [key.Arn, btoa(String.fromCharCode(...new TextEncoder().encode(text.value)))];
     if (isSigning) {
-      const { Signature } = await call("kms:Sign", { KeyId, Message: data, SigningAlgorithm: algorithm.value });
+      const request = { KeyId, KeyVersion: CURRENT_VERSION, Message: data, SigningAlgorithm: algorithm.value };
+      const { Signature } = await call("kms:Sign", request);
       fill(result, codeBlock("signature", Signature));
     } else {
       const encrypted = await call("kms:Encrypt", { KeyId, Plaintext: data, EncryptionAlgorithm: algorithm.value });

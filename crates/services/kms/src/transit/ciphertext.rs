@@ -4,7 +4,7 @@
 //! `02 ‖ length of W (2 bytes) ‖ W ‖ AES-256-GCM(plaintext)`, where W is the encrypted data key.
 //!
 //! A label follows the encryption context. It keeps the two forms apart, and keeps KMS's own
-//! Decrypt, which knows no `min_decryption_version`, from opening either.
+//! Decrypt from opening either.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::EncryptionContextType;

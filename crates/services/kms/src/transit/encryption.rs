@@ -133,7 +133,7 @@ impl Operation for GenerateDataKey {
         let (input, key) = (request.input(), symmetric_key(&request)?);
         let length = input.length.and_then(|length| u16::try_from(length.0).ok());
         let length = length.ok_or_else(|| invalid("the data key needs a length"))?;
-        let version = current_version(key)?;
+        let version = Settings::of(key).current_version;
         let (_, cipher) = cipher_in_use(&request, key)?;
         let (plaintext, ciphertext) =
             ciphertext::seal_random(request.kms(), &cipher, input.context.as_ref(), length).await?;
@@ -151,7 +151,7 @@ async fn encrypt<O: Operation<Input = CipherRequest>>(
     plaintext: &[u8],
 ) -> Result<CipherResponse, Failure> {
     let (key, context) = (symmetric_key(request)?, request.input().context.as_ref());
-    let version = current_version(key)?;
+    let version = Settings::of(key).current_version;
     let (_, cipher) = cipher_in_use(request, key)?;
     let ciphertext = ciphertext::seal(request.kms(), &cipher, context, plaintext).await?;
     turns::confirm_output(request, key).await?;
@@ -168,7 +168,8 @@ async fn decrypt<O: Operation<Input = CipherRequest>>(
         Some((parts, material))
     });
     let Some((parts, named)) = own else {
-        return decrypt_imported(request, material(key, input.version)?, ciphertext).await;
+        let material = material(&request.kms().records, key, input.version)?;
+        return decrypt_imported(request, material, ciphertext).await;
     };
     require_material(key, named, input.version)?;
     let (_, cipher) = named_material(request, key, parts.wrapped)?;
@@ -220,17 +221,6 @@ fn symmetric_key<'r, O: Operation>(request: &'r Authorized<'_, O>) -> Result<&'r
     match key.record.spec {
         KeySpec::SymmetricDefault => Ok(key),
         _ => Err(invalid("only symmetric keys encrypt through the Vault API")),
-    }
-}
-
-/// Returns the version that encrypts, unless its ciphertexts would not decrypt.
-fn current_version(key: &Key) -> Result<u32, Failure> {
-    let settings = Settings::of(key);
-    match settings.current_version >= settings.min_decryption_version {
-        true => Ok(settings.current_version),
-        false => Err(invalid(
-            "the version that encrypts is below min_decryption_version; rotate the key",
-        )),
     }
 }
 

@@ -82,7 +82,7 @@ impl Operation for Mac {
 
 async fn with_symmetric_key(request: &Authorized<'_, Mac>, key: &Key) -> Result<Vec<u8>, Failure> {
     let input = request.input();
-    let material = material(key, input.version)?;
+    let material = material(&request.kms().records, key, input.version)?;
     note_material(request, key, &material.id);
     let spec = KeySpec::ALL
         .iter()

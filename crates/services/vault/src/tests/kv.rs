@@ -167,7 +167,7 @@ async fn a_deleted_version_is_hidden_in_both_apis_until_it_is_undeleted() {
     ] {
         client.send(line, body).await.unwrap();
         assert_eq!(readable().await, expected, "{line}");
-        assert_eq!(is_scheduled().await, expected.is_empty(), "{line}");
+        assert_eq!(is_scheduled().await, line.contains("metadata"), "{line}");
     }
     let read = client
         .bench

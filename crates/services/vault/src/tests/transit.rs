@@ -93,6 +93,8 @@ async fn a_tool_that_manages_tags_cannot_remove_a_setting() {
         (untag(DERIVED_TAG), Some("TagException")),
         (tag(DERIVED_TAG, "false"), Some("TagException")),
         (untag(MIN_DECRYPTION_VERSION_TAG), Some("TagException")),
+        (tag(MIN_DECRYPTION_VERSION_TAG, "3"), Some("TagException")),
+        (tag(MIN_DECRYPTION_VERSION_TAG, "x"), Some("TagException")),
         (tag(MIN_DECRYPTION_VERSION_TAG, "1"), None),
         (untag(MIN_DECRYPTION_VERSION_TAG), None),
     ] {

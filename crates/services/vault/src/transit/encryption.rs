@@ -43,10 +43,7 @@ pub(super) async fn answer(
         Usage::Decrypt | Usage::Rewrap => {
             let (version, ciphertext) = split("ciphertext", item.required("ciphertext")?)?;
             let ciphertext = Base64::check("ciphertext", ciphertext)?;
-            if version > key.settings.latest_version {
-                return Err(Error::invalid(format!("the key has no version {version}")));
-            }
-            input.push(("KeyVersion", number(version)));
+            input.push(("KeyVersion", number(key.existing(version)?)));
             input.push(("CiphertextBlob", ciphertext));
         }
         _ => match item.number("bits")?.unwrap_or(256) {

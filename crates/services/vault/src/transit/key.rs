@@ -70,13 +70,11 @@ impl<'k> TransitKey<'k> {
         self.key.record.spec == KeySpec::SymmetricDefault
     }
 
-    /// Returns `version`, or fails if it may not be used.
-    pub(super) fn allowed(&self, version: u32) -> Result<u32, Error> {
-        match self.settings.require_version(version) {
-            Ok(()) => Ok(version),
-            Err(failure) => Err(Error::invalid(
-                failure.refusal().message.unwrap_or_default(),
-            )),
+    /// Returns `version`, or fails if the key has none so late. KMS refuses a retired one.
+    pub(super) fn existing(&self, version: u32) -> Result<u32, Error> {
+        match version <= self.settings.latest_version {
+            true => Ok(version),
+            false => Err(Error::invalid(format!("the key has no version {version}"))),
         }
     }
 }

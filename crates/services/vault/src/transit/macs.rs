@@ -27,7 +27,7 @@ pub(super) async fn generate(
             "GenerateMac",
             Some(json::<Mac>),
             input,
-            key.allowed(version)?,
+            key.existing(version)?,
         )
         .await?;
     let output = parse(&output)?;
@@ -49,7 +49,12 @@ pub(super) async fn verify(
     let mut input = input(key, version, hash(hash_in_path, request)?, item)?;
     input.push(("Mac", Base64::decode("hmac", mac)?.into_json()));
     let result = client
-        .call_version("VerifyMac", Some(json::<Mac>), input, key.allowed(version)?)
+        .call_version(
+            "VerifyMac",
+            Some(json::<Mac>),
+            input,
+            key.existing(version)?,
+        )
         .await;
     verdict(result, KmsException::KmsInvalidMac)
 }

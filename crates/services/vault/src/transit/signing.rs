@@ -55,7 +55,7 @@ pub(super) async fn sign(
             "the salt of a new signature is as long as the hash; set salt_length to auto or hash",
         ));
     }
-    let (input, version) = (message.input(key.alias), key.allowed(version)?);
+    let (input, version) = (message.input(key.alias), key.existing(version)?);
     let output = client.call_version("Sign", None, input, version).await?;
     let unreadable = Cause::Encoding("the response of Sign");
     let signature = member(&parse(&output)?, "Signature")
@@ -89,7 +89,7 @@ pub(super) async fn verify(
             .ok_or_else(|| Error::invalid("the signature does not have the form of JWS"))?,
         false => Base64::decode("signature", signature)?.bytes().to_vec(),
     };
-    let (mut input, version) = (message.input(key.alias), key.allowed(version)?);
+    let (mut input, version) = (message.input(key.alias), key.existing(version)?);
     input.push(("Signature", Json::String(STANDARD.encode(signature).into())));
     let run: Option<Run> = match message.salt {
         None | Some(Salt::Hash) => None,

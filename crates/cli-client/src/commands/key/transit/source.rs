@@ -34,6 +34,8 @@ pub(crate) struct SourceKey {
     pub is_deletion_allowed: bool,
     /// Its min_decryption_version. The source exports no older version.
     pub oldest: u32,
+    /// The oldest version that the source has not trimmed.
+    pub oldest_kept: u32,
     /// The oldest version with which the source still encrypts or signs.
     pub oldest_provable: u32,
     pub latest: u32,
@@ -102,6 +104,7 @@ impl Mount {
             is_exportable: flag("exportable"),
             is_deletion_allowed: flag("deletion_allowed"),
             oldest,
+            oldest_kept: number("min_available_version").max(1),
             oldest_provable: number("min_encryption_version").max(oldest),
             latest,
             rotates: number("auto_rotate_period") > 0,

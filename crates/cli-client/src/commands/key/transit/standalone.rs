@@ -46,6 +46,14 @@ pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<
     Ok(missing)
 }
 
+/// Returns whether the key's alias names an earlier version than the source's latest.
+pub(super) fn moves_alias(customer: &mut Customer, key: &SourceKey) -> Result<bool, Failed> {
+    let Some(named) = find(customer, key, &key.alias)? else {
+        return Ok(false);
+    };
+    Ok(number_in_tag(customer, text(&named, "KeyId"), VERSION_TAG)? < key.latest)
+}
+
 /// Adds the missing versions, and has the server verify a signature or HMAC of each.
 pub(super) fn import(
     mount: &mut Mount,
@@ -59,6 +67,11 @@ pub(super) fn import(
     };
     let exported = mount.export(key, part)?;
     refill_rotated(customer, key, &exported)?;
+    let named = find(customer, key, &key.alias)?;
+    let named = named.as_ref().map(|named| text(named, "KeyId"));
+    let oldest_here = named.map(|named| minimum(customer, named)).transpose()?;
+    // The server verifies nothing with a version that is retired here.
+    let oldest_provable = key.oldest_provable.max(oldest_here.unwrap_or(1));
     let (mut latest, mut oldest_allowed) = (String::new(), key.oldest);
     for version in key.oldest..=key.latest {
         let material = material(key, &exported, version)?;
@@ -83,9 +96,9 @@ pub(super) fn import(
         };
         // Once a version has its alias, only an importer can put a key over it.
         if version == key.oldest {
-            confirm_named(mount, customer, key)?;
+            confirm_named(mount, customer, key, &exported)?;
         }
-        let is_provable = version >= key.oldest_provable;
+        let is_provable = version >= oldest_provable;
         // A key that has material refuses any other.
         if filled.is_none() || !is_provable {
             let wrapping = Wrapping::new(customer, &id, &material)?;
@@ -130,6 +143,7 @@ fn confirm_named(
     mount: &mut Mount,
     customer: &mut Customer,
     key: &SourceKey,
+    exported: &Exported,
 ) -> Result<(), Failed> {
     let Some(named) = find(customer, key, &key.alias)? else {
         return Ok(());
@@ -144,7 +158,13 @@ fn confirm_named(
     }
     let id = text(&named, "KeyId");
     let version = number_in_tag(customer, id, VERSION_TAG)?;
-    prove(mount, customer, key, version, id)
+    if version >= minimum(customer, id)? {
+        return prove(mount, customer, key, version, id);
+    }
+    // A retired version verifies nothing, but a key that has material refuses any other.
+    let material = material(key, exported, version)?;
+    let imported = Wrapping::new(customer, id, &material)?.import(customer, &material, &[]);
+    imported.map_err(|error| unconfirmed(version, &error))
 }
 
 fn if_foreign(alias: &str) -> String {
@@ -211,9 +231,11 @@ fn prove(
     version: u32,
     id: &str,
 ) -> Result<(), Failed> {
-    verify_probe(mount, customer, key, version, id).map_err(|error| {
-        format!("cannot confirm that version {version} is the source's: {error}").into()
-    })
+    verify_probe(mount, customer, key, version, id).map_err(|error| unconfirmed(version, &error))
+}
+
+fn unconfirmed(version: u32, error: &Failed) -> Failed {
+    format!("cannot confirm that version {version} is the source's: {error}").into()
 }
 
 fn verify_probe(

@@ -44,6 +44,12 @@ pub(super) struct Item {
     pub(super) drops_oldest: bool,
     /// Whether the source has deleted its current version.
     pub(super) is_deleted: bool,
+    /// The numbers of the deleted versions that the source can undelete.
+    pub(super) recoverable: Vec<usize>,
+    /// Whether its readers in the source need a customer managed key.
+    pub(super) has_own_key: bool,
+    /// The policies of the source that deny access to it, or may.
+    pub(super) restrictions: Vec<String>,
     pub(super) description: Option<String>,
     pub(super) tags: Vec<Value>,
     /// What the import cannot bring along.

@@ -39,6 +39,8 @@ pub(super) struct Plan<'a> {
     pub(super) missing: &'a [Version],
     /// The fields of the current value that the new one lacks.
     dropped_fields: Vec<String>,
+    /// What protects the secret in the source, but not here.
+    pub(super) dropped_restrictions: Vec<String>,
     /// A warning about values that the source has deleted, and that are readable here.
     leftovers: Option<String>,
 }
@@ -72,6 +74,7 @@ impl<'a> Plan<'a> {
                 action,
                 missing,
                 dropped_fields: Vec::new(),
+                dropped_restrictions: Vec::new(),
                 leftovers,
             }))
         };
@@ -105,6 +108,7 @@ impl<'a> Plan<'a> {
                     missing: &item.versions,
                     dropped_fields: stored
                         .map_or_else(Vec::new, |stored| stored.fields_missing_in(content)),
+                    dropped_restrictions: Vec::new(),
                     leftovers: None,
                 })),
             };
@@ -157,9 +161,11 @@ impl<'a> Plan<'a> {
 
     pub(super) fn note(&self) -> Option<String> {
         let is_ahead = self.action == Action::Skip && !self.item.versions.is_empty();
+        let dropped = self.dropped_restrictions.join("; ");
         let notes = [
             is_ahead.then(|| "it has all these versions here, and newer ones".to_owned()),
             self.loss(),
+            (!dropped.is_empty()).then(|| format!("dropped: {dropped}")),
             self.item.note.clone(),
             self.leftovers.clone(),
         ];
@@ -171,6 +177,13 @@ impl<'a> Plan<'a> {
     pub(super) fn loss(&self) -> Option<String> {
         let (count, names) = (self.dropped_fields.len(), self.dropped_fields.join(", "));
         (count > 0).then(|| format!("the new version lacks {count} of its fields: {names}"))
+    }
+
+    /// Returns the numbers that would get a placeholder although the source still has their values.
+    pub(super) fn avoidable_gaps(&self) -> Vec<usize> {
+        let present = self.item.versions.len() - self.missing.len();
+        let numbers = self.item.recoverable.iter().copied();
+        numbers.filter(|number| *number > present).collect()
     }
 
     /// Writes the missing versions, and fails unless the server then has what the source has.

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::batch::{Batch, KEEP_VERSIONS_TAG, NEWEST, Version, is_limit};
+use super::restrictions::{self, Keys};
 use crate::Failed;
 use crate::customer::{Api, SECRETS_MANAGER};
 use crate::json::{items, member, text};
@@ -15,6 +16,7 @@ pub(super) fn read(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result
 fn read_all(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), Failed> {
     let mut source = Secrets(Api::open_other(profile, SECRETS_MANAGER)?);
     let keeps_versions = batch.keeps_versions();
+    let mut keys = Keys::default();
     for secret in source.list(prefix)? {
         let name = text(&secret, "Name");
         batch.add(prefix, name.strip_prefix(prefix).unwrap_or(name), |item| {
@@ -34,6 +36,9 @@ fn read_all(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), Fa
                 .cloned()
                 .collect();
             let mut notes = Vec::from_iter(lift_limit(&mut item.tags));
+            if restrictions::read(&mut source.0, &mut keys, &secret, item)? {
+                notes.push("not imported: its resource policy".to_owned());
+            }
             if !item.versions.iter().any(Version::is_current) {
                 item.versions.clear();
                 notes = vec!["it has no current value".to_owned()];

@@ -194,6 +194,11 @@ impl Mount {
         let numbered = (1..).zip(&item.versions);
         let gone = numbered.filter(|(_, version)| version.content.is_none());
         let gone: Vec<usize> = gone.map(|(number, _)| number).collect();
+        let is_recoverable = |number: &usize| {
+            let version = member(member(metadata, "versions"), &number.to_string());
+            member(version, "destroyed") == false
+        };
+        item.recoverable = gone.iter().copied().filter(is_recoverable).collect();
         item.note = (!gone.is_empty())
             .then(|| format!("the source has deleted the versions {}", ranges(&gone)));
         item.is_numbered = true;

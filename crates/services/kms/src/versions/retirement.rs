@@ -1,0 +1,68 @@
+//! Refuses the versions of a key that are below its `min_decryption_version`.
+//!
+//! INVARIANT: every operation that selects a material calls [`require_unretired`], so a retired
+//! version works on no port, and for no service that keeps data under the key.
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::transit::MIN_DECRYPTION_VERSION_TAG;
+use strongroom_core::access::key_versions;
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::storage::key::Key;
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
+use strongroom_hsm_api::key::MaterialId;
+
+use super::{governor, number_of};
+
+/// Errors: KMSInvalidStateException if `material` is a retired version of `key`.
+pub(crate) fn require_unretired(
+    records: &Repository,
+    key: &Key,
+    material: &MaterialId,
+) -> Result<(), Failure> {
+    let minimum = minimum(records, key)?;
+    if minimum == 1 {
+        return Ok(());
+    }
+    let version = number_of(key, material);
+    let version = version.ok_or(Cause::Invariant("a material in use has no version"))?;
+    if version >= minimum {
+        return Ok(());
+    }
+    // Vault's clients know this error by its first words.
+    let message = format!(
+        "version {version} is disallowed by policy (too old), because min_decryption_version is \
+         {minimum}; use a later version through the Vault port or the `strongroom` commands, \
+         rotate the key if it has none, or lower min_decryption_version"
+    );
+    Err(refuse_with(KmsException::KmsInvalidState, message))
+}
+
+/// Returns the oldest version that `key` may use. A replica also obeys its primary key, whose
+/// materials it has, and an imported version obeys the key that has the transit key's name.
+pub(crate) fn minimum(records: &Repository, key: &Key) -> Result<u32, Failure> {
+    let mut minimum = own_minimum(key);
+    if let Some(regions) = &key.record.multi_region
+        && key.is_replica()
+        && key.record.materials.len() > 1
+        && let Some(primary) = records.key(&key.name.in_region(&regions.primary))?
+    {
+        minimum = minimum.max(own_minimum(&primary));
+    }
+    if key_versions::number(key).is_some() {
+        let aliases = records.list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?;
+        for alias in aliases.records {
+            if let Some((_, named)) = governor(records, key, &alias.name)? {
+                minimum = minimum.max(own_minimum(&named));
+            }
+        }
+    }
+    Ok(minimum)
+}
+
+/// Returns the minimum in the tag of `key`. One that is no number allows no version.
+pub(crate) fn own_minimum(key: &Key) -> u32 {
+    let mut tags = key.record.tags.iter();
+    let tag = tags.find(|tag| tag.key == MIN_DECRYPTION_VERSION_TAG);
+    tag.map_or(1, |tag| tag.value.parse().unwrap_or(u32::MAX).max(1))
+}
