@@ -18,6 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import boto3
 import buckets
+import dev_server
 import histories
 import pytest
 from botocore.auth import S3SigV4Auth
@@ -376,3 +377,20 @@ def test_a_refused_probe_does_not_classify_the_store(site: Site, name: str, stat
     gateway.put_object(Bucket=name, Key="a/b")
     site.proxy.responses[probe] = (200, b"")
     refused(gateway.put_object, 400, "InvalidRequest", Bucket=name, Key=".uploads/k")
+
+
+@pytest.mark.parametrize("content", [b"s" * 1000, STAGED], ids=["small", "staged"])
+def test_a_copy_to_another_key_or_onto_itself_has_new_ciphertext(
+    site: Site, s3: Client, name: str, content: bytes
+) -> None:
+    kms = dev_server.client(site.endpoint, "kms", "test")
+    gateway = client(site.deployment.gateway(*site.options, "--allow-loopback-sse")[1])
+    old, new = (kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
+    gateway.put_object(Bucket=name, Key="k", Body=content, ServerSideEncryption="aws:kms", SSEKMSKeyId=old)
+    for target, key, is_shared in [("same", old, True), ("other", new, False), ("k", old, False), ("k", new, False)]:
+        before = read(s3, name, "k")
+        gateway.copy_object(
+            Bucket=name, Key=target, CopySource=f"{name}/k", ServerSideEncryption="aws:kms", SSEKMSKeyId=key
+        )
+        assert (read(s3, name, target) == before) == is_shared, (target, key)
+        assert read(gateway, name, target) == content

@@ -20,7 +20,7 @@ use crate::failure::{Failure, skip_damage};
 use crate::identity::Caller;
 use crate::kms::Kms;
 use crate::storage::key::Key;
-use crate::storage::records::Record;
+use crate::storage::records::{KeyRecord, Millis, Record};
 use crate::storage::scan::RECORDS_AT_ONCE;
 use crate::threads::aside::aside;
 
@@ -49,7 +49,8 @@ pub struct Dependent {
     pub name: String,
     /// Its ARN, or that of the key if it has none.
     pub arn: String,
-    /// Whether it is in service, and fails without the key.
+    /// Whether it needs the key and is not itself being deleted. It then holds a key of its own
+    /// account past the deletion date.
     pub is_live: bool,
     /// Qualifies the consequence of its kind.
     pub note: Option<&'static str>,
@@ -82,17 +83,55 @@ pub struct Search<'s> {
     pub kms: &'s Kms,
     /// The keys whose dependents are wanted.
     pub keys: &'s [&'s Key],
-    /// The caller. A search without one covers all accounts.
+    /// The caller. A search without one needs no permission.
     pub requester: Option<&'s Requester<'s>>,
+    /// The only account whose resources are read.
+    account: Option<AccountId>,
     kind: &'static Kind,
     found: &'s mut BTreeMap<String, Dependents>,
     gaps: BTreeSet<String>,
 }
 
-/// Returns the dependents of each of `keys`, by its ARN. It reads all resources once.
+/// Returns the dependents of each of `keys`, by its ARN. It reads each resource of the caller's
+/// account once, or without a caller those of all accounts.
 pub async fn find(
     kms: &Kms,
     requester: Option<&Requester<'_>>,
+    keys: &[Arc<Key>],
+) -> Result<BTreeMap<String, Dependents>, Failure> {
+    let account = requester.map(|requester| requester.caller.account);
+    find_in(kms, requester, account, keys).await
+}
+
+/// Returns whether dependents can hold `key` past its deletion date. A development server keeps the
+/// date, as AWS does.
+pub fn can_hold(kms: &Kms, key: &KeyRecord) -> bool {
+    kms.hooks().is_none()
+        && key.loss_confirmed.is_none()
+        && key.deletion != Some(Millis::DELETION_BEGUN)
+}
+
+/// Returns those `keys` of `account` that certainly have no live dependent there. No other account
+/// is read, so neither its data nor its damaged records can veto a deletion.
+pub(crate) async fn unneeded(
+    kms: &Kms,
+    account: AccountId,
+    mut keys: Vec<Arc<Key>>,
+) -> Result<Vec<Arc<Key>>, Failure> {
+    let found = find_in(kms, None, Some(account), &keys).await?;
+    keys.retain(|key| {
+        found.get(&key.arn).is_some_and(|found| {
+            let is_live = |group: &Group| group.live_accounts.contains(&account);
+            found.gaps.is_empty() && !found.groups.iter().any(is_live)
+        })
+    });
+    Ok(keys)
+}
+
+async fn find_in(
+    kms: &Kms,
+    requester: Option<&Requester<'_>>,
+    account: Option<AccountId>,
     keys: &[Arc<Key>],
 ) -> Result<BTreeMap<String, Dependents>, Failure> {
     let mut found: BTreeMap<_, _> = keys
@@ -117,6 +156,7 @@ pub async fn find(
             kms,
             keys: &keys,
             requester,
+            account,
             kind,
             found: &mut found,
             gaps: BTreeSet::new(),
@@ -193,9 +233,8 @@ impl Search<'_> {
         if !self.may(list_action, &Thing::Own("*", &[]))? {
             return Ok(());
         }
-        let leading = self
-            .requester
-            .map(|requester| requester.caller.account.as_str().as_bytes());
+        let account = self.account;
+        let leading = account.as_ref().map(|account| account.as_str().as_bytes());
         let mut after = None;
         loop {
             aside().await;

@@ -1,6 +1,9 @@
 //! Runs long-lived background work, and gives it its pauses, back-off, hold and end.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::{Arc, Weak};
+use std::task::Poll;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
@@ -117,6 +120,17 @@ pub fn release(kms: Arc<Kms>) -> Weak<Kms> {
     let weak = Arc::downgrade(&kms);
     drop(kms);
     weak
+}
+
+/// Runs `work`, but abandons it once only the caller keeps `kms` open. The next unsealing waits for
+/// the last reference, so long work must not keep it.
+pub async fn unless_closed<T>(kms: &Arc<Kms>, work: impl Future<Output = T>) -> Option<T> {
+    let mut work = pin!(work);
+    poll_fn(|context| match Arc::strong_count(kms) {
+        1 => Poll::Ready(None),
+        _ => work.as_mut().poll(context).map(Some),
+    })
+    .await
 }
 
 /// Runs `task` to its end, but only while the server may do `activity`. A hold cancels the task, and

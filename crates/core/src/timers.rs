@@ -1,6 +1,8 @@
 //! What happens to keys by itself: deletion, rotation and expiry when their time has come, the audit
 //! outbox, and the record of domain time. Every decision is made in domain time and from the store, never from memory alone.
 
+pub mod unneeded_keys;
+
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -17,6 +19,7 @@ use crate::audit::recorded;
 use crate::audit::server_events;
 use crate::audit::server_events::encoded;
 use crate::catalog::{Job, RunJob, Schedule, Work};
+use crate::dependents;
 use crate::failure::{Cause, Failure, skip_damage};
 use crate::gathering::earlier_uses;
 use crate::keys::life_cycle::end_of_window;
@@ -283,6 +286,7 @@ pub fn next_due(kms: &Kms) -> Result<Option<UnixMillis>, Failure> {
 /// Does what is due to keys.
 pub async fn look_at_due_keys(kms: &Kms) {
     run_key_timers(kms, Deadline::default()).await;
+    unneeded_keys::delete_due(kms).await;
 }
 
 async fn run_key_timers(kms: &Kms, deadline: Deadline) {
@@ -320,10 +324,24 @@ async fn look_at(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
     match kind {
         TimerKind::Deletion => match kms.extended_deadline(due) {
             Some(deadline) => postpone_deletion(kms, &key, deadline).await,
+            // Left to `unneeded_keys`.
+            None if dependents::can_hold(kms, &key.record) => expire_overdue(kms, &key).await,
             None => delete(kms, &key).await,
         },
         TimerKind::Rotation => rotation::rotate_by_plan(kms, &key).await,
         TimerKind::Expiry => imports::expire(kms, &key, due).await,
+    }
+}
+
+/// Expires the material of a key that outlasts its deletion date, which hides later timers.
+async fn expire_overdue(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
+    let materials = key.record.permanent_materials();
+    let present = materials.filter(|material| material.token.is_some());
+    match present.filter_map(|material| material.expires).min() {
+        Some(due) if UnixMillis::from(due) <= kms.deletion_time() => {
+            imports::expire(kms, key, due).await
+        }
+        _ => Ok(()),
     }
 }
 
@@ -338,7 +356,11 @@ async fn postpone_deletion(kms: &Kms, key: &Key, deadline: Millis) -> Result<(),
 
 async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
     let _guard = kms.locks.write(grants::GRANTS_LOCK, &key.name).await;
-    let mut key = Arc::clone(key);
+    // The decision to delete it holds only for the version that was examined.
+    let current = kms.records.key(&key.name)?;
+    let mut key = current
+        .filter(|current| current.version == key.version)
+        .ok_or(Failure::Conflict)?;
     // In commits of their own, as one commit would not hold all; a crash in between is made good by the
     // next tick.
     while let Some(part) = remove_some(kms, &key.name)? {

@@ -1,4 +1,4 @@
-//! The shapes of ListKeyDependents and RemoveKeyDependent.
+//! The shapes of ListKeyDependents, RemoveKeyDependent and ConfirmKeyLoss.
 
 use super::{ResourceName, Text, TextList};
 use crate::{integer, list, structure};
@@ -55,4 +55,16 @@ structure! {
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     RemoveKeyDependentResponse {}
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ConfirmKeyLossRequest {
+        key_id: ResourceName = "KeyId", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ConfirmKeyLossResponse {}
 }

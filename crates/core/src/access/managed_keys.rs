@@ -180,6 +180,7 @@ fn blank_record(kms: &Kms, name: &str, alias: &AliasName) -> KeyRecord {
         pending_window_days: None,
         on_demand_rotations: 0,
         certificate_authority: None,
+        loss_confirmed: None,
         key_store: None,
     }
 }

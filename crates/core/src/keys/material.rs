@@ -145,6 +145,10 @@ pub async fn in_state(
     next: KeyState,
 ) -> Result<KeyRecord, Failure> {
     let before = token_state(record.state);
+    if record.state != next {
+        // A confirmation covers one deletion, and must not outlast its cancellation.
+        record.loss_confirmed = None;
+    }
     record.state = next;
     if before == token_state(next) {
         return Ok(record);

@@ -145,7 +145,7 @@ pub struct KeyRecord {
     /// Its state.
     #[n(5)]
     pub state: KeyState,
-    /// When it will be deleted; only in PendingDeletion.
+    /// When its waiting period ends; only in PendingDeletion.
     #[n(6)]
     pub deletion: Option<Millis>,
     /// Its tags, in the order they were added.
@@ -187,6 +187,9 @@ pub struct KeyRecord {
     /// The id of the certificate authority that it is reserved for. It is never cleared.
     #[n(19)]
     pub certificate_authority: Option<String>,
+    /// When a person confirmed that its pending deletion may destroy data. Since stored version 5.
+    #[n(20)]
+    pub loss_confirmed: Option<Millis>,
 }
 
 /// The states that are stored.

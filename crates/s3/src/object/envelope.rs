@@ -1,5 +1,5 @@
 //! An object's envelope: its wrapped content key, and the information needed to recover the
-//! wrapping key. Copying an object or changing its wrapping key replaces only the envelope.
+//! wrapping key. UpdateObjectEncryption replaces only the envelope.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

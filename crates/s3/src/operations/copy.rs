@@ -1,10 +1,10 @@
-//! CopyObject. The copy reuses the source's ciphertext under a new envelope, unless the content
-//! must be read to compute a new checksum.
+//! CopyObject. The copy is encrypted under a new content key, unless it only gives the content a
+//! second name under the same key. It then reuses the source's ciphertext.
 
 use std::sync::Arc;
 
 use http::HeaderMap;
-use strongroom_aws::s3::admission::{Admitted, Details, Versioning};
+use strongroom_aws::s3::admission::{Admitted, Details, Encryption, Versioning};
 use strongroom_aws::s3::input::{Directive, Tagging};
 use strongroom_aws::s3::{Code, Error, Source};
 use strongroom_base::hex;
@@ -19,7 +19,7 @@ use crate::checksum::{Algorithm, Checksum, ChecksumType};
 use crate::gateway::{Gateway, envelope};
 use crate::headers::insert_header;
 use crate::keys::{COPY_SOURCE, CustomerKey, OBJECT};
-use crate::object::{Envelope, Piece, Wrapped};
+use crate::object::{Envelope, ObjectName, Piece, Wrapped};
 use crate::reader::{ObjectReader, Opened};
 use crate::reply::{self, Reply};
 use crate::request::Request;
@@ -102,12 +102,16 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     let existing = object_checksum(stored, &opened.key, opened.index.as_ref());
     let existing = existing.map_err(|it| request.store_error(it))?;
     let requested = algorithm(request)?;
+    let may_share = may_share_content_key(
+        (object_to_read(request).0, &source.wrapped),
+        (request.name(), source.admitted.sealing.as_ref()),
+    );
     let (written, envelope, checksum) = match &existing {
         Some((existing, ChecksumType::FullObject))
-            if requested.is_none_or(|requested| requested == existing.algorithm) =>
+            if may_share && requested.is_none_or(|requested| requested == existing.algorithm) =>
         {
             let (written, envelope) =
-                copy_ciphertext(gateway, request, &source, attributes, customer.as_ref()).await?;
+                copy_ciphertext(gateway, request, &source, attributes).await?;
             (written, envelope, Some(existing.clone()))
         }
         _ => {
@@ -129,19 +133,37 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     respond(request, &source, &written, &envelope, checksum)
 }
 
+/// Returns whether a copy may keep the content key of its source.
+///
+/// A copy to another key, or onto itself, is how a user replaces a key that may have leaked. The
+/// former key and an old envelope reveal the content key, so such a copy needs a new one.
+fn may_share_content_key(
+    (source, wrapped): (ObjectName<'_>, &Wrapped),
+    (copy, encryption): (ObjectName<'_>, Option<&Encryption>),
+) -> bool {
+    let has_same_key = match (wrapped, encryption) {
+        // Each bucket has its own SSE-S3 keys.
+        (Wrapped::Owned { .. }, Some(Encryption::Owned)) => source.bucket == copy.bucket,
+        (Wrapped::Kms { key, .. }, Some(Encryption::Kms { key_arn, .. })) => {
+            key_arn.as_ref() == Some(key)
+        }
+        _ => false,
+    };
+    has_same_key && (source.bucket, source.key) != (copy.bucket, copy.key)
+}
+
 /// Creates the copy from the source's ciphertext, under a new envelope.
 async fn copy_ciphertext(
     gateway: &Gateway,
     request: &Request,
     source: &OpenSource,
     attributes: Attributes,
-    customer: Option<&CustomerKey>,
 ) -> Result<(WriteResult, Envelope), Error> {
     let (admitted, key) = (&source.admitted, &source.opened.key);
-    let sealed = gateway.keys.seal(admitted, request.name(), customer, key);
+    let sealed = gateway.keys.seal(admitted, request.name(), None, key);
     let envelope = sealed.await?;
     let stored = &source.stored;
-    let is_md5 = matches!(source.wrapped, Wrapped::Owned { .. }) && !stored.etag.contains('-');
+    let is_md5 = !stored.etag.contains('-');
     let etag = match (&envelope.wrapped, is_md5) {
         (Wrapped::Owned { .. }, true) => stored.etag.clone(),
         // Clients treat an SSE-S3 ETag as the MD5 unless it has the multipart form.
@@ -167,7 +189,7 @@ async fn copy_ciphertext(
     Ok((written, envelope))
 }
 
-/// Decrypts and re-encrypts the content, to compute a checksum that the source lacks.
+/// Decrypts the content, computes its checksum, and encrypts it under a new content key.
 async fn rewrite(
     gateway: &Gateway,
     request: &Request,
@@ -281,3 +303,6 @@ pub(super) fn source_headers(source: &OpenSource) -> Result<HeaderMap, Error> {
     }
     Ok(headers)
 }
+
+#[cfg(test)]
+mod tests;

@@ -303,3 +303,33 @@ async fn only_the_authorized_kms_key_is_used() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_copy_to_another_key_or_onto_itself_keeps_none_of_the_ciphertext() {
+    let content = vec![7; 1 << 20];
+    for (source, target, is_shared) in [
+        ("/orders/a", "/orders/b", true),
+        ("/secret/a", "/secret/b", true),
+        ("/orders/a", "/orders/a", false),
+        ("/secret/a", "/secret/a", false),
+        ("/orders/a", "/secret/a", false),
+        ("/secret/a", "/orders/a", false),
+    ] {
+        let gateway = gateway(Rule::Kms).await;
+        gateway.put(source, &[], &content).await;
+        let stored = std::fs::read(gateway.largest_file()).unwrap();
+        let sample = &stored[stored.len() / 2..][..32];
+        let headers = [
+            ("x-amz-copy-source", source),
+            ("x-amz-metadata-directive", "REPLACE"),
+        ];
+        gateway.put(target, &headers, b"").await;
+        if source != target {
+            gateway.send("DELETE", source, &[], "").await;
+        }
+        assert_eq!(gateway.get(target, &[]).await.body, content);
+        let stored = std::fs::read(gateway.largest_file()).unwrap();
+        let remains = stored.windows(sample.len()).any(|bytes| bytes == sample);
+        assert_eq!(remains, is_shared, "{source} to {target}");
+    }
+}

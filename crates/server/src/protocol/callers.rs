@@ -130,17 +130,21 @@ impl<'r> Sent<'r> {
                     Unverified::Failed(failure) => Unanswered::Failed(failure),
                 },
             )?;
-        // These operations show only what such sessions can use through other services.
-        let is_inventory = |op: &Op| {
+        // These operations reach only what such sessions can use through other services.
+        let serves_sessions = |op: &Op| {
             matches!(
                 op.name,
-                "SearchKeys" | "ListKeyDependents" | "DescribeOwnAccess" | "ListOwnNames"
+                "ConfirmKeyLoss"
+                    | "SearchKeys"
+                    | "ListKeyDependents"
+                    | "DescribeOwnAccess"
+                    | "ListOwnNames"
             )
         };
         let is_served = |caller: &Caller| {
             self.service.serves_user_sessions
                 || !caller.is_user_session()
-                || self.op.is_some_and(is_inventory)
+                || self.op.is_some_and(serves_sessions)
         };
         let caller = verified.filter(is_served);
         let caller = caller.ok_or_else(unknown)?;

@@ -54,6 +54,8 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::Account, ["kms:ListKeys"]) => {}
             // So does ListKeyDependents with each kind of resource.
             (ResourceKind::Named(_), ["kms:DescribeKey"]) => {}
+            // ConfirmKeyLoss completes a scheduled deletion.
+            (ResourceKind::OwnKey, ["kms:ScheduleKeyDeletion"]) => {}
             // ListObjects names the spaces too.
             (ResourceKind::Account, ["kmip:ListObjects"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}

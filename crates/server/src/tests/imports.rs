@@ -967,3 +967,19 @@ async fn cloudwatch_tells_how_long_the_first_material_lasts() {
     });
     assert_eq!(told["Datapoints"], json!([datapoint]));
 }
+
+#[tokio::test]
+async fn material_expires_while_its_key_is_held_past_its_deletion_date() {
+    let bench = Bench::new().await;
+    let key = Importing::make(&bench, json!({})).await;
+    key.import(&[1; 32], until(10)).await;
+    let secret = json!({"Name": "database", "SecretString": "a", "KmsKeyId": key.arn(HOME)});
+    bench.secrets("CreateSecret", secret).await.unwrap();
+    key.call("ScheduleKeyDeletion", json!({"PendingWindowInDays": 7}))
+        .await;
+    for (days, count) in [(8, 0), (2, 1), (1, 1)] {
+        bench.run(days * DAY).await;
+        assert_eq!(key.state(HOME).await, "PendingDeletion");
+        assert_eq!(expired(&bench), count);
+    }
+}

@@ -12,7 +12,7 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::keys::life_cycle::end_of_window;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{CHANGEABLE, Key, wire_date, wire_state};
-use strongroom_core::storage::records::{KeyRecord, KeyState, TimerKind};
+use strongroom_core::storage::records::{KeyRecord, KeyState, Millis};
 use strongroom_core::storage::repository::Changes;
 
 use super::state::with_state;
@@ -121,11 +121,10 @@ impl Operation for CancelKeyDeletion {
     }
 }
 
-/// Returns whether the deletion of `key` has begun, or may begin at any moment.
+/// Returns whether the deletion of `key` has begun. Its date does not decide that, because a needed
+/// key outlasts it.
 fn is_being_deleted(kms: &Kms, key: &Key) -> bool {
-    let due = key.record.next_due();
-    let due = due.filter(|(_, kind)| *kind == TimerKind::Deletion);
-    !kms.records.timers.is_incomplete() && due.is_some_and(|(due, _)| kms.is_window_over(due))
+    !kms.records.timers.is_incomplete() && key.record.deletion == Some(Millis::DELETION_BEGUN)
 }
 
 #[cfg(test)]

@@ -218,6 +218,7 @@ fn blank_record(request: &Authorized<'_, CreateKey>) -> Result<KeyRecord, Refusa
         pending_window_days: None,
         on_demand_rotations: 0,
         certificate_authority: None,
+        loss_confirmed: None,
         key_store: None,
         region,
     })

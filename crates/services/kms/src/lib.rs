@@ -9,6 +9,7 @@ use strongroom_core::harm;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::table;
+use strongroom_core::timers::unneeded_keys;
 use strongroom_core::usage::quotas::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX, KEY_STORES_MAX};
 
 pub mod actions;
@@ -53,6 +54,7 @@ pub use key_stores::{TokenSigner, key_metadata, token_public_key};
 /// The operations and background work of KMS.
 pub static DEFINITION: Definition = Definition {
     jobs: &[
+        Job::routine::<unneeded_keys::Deletion>(unneeded_keys::JOB).destructive(),
         Job::routine::<key_stores::missing_keys::Watch>(key_stores::missing_keys::JOB)
             .even_on_hold(),
         Job::new("key store checks", Schedule::Tick, |kms| {
@@ -212,7 +214,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "ScheduleKeyDeletion",
-        "The key is deleted within a second of its DeletionDate, not within a day. If its AWS CloudHSM key store is not connected then, the HSM key is destroyed after the next connection.",
+        "The key is deleted at its DeletionDate, not within a day, unless [its account still needs it](../../operations/key-inventory.md#delete-a-needed-key). If its AWS CloudHSM key store is not connected then, the HSM key is destroyed after the next connection.",
     ),
     (
         "Sign",

@@ -136,6 +136,7 @@ fn blank_replica(
         pending_window_days: None,
         on_demand_rotations: mirrored.on_demand_rotations,
         certificate_authority: None,
+        loss_confirmed: None,
         key_store: None,
         region,
     })

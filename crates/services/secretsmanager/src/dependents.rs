@@ -12,6 +12,7 @@ use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::{DEFAULT_KEY, Secret};
 use strongroom_store::Table;
 
+use crate::deleted_versions::is_removed;
 use crate::queries::stored_value;
 
 pub(crate) const SECRETS: Kind = Kind {
@@ -78,7 +79,7 @@ fn visit(search: &mut Search<'_>, record: SecretRecord) -> Result<(), Failure> {
     }
     for (key_arn, loss) in losses {
         let note = match loss {
-            _ if record.deletion.is_some() => Some("deleted, but restorable"),
+            _ if is_removed(record) => Some("deleted, but restorable"),
             Loss::Nothing => Some("another key also decrypts it"),
             Loss::DeprecatedVersion => Some("would lose a version without labels"),
             Loss::NewVersions => None,
@@ -88,7 +89,9 @@ fn visit(search: &mut Search<'_>, record: SecretRecord) -> Result<(), Failure> {
             account: record.account,
             name: record.name.clone(),
             arn: secret.arn.clone(),
-            is_live: record.deletion.is_none() && loss >= Loss::NewVersions,
+            // Clients can read any kept version by its ID, as MariaDB does, and Vault clients can
+            // undelete one.
+            is_live: !is_removed(record) && loss != Loss::Nothing,
             note,
         };
         search.add(&key_arn, dependent);

@@ -21,22 +21,23 @@ pub(crate) const PARAMETERS: Kind = Kind {
 
 fn visit(search: &mut Search<'_>, parameter: ParameterRecord) -> Result<(), Failure> {
     for (key_arn, numbers) in &parameter.keys {
-        let (is_live, note) = if numbers.contains(&parameter.latest.number) {
-            (true, None)
+        let note = if numbers.contains(&parameter.latest.number) {
+            None
         } else if parameter
             .labels
             .values()
             .any(|number| numbers.contains(number))
         {
-            (true, Some("would lose a version"))
+            Some("would lose a version")
         } else {
-            (false, Some("would lose a version without labels"))
+            Some("would lose a version without labels")
         };
         let dependent = Dependent {
             account: parameter.name.account,
             name: parameter.shown_name(),
             arn: parameter.name.arn(),
-            is_live,
+            // A client can read any kept version by its number.
+            is_live: true,
             note,
         };
         search.add(key_arn, dependent);

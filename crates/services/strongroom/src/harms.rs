@@ -2,11 +2,17 @@
 //! and other services, whose declarations judge whether a change is urgent.
 
 use strongroom_audit::Value;
-use strongroom_core::harm::Harm::{Reachable, Unusable};
+use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{Declaration, Description, Events, Subject, quote};
 
 pub(crate) const GIVEN: Declaration = Declaration::routine(Reachable, team_change);
 pub(crate) const TAKEN: Declaration = Declaration::routine(Unusable, team_change);
+pub(crate) const LOSS_CONFIRMED: Declaration = Declaration::new(Destroyed, |subject| {
+    Some(Description::new(
+        "A key that is pending deletion will be deleted even if data still needs it.",
+        subject.aws("kms cancel-key-deletion", &[("key-id", subject.arn())]),
+    ))
+});
 
 /// The commands of the admin socket.
 pub(crate) const EVENTS: Events = &[

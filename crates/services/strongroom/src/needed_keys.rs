@@ -1,11 +1,9 @@
 //! Reports live data under keys that are pending deletion. A client with a cached data key makes no
-//! call that would fail, so nothing else reveals the loss in time.
+//! call that would fail, so nothing else reveals it. The data of the key's own account also holds
+//! the key past its date, which the core's timers decide.
 
 use std::collections::{BTreeMap, HashSet};
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use strongroom_aws::time::iso8601;
@@ -14,7 +12,7 @@ use strongroom_core::dependents::{self, Dependents};
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
-use strongroom_core::runner::{Next, Routine};
+use strongroom_core::runner::{self, Next, Routine};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{KeyRecord, KeyState, Millis, Stored};
 use strongroom_core::storage::repository::views::{Changed, View};
@@ -39,6 +37,11 @@ const DURATION_MAX: Duration = Duration::from_secs(10);
 const LOSS_NOTICE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The most keys of one search.
 const KEYS_AT_ONCE: usize = 10_000;
+const NEXT_STEP_IF_HELD: &str = "the key is kept past its deletion date while these need it; run \
+    `strongroom key cancel-deletion KEY` and `strongroom key enable KEY`; or delete the resources \
+    that `strongroom key dependents KEY` lists; or give a bucket, trail or client another key, \
+    re-encrypt or delete its data, and run `strongroom key dismiss KEY ARN`; or destroy the data \
+    with `strongroom key delete KEY --confirm-loss`";
 
 /// Maintains the condition `needed_key_pending_deletion`.
 #[derive(Default)]
@@ -59,14 +62,9 @@ struct PendingKeys {
 
 impl Routine for Watch {
     async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        let mut check = pin!(self.check(&kms));
-        // The next unsealing waits for the last reference, so a long search must not keep it.
-        let result = poll_fn(|context| match Arc::strong_count(&kms) {
-            1 => Poll::Ready(Ok(())),
-            _ => check.as_mut().poll(context),
-        })
-        .await;
-        kms.record_job(JOB, result.as_ref().err());
+        if let Some(result) = runner::unless_closed(&kms, self.check(&kms)).await {
+            kms.record_job(JOB, result.as_ref().err());
+        }
         Next::After(PAUSE)
     }
 }
@@ -160,7 +158,7 @@ pub(crate) fn is_pending(key: &KeyRecord) -> bool {
     )
 }
 
-/// Completes the sentence "The key will be deleted".
+/// Completes the sentence "The key is due for deletion".
 pub(crate) fn deletion_time(key: &KeyRecord) -> String {
     match key.deletion {
         Some(date) => format!("at {}", iso8601(date.into())),
@@ -189,23 +187,27 @@ async fn search(
                 continue;
             };
             let last = reported.get(name).map(|stored| stored.record.clone());
+            let dependents = found.remove(&name.arn());
             let needed = match &key {
-                None => last.and_then(|last| lost(kms, last)),
+                None => last.and_then(|last| lost(kms, deleted(kms, last))),
                 Some(key) if key.state() == KeyState::Enabled => None,
-                Some(key)
-                    if key.record.deletion == Some(Millis::DELETION_BEGUN) && last.is_some() =>
-                {
-                    last
-                }
-                Some(key) => found
-                    .remove(&key.arn)
-                    .map(|found| live(name, &found))
+                Some(key) if key.record.deletion == Some(Millis::DELETION_BEGUN) => last
+                    .or_else(|| Some(live(&key.record, dependents.as_ref()?)))
+                    .map(|last| deleted(kms, last)),
+                Some(key) => dependents
+                    .as_ref()
+                    .map(|dependents| live(&key.record, dependents))
                     .or(last),
             };
+            if let (Some(key), Some(dependents)) = (&key, &dependents)
+                && findings.len() < OCCURRENCES_MAX
+            {
+                findings.extend(undetermined(kms, &key.record, dependents));
+            }
             if let Some(needed) = needed.filter(|needed| !needed.kinds.is_empty())
                 && findings.len() < OCCURRENCES_MAX
             {
-                findings.extend(describe(key.as_ref().map(|key| &key.record), &needed));
+                findings.extend(describe(kms, key.as_ref().map(|key| &key.record), &needed));
                 current.push(needed);
             }
         }
@@ -238,6 +240,15 @@ async fn store(
     Ok(())
 }
 
+/// Removes the owner from the last report on a key that has since been deleted. Except on a
+/// development server, that happens only after its data is gone or its loss is confirmed.
+fn deleted(kms: &Kms, mut last: NeededKeyRecord) -> NeededKeyRecord {
+    if last.lost.is_none() && kms.hooks().is_none() {
+        last.kinds.remove(last.key.account.as_str());
+    }
+    last
+}
+
 /// Returns the record of a deleted key, until its notice ends.
 fn lost(kms: &Kms, mut last: NeededKeyRecord) -> Option<NeededKeyRecord> {
     let now = kms.domain_time();
@@ -245,7 +256,7 @@ fn lost(kms: &Kms, mut last: NeededKeyRecord) -> Option<NeededKeyRecord> {
     (now.since(time.into()) < LOSS_NOTICE).then_some(last)
 }
 
-fn live(key: &KeyName, dependents: &Dependents) -> NeededKeyRecord {
+fn live(key: &KeyRecord, dependents: &Dependents) -> NeededKeyRecord {
     let mut kinds: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for group in &dependents.groups {
         for account in &group.live_accounts {
@@ -255,15 +266,37 @@ fn live(key: &KeyName, dependents: &Dependents) -> NeededKeyRecord {
                 .push(group.kind.title.to_owned());
         }
     }
+    if key.loss_confirmed.is_some() {
+        kinds.remove(key.account.as_str());
+    }
     NeededKeyRecord {
-        key: key.clone(),
+        key: KeyName::of(key),
         kinds,
         lost: None,
     }
 }
 
+/// Reports a key that is held past its date only because its dependents cannot be determined.
+fn undetermined(kms: &Kms, key: &KeyRecord, dependents: &Dependents) -> Option<Finding> {
+    let gap = dependents.gaps.first()?;
+    let mut groups = dependents.groups.iter();
+    let is_held = dependents::can_hold(kms, key)
+        && key.deletion.is_some_and(|date| kms.is_window_over(date))
+        && !groups.any(|group| group.live_accounts.contains(&key.account));
+    is_held.then(|| {
+        let arn = KeyName::of(key).arn();
+        let cause =
+            format!("{arn} is kept past its deletion date, because it may be needed: {gap}");
+        let next_step = "remove the cause; or delete the key anyway with `strongroom key delete \
+                         KEY --confirm-loss`";
+        Condition::NeededKeyPendingDeletion
+            .found(cause, next_step)
+            .in_account(key.account)
+    })
+}
+
 /// Each account learns only the kinds of its own resources, and the owner that others need its key.
-fn describe(stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding> {
+fn describe(kms: &Kms, stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding> {
     let arn = needed.key.arn();
     let (state, next_step) = match stored {
         Some(key) if is_pending(key) => (
@@ -284,15 +317,20 @@ fn describe(stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding
              or accept the loss with `strongroom key dismiss KEY`, or by waiting seven days",
         ),
     };
+    let owner = needed.key.account;
+    let is_held = stored.is_some_and(|key| is_pending(key) && dependents::can_hold(kms, key));
     let findings = needed.kinds.iter().map(|(account, kinds)| {
         let kinds = kinds.join(", ");
+        let (state, next_step) = match is_held && account == owner.as_str() {
+            true => ("is pending deletion and unusable", NEXT_STEP_IF_HELD),
+            false => (state.as_str(), next_step),
+        };
         let cause = format!("{arn} {state}, but account {account} needs it: {kinds}");
         Condition::NeededKeyPendingDeletion
             .found(cause, next_step)
             .in_account(account)
     });
     // The owner can still save the key, but cannot dismiss the loss of another account.
-    let owner = needed.key.account;
     let is_foreign = needed.kinds.keys().any(|account| account != owner.as_str());
     let for_owner = (is_foreign && stored.is_some()).then(|| {
         let cause = format!("{arn} {state}, but another account needs it");
@@ -302,3 +340,6 @@ fn describe(stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding
     });
     findings.chain(for_owner).collect()
 }
+
+#[cfg(test)]
+mod tests;

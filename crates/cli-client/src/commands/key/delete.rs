@@ -19,11 +19,23 @@ const CONFIRMATION: Confirmation = Confirmation {
     action: "schedule its deletion",
 };
 
+const LOSS_CONFIRMATION: Confirmation = Confirmation {
+    warning: "The key will be deleted even if data still needs it, and at once if its waiting \
+         period has already ended. That data cannot be recovered.",
+    question: "Destroy the key and its data?",
+    declined: "the key was not changed",
+    action: "destroy the key and its data",
+};
+const DAYS_DEFAULT: u8 = 30;
+
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The waiting period, from 7 to 30 days, in which you can cancel the deletion
-    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u8).range(7..=30))]
-    days: u8,
+    /// The waiting period, from 7 to 30 days, in which you can cancel the deletion [default: 30]
+    #[arg(long, value_parser = clap::value_parser!(u8).range(7..=30))]
+    days: Option<u8>,
+    /// Delete the key even if data still needs it, which destroys that data
+    #[arg(long)]
+    confirm_loss: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
@@ -31,14 +43,25 @@ pub(super) struct Arguments {
     target: Target,
 }
 
-pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let Arguments {
+        days,
+        confirm_loss,
+        yes,
+        target,
+    } = arguments;
     let mut customer = target.open()?;
     let key = customer.describe_key(&target.key)?;
     let arn = text(&key, "Arn");
-    if key.get("DeletionDate").is_some() {
+    let is_pending = matches!(
+        text(&key, "KeyState"),
+        "PendingDeletion" | "PendingReplicaDeletion"
+    );
+    if is_pending && (!confirm_loss || days.is_some()) {
         return Err(format!(
-            "the key is already scheduled for deletion at {}",
-            shown(member(&key, "DeletionDate"))
+            "the key is already scheduled for deletion {}\n  To delete it even if data still needs \
+             it, pass --confirm-loss without --days.",
+            deletion_time(&key)
         )
         .into());
     }
@@ -56,24 +79,55 @@ pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Fai
     {
         show("caution", &shown(member(dependents, "NotChecked")));
     }
-    if !yes {
-        CONFIRMATION.require()?;
+    match (yes, confirm_loss) {
+        (true, _) => {}
+        (false, true) => LOSS_CONFIRMATION.require()?,
+        (false, false) => CONFIRMATION.require()?,
     }
-    customer.use_service(Service::KMS)?;
-    let input = json!({ "KeyId": arn, "PendingWindowInDays": days });
-    let scheduled = customer.call(&Asked::about("ScheduleKeyDeletion", arn), &input)?;
-    let time = match scheduled.get("DeletionDate") {
-        Some(date) => format!("at {}", shown(date)),
-        None => format!("{days} days after its last replica"),
+    let scheduled = match is_pending {
+        true => key.clone(),
+        false => {
+            customer.use_service(Service::KMS)?;
+            let input =
+                json!({ "KeyId": arn, "PendingWindowInDays": days.unwrap_or(DAYS_DEFAULT) });
+            customer.call(&Asked::about("ScheduleKeyDeletion", arn), &input)?
+        }
+    };
+    let time = deletion_time(&scheduled);
+    let condition = match confirm_loss {
+        true => {
+            send_confirmation(&mut customer, arn).map_err(|error| {
+                format!("the key is scheduled for deletion {time}, but its loss is not confirmed: {error}")
+            })?;
+            "even if data still needs it"
+        }
+        false => "unless a secret, bucket or other resource of this account still needs it",
     };
     output::note(&format!(
-        "The key will be deleted {time}. To keep it: strongroom key cancel-deletion {}",
+        "The key will be deleted {time}, {condition}. To keep it: strongroom key cancel-deletion {}",
         printable(arn)
     ));
     if target.json {
         json::print(&scheduled)?;
     }
     Ok(())
+}
+
+fn send_confirmation(customer: &mut Customer, arn: &str) -> Result<Value, Failed> {
+    customer.switch_to(Service::STRONGROOM)?;
+    customer.call(&Asked::of("ConfirmKeyLoss"), &json!({ "KeyId": arn }))
+}
+
+/// Describes the date in a key's metadata, or in the response of ScheduleKeyDeletion.
+fn deletion_time(key: &Value) -> String {
+    let days = ["PendingWindowInDays", "PendingDeletionWindowInDays"]
+        .into_iter()
+        .find_map(|name| key.get(name));
+    match (key.get("DeletionDate"), days) {
+        (Some(date), _) => format!("at {}", shown(date)),
+        (None, Some(days)) => format!("{days} days after its last replica"),
+        (None, None) => "after its last replica".to_owned(),
+    }
 }
 
 fn aliases(customer: &mut Customer, arn: &str) -> String {

@@ -164,6 +164,13 @@ function undescribedKeyPage(id, error) {
 function stateNotice({ KeyId, KeyState, DeletionDate }) {
   switch (KeyState) {
     case "PendingDeletion":
+      if (DeletionDate !== undefined && DeletionDate * 1000 < Date.now()) {
+        return notice("danger", "This key is kept past its deletion date", [
+          "Its waiting period ended on ",
+          dateTime(DeletionDate),
+          ". It is deleted as soon as no data of this account needs it. Until then, you can cancel the deletion.",
+        ]);
+      }
       return notice(
         "danger",
         ["This key will be deleted ", relativeTime(DeletionDate)],

@@ -38,6 +38,7 @@ fn key() -> KeyRecord {
         pending_window_days: None,
         on_demand_rotations: 0,
         certificate_authority: None,
+        loss_confirmed: None,
         key_store: None,
     }
 }
@@ -135,7 +136,13 @@ fn key_record_bytes_do_not_change() {
         "06",
     );
     assert_eq!(hex::encode(&full_key().to_bytes()), golden);
-    for key in [key(), full_key()] {
+    let confirmed = KeyRecord {
+        loss_confirmed: Some(Millis(8)),
+        ..full_key()
+    };
+    let longer = format!("0195{}f6f608", golden.strip_prefix("0192").unwrap());
+    assert_eq!(hex::encode(&confirmed.to_bytes()), longer);
+    for key in [key(), full_key(), confirmed] {
         assert_eq!(KeyRecord::from_bytes(&key.to_bytes()), Ok(key));
     }
 }

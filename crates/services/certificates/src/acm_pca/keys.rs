@@ -70,6 +70,7 @@ pub(super) fn blank_record(authority: &AuthorityRecord, spec: KeySpec) -> KeyRec
         on_demand_rotations: 0,
         key_store: None,
         certificate_authority: Some(authority.name.id.clone()),
+        loss_confirmed: None,
     }
 }
 

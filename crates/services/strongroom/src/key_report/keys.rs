@@ -153,7 +153,7 @@ fn add_dependents(page: &mut Page<'_>, key: &Key, dependents: Dependents, entry:
     entry.dependents = (dependents.gaps.is_empty() || !groups.is_empty()).then_some(groups);
     if is_pending(&key.record) {
         let lead = format!(
-            "The key will be deleted {}, but these depend on it",
+            "The key is due for deletion {}, but these depend on it",
             deletion_time(&key.record)
         );
         entry

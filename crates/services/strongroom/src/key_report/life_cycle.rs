@@ -115,7 +115,7 @@ async fn calls_while_pending(
         .map(|last| {
             let (calls, last) = (counted(calls, "call"), iso8601(last));
             CALLED_PENDING_DELETION.with(format!(
-                "{calls} failed, the last at about {last}. The key will be deleted {deletion}."
+                "{calls} failed, the last at about {last}. The key is due for deletion {deletion}."
             ))
         }))
 }

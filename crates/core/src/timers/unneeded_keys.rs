@@ -1,0 +1,101 @@
+//! Deletes the keys whose date has come, once no data of their own account needs them. The search
+//! reads all of an account's resources, so it runs beside the other timers and cannot delay them.
+//!
+//! INVARIANT: a key is kept if its search fails or is incomplete.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_base::id::AccountId;
+use tokio::time::Instant;
+
+use super::{TICK, delete, log_failure, note_outcome};
+use crate::dependents;
+use crate::failure::{Failure, skip_damage};
+use crate::kms::Kms;
+use crate::restriction::Activity;
+use crate::runner::{self, Next, Routine};
+use crate::storage::key::Key;
+use crate::storage::records::TimerKind;
+use crate::threads::aside::aside;
+
+/// The name of the job.
+pub const JOB: &str = "the deletion of keys that are no longer needed";
+
+/// A held key is searched again and again, so the pause is a multiple of the time that this takes.
+const PAUSE_FACTOR: u32 = 100;
+const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
+
+/// Deletes the due keys that have no dependents.
+#[derive(Default)]
+pub struct Deletion;
+
+impl Routine for Deletion {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        kms.records.wait_for_journal_check().await;
+        let searched = runner::unless_closed(&kms, delete_due(&kms)).await;
+        let pause = searched.unwrap_or_default().saturating_mul(PAUSE_FACTOR);
+        Next::After(pause.clamp(TICK, PAUSE_MAX))
+    }
+}
+
+/// Does one round, and returns the time that it spent on the accounts that still hold a key.
+pub(super) async fn delete_due(kms: &Kms) -> Duration {
+    let (due, mut result) = match due_keys(kms).await {
+        Ok(due) => (due, Ok(())),
+        Err(failure) => (BTreeMap::new(), Err(failure)),
+    };
+    let mut searched = Duration::ZERO;
+    for (account, keys) in due {
+        let (start, count) = (Instant::now(), keys.len());
+        let unneeded = match dependents::unneeded(kms, account, keys).await {
+            Ok(unneeded) => unneeded,
+            Err(failure) => {
+                result = Err(failure);
+                Vec::new()
+            }
+        };
+        if unneeded.len() < count {
+            searched += start.elapsed();
+        }
+        for key in unneeded {
+            // The search took time, in which the lead can end or a hold begin.
+            let Some(_lead) = kms.lead().filter(|_| is_due(kms, &key)) else {
+                continue;
+            };
+            match delete(kms, &key).await {
+                // Changed meanwhile, perhaps cancelled: the next round looks again.
+                Ok(()) | Err(Failure::Conflict) => {}
+                Err(failure) => result = Err(failure),
+            }
+        }
+        log_failure("the timer index", kms.records.timers.refresh(&kms.records));
+    }
+    note_outcome(kms, JOB, result);
+    searched
+}
+
+async fn due_keys(kms: &Kms) -> Result<BTreeMap<AccountId, Vec<Arc<Key>>>, Failure> {
+    let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let timers = &kms.records.timers;
+    if timers.is_incomplete() || !kms.may(Activity::Destroy) || kms.lead().is_none() {
+        return Ok(due);
+    }
+    let end = (TimerKind::Deletion, kms.deletion_time());
+    for (name, _) in timers.first_due(end, None, usize::MAX) {
+        aside().await;
+        // A damaged record has its own condition.
+        let key = skip_damage(kms.records.key(&name))?.flatten();
+        if let Some(key) = key.filter(|key| is_due(kms, key)) {
+            due.entry(name.account).or_default().push(key);
+        }
+    }
+    Ok(due)
+}
+
+fn is_due(kms: &Kms, key: &Key) -> bool {
+    let record = &key.record;
+    dependents::can_hold(kms, record)
+        && record.deletion.is_some_and(|date| kms.is_window_over(date))
+}

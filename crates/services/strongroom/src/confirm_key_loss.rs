@@ -1,0 +1,41 @@
+//! ConfirmKeyLoss: lets a scheduled deletion destroy a key although data still needs it.
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::strongroom::{ConfirmKeyLossRequest, ConfirmKeyLossResponse};
+use strongroom_aws::text;
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::access::resolve::Naming;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::storage::repository::Changes;
+use strongroom_store::StoreVersion;
+
+use crate::needed_keys::is_pending;
+
+pub(crate) struct ConfirmKeyLoss;
+
+impl Operation for ConfirmKeyLoss {
+    type Input = ConfirmKeyLossRequest;
+    type Output = ConfirmKeyLossResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![Target::Key {
+            reference: input.key_id.as_str(),
+            naming: Naming::Key,
+        }]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (kms, key) = (request.kms(), request.key()?);
+        let refuse = |text: String| refuse_with(KmsException::KmsInvalidState, text);
+        if !is_pending(&key.record) {
+            return Err(refuse(text::key_not_pending_deletion(&key.arn)));
+        }
+        kms.records
+            .require_version(StoreVersion::V5, "Confirming the loss of a key", refuse)?;
+        let mut record = key.record.clone();
+        record.loss_confirmed = Some(kms.domain_time().into());
+        let changes = kms.records.change_key(Changes::default(), key, &record)?;
+        request.commit(changes).await?;
+        Ok(ConfirmKeyLossResponse {})
+    }
+}
