@@ -138,7 +138,7 @@ def review(me: Workstation) -> tuple[float, list[int]]:
                 shown += os.read(screen, 4096)
     os.close(screen)
     os.close(terminal)
-    assert b"strongroom revoke user/dave" in shown, shown
+    assert b"user/dave: secret shop/* (read)" in shown, shown
     return peak, [int(count) for count in re.findall(rb"(\d+) audit events", shown)]
 
 

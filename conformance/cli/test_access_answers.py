@@ -23,6 +23,7 @@ from cryptography.hazmat.primitives import serialization
 from deployment import eventually
 from dev_server import Client
 from moved_clock import MovedClock
+from periods import start_period
 from workstation import Workstation
 
 AWAY = "eu-west-1"
@@ -89,26 +90,29 @@ def test_unused_lists_a_group_s_permission_that_only_a_colleague_used(me: Workst
     for command in ["group add shop", "group join shop dave", "user add erin --group shop"]:
         me.run(command)
     me.run("allow shop --secret shop/db")
+    since = start_period()
     me.run("secret get shop/db", **settings(me, "erin"))
-    [finding] = me.json("access dave --unused 90d")["Findings"]
+    [finding] = me.json(f"access dave --unused {since}")["Findings"]
     assert (finding["Principal"], finding["Commands"]) == ("group/shop", [])
     assert "not used by user/dave" in finding["Finding"]
-    assert me.json("access erin --unused 90d")["Findings"] == []
-    everyone = me.json("access --unused 90d")
+    assert me.json(f"access erin --unused {since}")["Findings"] == []
+    everyone = me.json(f"access --unused {since}")
     assert everyone["Findings"] == [] and any("members of a group" in text for text in everyone["NotReviewed"])
 
     me.run("key create --alias orders")
     me.run("allow shop --key orders")
+    since = start_period()
     client(me, "kms", user="erin").encrypt(KeyId="alias/orders", Plaintext=b"a")
-    findings = [row["Finding"] for row in me.json("access dave --unused 90d")["Findings"]]
+    findings = [row["Finding"] for row in me.json(f"access dave --unused {since}")["Findings"]]
     assert "only partly used, and not by user/dave" in findings
 
 
 def test_unused_lists_a_permission_that_only_described_its_key(me: Workstation) -> None:
     me.run("key create --alias orders")
     me.run("allow dave --key orders")
+    since = start_period()
     client(me, "kms").describe_key(KeyId="alias/orders")
-    script = me.run("access dave --unused 90d").decode()
+    script = me.run(f"access dave --unused {since}").decode()
     assert "used only for kms:DescribeKey" in script and "No unused permission" not in script
     assert not re.search("^strongroom", script, re.MULTILINE)
 
@@ -227,11 +231,12 @@ def test_the_advice_of_unused_breaks_no_transit_call(tmp_path: Path) -> None:
             sealed = {"ciphertext": reply["ciphertext"]}
             bodies = {"encrypt": {"plaintext": "YQ=="}, "decrypt": sealed, "rewrap": sealed}
             calls.append((f"POST transit/{name}/{key}", bodies.get(name, {})))
+        since = start_period()
         dave = hvac.Client(port.url, me.run("vault-token", **settings(me)).decode().strip())
         assert [vault_port.send(dave, *call)[0] for call in calls] == [200] * len(calls)
 
-        advice = re.findall(r"strongroom ((?:allow|revoke) [^&\n]+)", me.run("access dave --unused 1h").decode())
-        assert any("--decrypt-only" in command for command in advice), advice
+        advice = re.findall(r"strongroom (revoke .+)", me.run(f"access dave --unused {since}").decode())
+        assert any("--narrow-to decrypt-only:" in command for command in advice), advice
         for command in advice:
             me.run(command)
         assert [vault_port.send(dave, *call)[0] for call in calls] == [200] * len(calls)
@@ -258,17 +263,18 @@ def test_the_advice_of_unused_keeps_what_a_change_checked_without_a_record(tmp_p
             )
             assert [replica["Status"] for replica in created["ReplicationStatus"]] != ["Failed"]
 
+        since = start_period()
         work("copied/first")
-        advice = re.findall(r"strongroom ((?:allow|revoke) [^&\n]+)", me.run("access dave --unused 1h").decode())
+        advice = re.findall(r"strongroom (revoke .+)", me.run(f"access dave --unused {since}").decode())
         assert any("other/" in command for command in advice), advice
         for command in advice:
             me.run(command)
         work("copied/second")
 
 
-def follow_unused(me: Workstation, options: str = "") -> None:
-    output = me.run(f"access dave --unused 1h {options}").decode()
-    for command in re.findall(r"strongroom ((?:allow|revoke) [^&\n]+)", output):
+def follow_unused(me: Workstation, since: str, options: str = "") -> None:
+    output = me.run(f"access dave --unused {since} {options}").decode()
+    for command in re.findall(r"strongroom (revoke .+)", output):
         me.run(command)
 
 
@@ -278,21 +284,23 @@ def test_the_advice_of_unused_keeps_the_key_of_an_empty_secret_s_replica(me: Wor
     me.run("allow dave --secret shop/* --write --future")
     me.run(f"allow dave {permission} --region {AWAY}")
     give(me, allow("secretsmanager:ReplicateSecretToRegions"))
+    since = start_period()
     for name in ("shop/first", "shop/second"):
         replica = {"Region": AWAY, "KmsKeyId": "alias/own"}
         client(me, "secretsmanager").create_secret(Name=name, AddReplicaRegions=[replica])
         me.client("secretsmanager").put_secret_value(SecretId=name, SecretString="a")
         assert me.client("secretsmanager", AWAY).get_secret_value(SecretId=name)["SecretString"] == "a"
-        follow_unused(me, f"--region {AWAY}")
+        follow_unused(me, since, f"--region {AWAY}")
 
 
 @pytest.mark.parametrize("malformed", ["/shop/other/", "/shop/a b", "/shop/a//b"])
 def test_the_advice_of_unused_breaks_no_batch_with_a_malformed_name(me: Workstation, malformed: str) -> None:
     me.client("ssm").put_parameter(Name="/shop/db", Value="a", Type="String")
     me.run("allow dave --parameter /shop/*")
+    since = start_period()
     for _ in range(2):
         assert client(me, "ssm").get_parameters(Names=["/shop/db", malformed])["InvalidParameters"] == [malformed]
-        follow_unused(me)
+        follow_unused(me, since)
 
 
 def test_removing_a_user_lists_what_it_made_for_others(me: Workstation) -> None:
@@ -509,7 +517,8 @@ def test_unused_spares_the_levels_that_an_owner_gives(me: Workstation) -> None:
     for command in ("group add leads", "group join leads dave", "allow leads --secret shop/* --share"):
         me.run(command)
     me.run("allow dave --secret shop/* --secret other --write")
-    printed = me.run("access dave --unused 90d").decode()
+    since = start_period()
+    printed = me.run(f"access dave --unused {since}").decode()
     assert ("--secret other" in printed, "--secret 'shop/" in printed) == (True, False), printed
 
 
@@ -523,10 +532,11 @@ def test_unused_names_what_it_spares_for_an_owner_until_the_share_ends(
         for command in ("group add team", "user add dave --group team", "allow team --secret shop/* --write"):
             me.run(command)
         me.run("allow dave --secret shop/* --share --for 1h")
-        answer = me.json("access team --unused 90d")
+        since = start_period()
+        answer = me.json(f"access team --unused {since}")
         assert (answer["Findings"], "an owner shares from it" in str(answer["Undetermined"])) == ([], True)
         clock.set_ahead(2 * 3600)
-        answer = me.json("access team --unused 90d")
+        answer = me.json(f"access team --unused {since}")
         assert (len(answer["Findings"]), answer["Undetermined"]) == (1, [])
 
 
@@ -535,16 +545,18 @@ def test_unused_names_every_permission_that_it_has_not_shown_to_be_needed(me: Wo
     for name in names:
         me.client("secretsmanager").create_secret(Name=name, SecretString="a")
     me.run("allow dave --secret one")
+    since = start_period()
     client(me, "secretsmanager").get_secret_value(SecretId="one")
-    assert "No unused permission" in me.run("access dave --unused 90d").decode()
+    assert "No unused permission" in me.run(f"access dave --unused {since}").decode()
 
     for options in ("--secret many/*", "--secret listed --list", f"--secret far --future --region {AWAY}"):
         me.run(f"allow dave {options}")
     written = f"arn:aws:secretsmanager:us-east-1:{me.account}:secret:written-??????"
     give(me, allow("secretsmanager:GetSecretValue", "secretsmanager:DeleteSecret", Resource=written), allow("iam:*"))
-    for name in ["written", "listed", *names[-6:]]:
+    since = start_period()
+    for name in ["one", "written", "listed", *names[-6:]]:
         client(me, "secretsmanager").get_secret_value(SecretId=name)
-    answer = me.json("access dave --unused 90d")
+    answer = me.json(f"access dave --unused {since}")
     assert answer["Findings"] == []
     assert {row["Permission"] for row in answer["Undetermined"]} == {
         "secret many/* (read)",
@@ -553,7 +565,7 @@ def test_unused_names_every_permission_that_it_has_not_shown_to_be_needed(me: Wo
         "statement 1 of written",
         "policy written",
     }
-    script = me.run("access dave --unused 90d").decode()
+    script = me.run(f"access dave --unused {since}").decode()
     assert "No unused permission" not in script and "# Not reviewed: user/dave: secret many/* (read)" in script
 
 
@@ -568,16 +580,16 @@ def test_unused_keeps_a_prefix_whose_names_were_listed(
         me.run(f"{kind} put {root}{name}", b"a")
     me.run(f"allow {holder} --{kind} {root}seen/* --{kind} {root}read/* --write")
     me.run(f"allow {holder} --{other} {'' if root else '/'}seen/* --future")
+    since = start_period()
     names = me.run(f"{kind} list", **settings(me))
     assert b"read/mail" in names
     me.run(f"{kind} get {root}read/db", **settings(me))
 
-    findings = me.json("access dave --unused 90d")["Findings"]
+    findings = me.json(f"access dave --unused {since}")["Findings"]
     [seen] = (row for row in findings if row["Permission"].startswith(f"{kind} {root}seen/"))
     assert (seen["Commands"], "only to list" in seen["Finding"]) == ([], True)
-    for line in (line for row in findings for line in row["Commands"]):
-        for command in line.split(" && "):
-            me.run(command.removeprefix("strongroom "))
+    for command in (command for row in findings for command in row["Commands"]):
+        me.run(command.removeprefix("strongroom "))
     assert me.run(f"{kind} list", **settings(me)) == names
     left = {(row["Type"], row["Level"]) for row in call_as_dave(me, "DescribeOwnAccess", {})["Permissions"]}
     assert left == {(kind, "write"), (kind, "read")}
@@ -596,13 +608,14 @@ def test_unused_keeps_exactly_the_permissions_on_which_a_listing_depends(
     for name in ("a/db", "b/db", "c/db"):
         me.run(f"{kind} put {root}{name}", b"a")
     me.run(f"allow {holder} --{kind} {root}a/db --{kind} {root}b/* --{kind} {root}c/db")
+    since = start_period()
     listing = f"{kind} list {start and root + start}".strip()
     status, names, _ = me.attempt(listing, **settings(me))
     # Without a permission on any of these names, an empty list would be a false all-clear.
     assert (status == 0, b"a/db" in names) == (bool(kept), "a/db" in kept)
 
-    for row in me.json("access dave --unused 90d")["Findings"]:
-        for command in (command for line in row["Commands"] for command in line.split(" && ")):
+    for row in me.json(f"access dave --unused {since}")["Findings"]:
+        for command in row["Commands"]:
             me.run(command.removeprefix("strongroom "))
     left = call_as_dave(me, "DescribeOwnAccess", {})["Permissions"]
     assert {(row["Type"], row["Name"]) for row in left} == {(kind, root + name) for name in kept}
@@ -626,11 +639,12 @@ def test_unused_credits_a_listing_to_its_member_and_prefix_alone(me: Workstation
     me.run("secret put shop/db", b"a")
     me.run("allow team --secret shop/* --parameter /shop/* --future")
     give(me, allow("*"))
+    since = start_period()
     assert call_as_dave(me, "ListOwnNames", {"Type": "secret", "Prefix": "shop/*"})["Names"] == ["shop/db"]
     assert "Names" not in call_as_dave(me, "ListOwnNames", {"Type": "parameter", "Prefix": "//shop/*"})
 
     def findings(user: str) -> dict[str, str]:
-        return {row["Permission"]: row["Finding"] for row in me.json(f"access {user} --unused 90d")["Findings"]}
+        return {row["Permission"]: row["Finding"] for row in me.json(f"access {user} --unused {since}")["Findings"]}
 
     of_dave = findings("dave")
     assert of_dave["secret shop/* (read)"].startswith("used only to list its names;")
@@ -642,9 +656,10 @@ def test_unused_credits_a_listing_to_its_member_and_prefix_alone(me: Workstation
 def test_unused_keeps_a_level_for_a_call_that_only_its_conditional_statement_allows(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     me.run("allow dave --secret shop/db --write")
+    since = start_period()
     tags = [{"Key": "strongroom:keep-versions", "Value": "true"}]
     client(me, "secretsmanager").tag_resource(SecretId="shop/db", Tags=tags)
-    answer = me.json("access dave --unused 90d")
+    answer = me.json(f"access dave --unused {since}")
     assert (answer["Findings"], len(answer["Undetermined"])) == ([], 1)
 
 
@@ -716,8 +731,9 @@ def test_removing_a_user_lists_its_issued_certificates_and_acme_credentials(tmp_
 def test_unused_lists_a_partly_used_permission_that_ends_without_a_lasting_replacement(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     me.run("allow dave --secret shop/* --write --for 300d")
+    since = start_period()
     me.run("secret get shop/db", **settings(me))
-    [finding] = me.json("access dave --unused 90d")["Findings"]
+    [finding] = me.json(f"access dave --unused {since}")["Findings"]
     assert (finding["Finding"].startswith("only partly used"), finding["Commands"]) == (True, [])
 
 
@@ -725,8 +741,9 @@ def test_unused_lists_a_partly_used_permission_that_ends_without_a_lasting_repla
 def test_unused_lists_a_written_statement_that_no_command_can_narrow(me: Workstation, actions: list[str]) -> None:
     me.run("secret put shop/db", b"a")
     give(me, allow(*actions))
+    since = start_period()
     client(me, "secretsmanager").describe_secret(SecretId="shop/db")
     if actions == ["*"]:
         client(me, "secretsmanager").create_secret(Name="shop/new", SecretString="a")
-    answer = me.json("access dave --unused 90d")
+    answer = me.json(f"access dave --unused {since}")
     assert len(answer["Findings"]) == 1 and "policy written" in str(answer["Undetermined"])

@@ -10,6 +10,7 @@ import identity_provider
 import pytest
 from botocore.exceptions import ClientError
 from pages import blocks
+from periods import start_period
 from workstation import Workstation
 
 Variables = dict[str, str]
@@ -117,8 +118,9 @@ def test_a_folder_s_access_has_subfolders_and_future_names(me: Workstation) -> N
 def test_unused_replaces_no_share_with_an_administrator_s_permission(me: Workstation) -> None:
     me.run("allow lead --secret billing/* --write --share")
     me.run("allow dave --secret billing/* --write", **settings(me, "lead"))
+    since = start_period()
     me.run("secret get billing/db", **settings(me, "dave"))
-    [finding] = me.json("access dave --unused 90d")["Findings"]
+    [finding] = me.json(f"access dave --unused {since}")["Findings"]
     assert ("ask the owner" in finding["Finding"], finding["Commands"]) == (True, [])
 
 

@@ -16,6 +16,7 @@ from dev_server import Client
 from moved_clock import MovedClock
 from new_server import SHARES, NewServer, shares_in
 from pages import blocks
+from periods import start_period
 from secret_clients import allow, policy
 from workstation import Workstation
 
@@ -183,9 +184,9 @@ def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> Non
         me.run("encrypt - --key files", b"text", **settings(me))
         me.run("run --secret shop/db --parameter-path /shop -- true", **settings(me))
 
+    since = start_period()
     work()
-    script = me.run("access --unused 90d").decode()
-    assert "The audit log reaches back only to" in script
+    script = me.run(f"access --unused {since}").decode()
     subprocess.run(["sh", "-ec", script], env=me.environment, check=True)
     work()
     left = {(held["Name"], held["Level"]) for held in me.json("user list")[0]["Permissions"]}
@@ -195,13 +196,13 @@ def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> Non
         ("shop/optional", "read"),
         ("/shop/*", "read"),
     }
-    assert me.json("access --unused 90d")["Findings"] == []
+    assert me.json(f"access --unused {since}")["Findings"] == []
 
 
-def follow_unused(me: Workstation, *regions: str) -> set[tuple[str, str, str]]:
+def follow_unused(me: Workstation, since: str, *regions: str) -> set[tuple[str, str, str]]:
     """Runs the advice for each Region, and returns the Region, name and level of Dave's permissions."""
     for region in regions:
-        script = me.run(f"access --unused 90d --region {region}").decode()
+        script = me.run(f"access --unused {since} --region {region}").decode()
         subprocess.run(["sh", "-ec", script], env=me.environment, check=True)
     left = me.json("user list")[0]["Permissions"]
     return {(held["Pattern"].split(":")[3], held["Name"], held["Level"]) for held in left}
@@ -212,8 +213,9 @@ def test_unused_keeps_what_a_write_needs_in_the_region_of_a_replica(me: Workstat
     me.client("secretsmanager").replicate_secret_to_regions(SecretId="shop/db", AddReplicaRegions=[replica])
     me.run("allow dave --secret shop/db --write")
     me.run("allow dave --secret shop/* --secret other --future --write --region eu-west-1")
+    since = start_period()
     me.run("secret put shop/db", b"first", **settings(me))
-    left = follow_unused(me, "eu-west-1", "us-east-1")
+    left = follow_unused(me, since, "eu-west-1", "us-east-1")
     assert left == {("us-east-1", "shop/db", "write"), ("eu-west-1", "shop/*", "write")}
     me.run("secret put shop/db", b"second", **settings(me))
 
@@ -226,6 +228,7 @@ def test_unused_keeps_what_a_call_needs_without_naming_it(me: Workstation, call:
         "secretsmanager:GetSecretValue", "acm-pca:*", "kms:Decrypt", "kms:PutKeyPolicy", "kms:ScheduleKeyDeletion"
     )
     me.client("iam").put_user_policy(UserName="dave", PolicyName="more", PolicyDocument=policy(read))
+    since = start_period()
     if call == "password":
         as_dave(me, "secretsmanager").get_random_password()
     elif call == "batch":
@@ -234,7 +237,7 @@ def test_unused_keeps_what_a_call_needs_without_naming_it(me: Workstation, call:
         key = me.client("kms").describe_key(KeyId="alias/ca")["KeyMetadata"]["Arn"]
         Authority.pending(as_dave(me, "acm-pca"), "Root", Tags=[{"Key": "strongroom:key", "Value": key}])
     needed = ("alias/ca", "sign") if call == "authority" else ("shop/db-admin", "read")
-    assert follow_unused(me, "us-east-1") == {("us-east-1", *needed)}
+    assert follow_unused(me, since, "us-east-1") == {("us-east-1", *needed)}
 
 
 def test_removing_a_user_ends_its_sessions_and_lists_what_it_read(me: Workstation) -> None:

@@ -1,5 +1,6 @@
 """Owners who have no IAM permission, what they leave behind, and the review of unused access."""
 
+import datetime
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -10,6 +11,7 @@ from clients import refused
 from console_page import Console
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
 from console_server import Account, Json, allow, policy
+from periods import start_period
 from playwright.sync_api import Locator, expect
 
 HOUR = 3600
@@ -222,9 +224,15 @@ def test_a_user_s_page_shows_the_findings_of_the_server_s_review(
     give(account.access, "lead", "secret", "timed", "read", DurationSeconds=HOUR)
     for region in ("us-east-1", "eu-west-1"):
         give(AccessApi(account.server.endpoint, account.id, region), "lead", "secret", "used", "read", Future=True)
+    since = start_period()
     for user, name in [(lead, "used"), (lead, "billing/db"), (colleague, "team")]:
         account.client("secretsmanager", user).get_secret_value(SecretId=name)
     console.sign_in(account.root)
+    console.open("users/lead?tab=access")
+    expect(console.rows("Permissions").filter(has_text="the audit log may lack its uses")).to_have_count(3)
+    expect(console.main).not_to_contain_text("strongroom revoke")
+    console.open("users")
+    console.start_reviews_at(since)
     console.run_in_worker(ADD_A_PAGE)
     console.open("users/lead?tab=access")
     cells = [each.locator("td").all_inner_texts() for each in console.rows("Permissions").all()]
@@ -236,7 +244,8 @@ def test_a_user_s_page_shows_the_findings_of_the_server_s_review(
         ("used", "Read", "No finding"),
         ("used", "Read", "See eu-west-1"),
     ]
-    review = account.access._call("ListUnusedAccess", {"Principal": "lead", "StartTime": time.time() - HOUR})
+    start = datetime.datetime.fromisoformat(since).timestamp()
+    review = account.access._call("ListUnusedAccess", {"Principal": "lead", "StartTime": start})
     commands = [command for finding in review["Findings"] for command in finding["Commands"]]
     assert len(commands) == 2
     for text in [*commands, *review["NotReviewed"], "secret used (read) in eu-west-1", "other/* (share)"]:

@@ -15,6 +15,7 @@ from console_example import MARKUP, Example
 from console_page import Console, Visitor, opened
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
 from console_server import Account, Json, allow, deny, policy
+from periods import start_period
 from playwright.sync_api import Browser, expect
 
 CLICKS_MAX = 5
@@ -201,6 +202,7 @@ def test_a_user_s_page_marks_unused_permissions_and_says_what_remains(console: C
     erin = account.user("erin", allow("kms:Encrypt"))
     for name in ("used", "idle"):
         account.access.allow("erin", "secret", name)
+    console.start_reviews_at(start_period())
     read(account, erin, "used")
     console.sign_in(account.user("lead", allow("*")), "users/erin?tab=access")
     console.click("Give access")
@@ -208,8 +210,9 @@ def test_a_user_s_page_marks_unused_permissions_and_says_what_remains(console: C
     console.field("Name").fill("orders")
     console.click("Review", "Give access")
     unused = console.rows("Permissions").filter(has_text="Not used")
-    expect(unused.locator("td:first-child")).to_contain_text(["alias/orders", "idle", "*"])
-    expect(unused).to_have_count(3)
+    expect(unused.locator("td:first-child")).to_contain_text(["idle", "*"])
+    expect(unused).to_have_count(2)
+    expect(console.rows("Permissions").filter(has_text="alias/orders")).to_contain_text("within the period")
     console.click("Check all resources")
     expect(console.rows("Usable resources")).to_have_count(3)
     check_accessible(console)
@@ -227,6 +230,7 @@ def test_a_role_s_sessions_count_as_its_use(console: Console, account: Account) 
     sts, role = account.client("sts", account.user("erin", allow("sts:AssumeRole"))), account.role("batch")
     for name in ("used", "idle"):
         account.access.allow("batch", "secret", name)
+    console.start_reviews_at(start_period())
     read(account, sts.assume_role(RoleArn=role, RoleSessionName="night")["Credentials"], "used")
     console.sign_in(account.root, "roles/batch?tab=access")
     unused = console.rows("Permissions").filter(has_text="Not used")

@@ -12,6 +12,7 @@ import pytest
 from access_world import AWAY, BY_PATH, GUEST, HOME, MEMBERS, ROLES, WRITE, Resource, Use, World
 from console_server import Json, running
 from pages import free_ports
+from periods import start_period
 from vault_port import PROVIDERS
 
 REPOSITORY = Path(__file__).parents[2]
@@ -161,22 +162,19 @@ def test_the_advice_of_unused_breaks_no_call_of_the_period(new_world: NewWorld, 
     world = new_world(seed)
     calls = [(name, resource, use) for name in MEMBERS for resource in world.resources for use in resource.uses]
     attempted = [*world.rng.sample(calls, len(calls) // 2), world.replicated_write]
+    since = start_period()
     workload = [(name, resource, use) for name, resource, use in attempted if use.call(world.callers[name])]
     findings, scripts = Findings(world), ""
     for region in world.rng.sample([HOME, AWAY], 2):
-        script = world.me.run(f"access --unused 90d --region {region}").decode()
+        script = world.me.run(f"access --unused {since} --region {region}").decode()
         scripts += script + shell(world, script)
     world.routes.append(scripts)
     for name, resource, use in workload:
         subject = f"{name} can call {use.action} on {resource.option} through {use.service}"
         findings.compare(subject, use.call(world.callers[name]), True)
     for region in (HOME, AWAY):
-        left = world.me.json(f"access --unused 90d --region {region}")["Findings"]
-        # The wider permission stays if a Deny or a boundary blocks the narrower one.
-        for line in (line for finding in left for line in finding["Commands"] if not line.startswith("#")):
-            notes = shell(world, line)
-            is_blocked = "remove the obstacle" in notes
-            findings.compare(f"{line} printed {notes!r}, and is blocked", is_blocked, True)
+        left = world.me.json(f"access --unused {since} --region {region}")["Findings"]
+        findings.compare(f"the advice that is left in {region}", [row for row in left if row["Commands"]], [])
     findings.require_none()
     assert workload and "\nstrongroom revoke" in scripts
 

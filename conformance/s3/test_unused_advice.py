@@ -6,6 +6,7 @@ from pathlib import Path
 
 import boto3
 import buckets
+from periods import start_period
 from secret_clients import allow, policy
 from workstation import Workstation
 
@@ -27,8 +28,9 @@ def test_a_multipart_upload_works_after_the_advice(tmp_path: Path) -> None:
     key = iam.create_access_key(UserName="dave")["AccessKey"]
     dave = buckets.of(boto3.Session(key["AccessKeyId"], key["SecretAccessKey"], region_name=buckets.REGION))
 
+    since = start_period()
     dave.upload_fileobj(io.BytesIO(MULTIPART), bucket, "first")
-    subprocess.run(["sh", "-ec", me.run("access --unused 90d")], env=me.environment, check=True)
+    subprocess.run(["sh", "-ec", me.run(f"access --unused {since}")], env=me.environment, check=True)
     dave.upload_fileobj(io.BytesIO(MULTIPART), bucket, "second")
     [user] = me.json("user list")
     assert [(held["Name"], held["Level"]) for held in user["Permissions"]] == [("alias/files", "use")]

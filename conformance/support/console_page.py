@@ -1,6 +1,7 @@
 """Drives the web console in Chromium, by the roles and labels that a user sees."""
 
 import contextlib
+import datetime
 import functools
 import json
 import shutil
@@ -13,6 +14,13 @@ from playwright.sync_api import Browser, Locator, Page, ViewportSize, expect, sy
 Json = dict[str, Any]
 AXE = ROOT / "crates/console/node_modules/axe-core/axe.min.js"
 TIMEOUT_MILLISECONDS = 60_000
+START_REVIEWS_AT = """(StartTime) => {
+  const post = MessagePort.prototype.postMessage;
+  MessagePort.prototype.postMessage = function (message) {
+    if (message.request?.operation === "strongroom:ListUnusedAccess") message.request.input.StartTime = StartTime;
+    post.call(this, message);
+  };
+}"""
 FLAGS = [
     "--disable-background-networking",
     "--disable-component-update",
@@ -145,6 +153,10 @@ class Console:
         if not self.page.evaluate("'axe' in window"):
             self.page.evaluate(axe_source())
         return list(self.page.evaluate(RUN_AXE, {"runOnly": list(rules)} if rules else {}))
+
+    def start_reviews_at(self, since: str) -> None:
+        """Shortens the period of the reviews of unused access, since no test's log is 90 days old."""
+        self.page.evaluate(START_REVIEWS_AT, datetime.datetime.fromisoformat(since).timestamp())
 
     def shift_worker_clock(self, minutes: int) -> None:
         """Shifts the clock by which the shared worker signs and expires. Playwright's clock covers only pages."""

@@ -24,13 +24,16 @@ from alarms import topic
 from deployment import eventually
 from etcd import Authority
 from harms import VALUE
+from journal_site import Site, copy_of
 from new_server import SHARES, NewServer
 from nodes import ACCOUNT, Node
 from pages import block, free_ports, is_free
+from standbys import create_standby
 
 PASSWORD = "the mail password"
 ADDRESSES = "from=kms@example.com&to=ops+kms@example.com"
 NAME = 'a "b" <!channel> é =?utf-8?q?x=0D=0ABcc:_eve?='
+NEEDED = "needed_key_pending_deletion"
 REASON = "one\r\nBcc: eve@example.com\r\n.\r\nQUIT\r\ntwo"
 
 
@@ -158,11 +161,105 @@ def test_ntfy_shows_an_event_and_an_alarm(server: Node, tmp_path: pathlib.Path) 
         check_deletion(*shown("prod/db"))
 
 
-def test_alertmanager_shows_alerts_and_resolves_them(server: Node, tmp_path: pathlib.Path) -> None:
+def alertmanager(folder: pathlib.Path) -> contextlib.AbstractContextManager[str]:
     [port] = free_ports(1)
-    (tmp_path / "alertmanager.yml").write_text("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
+    (folder / "alertmanager.yml").write_text("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
     options = ["--config.file=alertmanager.yml", "--storage.path=.", "--cluster.listen-address="]
-    with program(port, tmp_path, "prometheus-alertmanager", *options, f"--web.listen-address=127.0.0.1:{port}") as url:
+    return program(port, folder, "prometheus-alertmanager", *options, f"--web.listen-address=127.0.0.1:{port}")
+
+
+def open_alerts(url: str, name: str) -> dict[str, dict[str, str]]:
+    """Returns the labels of each open alert of this name, by its key."""
+    listed = (alert["labels"] for alert in requests.get(f"{url}/api/v2/alerts", timeout=10).json())
+    return {labels["key"]: labels for labels in listed if labels["alertname"] == name}
+
+
+def subscribe_site(site: Site, url: str, scope: str = "server") -> None:
+    table = f'[[webhook]]\ntopic = "{topic(ACCOUNT, "team")}"\nurl = "{url}/api/v2/alerts"\ntemplate = "alertmanager"\n'
+    site.more_configuration = f'{table}scope = "{scope}"\nconditions = true\n'
+
+
+def restart_sealed(node: Node) -> None:
+    node.kill()
+    node.settings["seal"] = {}
+    node.configure()
+    node.spawn()
+
+
+def unseal(node: Node) -> None:
+    node.reports("sealed")
+    node.command("unseal", "--secret-file", "../secret")
+
+
+@pytest.mark.parametrize("scope", ["server", "account"])
+def test_neither_a_standby_nor_a_copy_resolves_the_main_server_s_alert(
+    tmp_path_factory: pytest.TempPathFactory, scope: str
+) -> None:
+    folder = tmp_path_factory.mktemp("s")
+    with alertmanager(folder) as url, Site(folder) as site:
+        subscribe_site(site, url, scope)
+        main = site.begin(site.single("a"))
+        standby = create_standby(site.single("b"))
+        restart_sealed(main)
+        saved = main.data / "notifications.json"
+        eventually(lambda: "sealed" in json.loads(saved.read_text())["webhooks"][topic(ACCOUNT, "team")]["open"])
+        main_site = json.loads(saved.read_text())["folder"]
+        eventually(lambda: [labels["site"] for labels in open_alerts(url, "sealed").values()] == [main_site])
+        own = open_alerts(url, "sealed")
+        with main.paused():
+            copy = copy_of(site, main)
+        for other in (standby, copy):
+            restart_sealed(other)
+            eventually(lambda: len(open_alerts(url, "sealed")) == 2)
+            unseal(other)
+            eventually(lambda: open_alerts(url, "sealed") == own)
+            other.kill()
+        restart_sealed(main)
+        unseal(main)
+        eventually(lambda: not open_alerts(url, "sealed"))
+
+
+def test_a_node_resolves_its_own_alerts_and_those_of_its_site(tmp_path_factory: pytest.TempPathFactory) -> None:
+    folder = tmp_path_factory.mktemp("n")
+    with alertmanager(folder) as url, Site(folder) as site:
+        subscribe_site(site, url)
+        site.etcd.start()
+        for name in "abc":
+            site.admit(site.node(name))
+        first, (second, last) = site.leader(), site.followers()
+
+        def sealed() -> set[str]:
+            return {labels["node"] for labels in open_alerts(url, "sealed").values()}
+
+        key = last.connect("kms").create_key()["KeyMetadata"]["Arn"]
+        last.connect("secretsmanager").create_secret(Name="db", SecretString="a", KmsKeyId=key)
+        last.connect("kms").schedule_key_deletion(KeyId=key)
+        for node in site:
+            node.reports(NEEDED)
+        eventually(lambda: open_alerts(url, NEEDED))
+        [shared] = open_alerts(url, NEEDED).values()
+        assert "node" not in shared
+
+        for node in (first, second):
+            restart_sealed(node)
+        eventually(lambda: sealed() == {first.name, second.name})
+        assert {labels["site"] for labels in open_alerts(url, "sealed").values()} == {shared["site"]}
+        unseal(second)
+        eventually(lambda: sealed() == {first.name})
+        restart_sealed(first)
+        unseal(first)
+        eventually(lambda: not sealed())
+        assert list(open_alerts(url, NEEDED).values()) == [shared]
+
+        site.wait_until_ready()
+        kms = site.leader().connect("kms")
+        kms.cancel_key_deletion(KeyId=key)
+        kms.enable_key(KeyId=key)
+        eventually(lambda: not open_alerts(url, NEEDED))
+
+
+def test_alertmanager_shows_alerts_and_resolves_them(server: Node, tmp_path: pathlib.Path) -> None:
+    with alertmanager(tmp_path) as url:
 
         def alerts() -> dict[str, Any]:
             listed = requests.get(f"{url}/api/v2/alerts", timeout=10).json()

@@ -90,7 +90,8 @@ def shown(name: str, post: Post) -> str:
             assert payload["source"] and payload["severity"] in {"critical", "error", "warning", "info"}
             return str(payload["custom_details"]["text"])
         case "alertmanager", [{"labels": labels, "annotations": annotations} as alert]:
-            assert labels["alertname"] and all(labels.values()) and lifetime(alert) >= datetime.timedelta()
+            assert all(labels[name] for name in ("alertname", "severity", "key"))
+            assert lifetime(alert) >= datetime.timedelta()
             return str(annotations["description"])
     raise AssertionError(post)
 
@@ -106,6 +107,7 @@ def check_resolution(webhook: Webhook, containing: str) -> None:
     assert (began["event_action"], ended["event_action"]) == ("trigger", "resolve")
     assert began["dedup_key"] == ended["dedup_key"]
     [began], [ended] = (json.loads(post.body) for post in posts(webhook, "alertmanager", containing))
+    assert began["labels"]["site"] and began["labels"]["key"].startswith(began["labels"]["site"])
     assert began["labels"] == ended["labels"] and lifetime(began) > datetime.timedelta(days=1) > lifetime(ended)
 
 

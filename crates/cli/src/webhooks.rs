@@ -1,19 +1,23 @@
 //! The `[[webhook]]` and `[heartbeat]` tables of the configuration, and the `--webhook` option of
 //! `strongroom dev`. A URL can contain a secret, so no error repeats it.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use http::Uri;
 use http::uri::PathAndQuery;
 use serde::Deserialize;
-use strongroom_base::{Env, Secret};
+use strongroom_base::{Env, Secret, hex};
 use strongroom_client::{Endpoint, roots};
 use strongroom_core::kms::{
-    BodyTemplate, Heartbeat, Receiver, WebhookFormat, WebhookOptions, Webhooks,
+    BodyTemplate, Heartbeat, Machine, Receiver, WebhookFormat, WebhookOptions, Webhooks,
 };
+use strongroom_core::nodes::NodeOptions;
+use strongroom_crypto::digest::sha256;
 use strongroom_server::services::CATALOG;
+use strongroom_service_notifications::conditions::Sender;
 use strongroom_service_notifications::mail::{MailUrl, Relay};
 use strongroom_service_notifications::template::{Template, ready_for, ready_names};
 use strongroom_service_notifications::{Automation, Rule, Scope, Subscription, check_limits};
@@ -25,6 +29,8 @@ use crate::input::{self, fields};
 use crate::secret_source::kms::is_here;
 
 const INVALID_URL: &str = "the URL must have the form https://HOST[:PORT]/PATH";
+/// The length of the ID of a site or a data folder.
+const ID_BYTES: usize = 6;
 const HEARTBEAT_SECONDS: u64 = 60;
 const HEARTBEAT_SECONDS_MAX: u64 = 24 * 60 * 60;
 
@@ -265,6 +271,33 @@ pub(crate) fn subscriptions(
         .collect::<Result<Vec<_>, _>>()?;
     check_limits(&subscriptions)?;
     Ok(subscriptions)
+}
+
+/// Identifies the server with the data folder `data` in its alerts.
+///
+/// A standby or a copy has the same store, configuration and perhaps host name as its original, so
+/// a single server is known by what copying does not preserve.
+pub(crate) fn sender(
+    data: &Path,
+    machine: Option<&Machine>,
+    node: Option<&NodeOptions>,
+) -> Result<Sender, Failed> {
+    let id = |parts: &[&[u8]]| hex::encode(sha256(parts).get(..ID_BYTES).unwrap_or_default());
+    let found = data.metadata()?;
+    let birth = found.created().ok();
+    let birth = birth.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    let machine = machine.and_then(|machine| machine.id.as_deref());
+    let folder = id(&[
+        &found.ino().to_be_bytes(),
+        &birth.unwrap_or_default().as_nanos().to_be_bytes(),
+        machine.unwrap_or_default(),
+    ]);
+    Ok(Sender {
+        name: node.map_or_else(host_name, |node| node.name.clone()),
+        site: node.map_or_else(|| folder.clone(), |node| id(&[&node.file.history])),
+        node: node.map(|node| node.file.id),
+        folder,
+    })
 }
 
 /// Returns the name by which messages call this machine.

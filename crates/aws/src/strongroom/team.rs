@@ -68,7 +68,16 @@ structure! {
         resources: AssetList = "Resources", required;
         own_access_key: Switch = "OwnAccessKey";
         shared_by: PrincipalName = "SharedBy";
+        narrowing: AccessNarrowing = "Narrowing";
         is_dry_run: Switch = "DryRun";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    AccessNarrowing {
+        wide: AssetReference = "From", required;
+        parts: AssetList = "To", required;
     }
 }
 

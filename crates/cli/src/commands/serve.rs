@@ -112,8 +112,9 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
         workers: threads.workers(),
         tamper,
     };
-    let node_name = options.node.as_ref().map(|node| node.name.clone());
-    let name = node_name.unwrap_or_else(webhooks::host_name);
+    let machine = options.settings.machine.as_ref();
+    let sender = webhooks::sender(&config.data, machine, options.node.as_ref())?;
+    options.settings.webhooks.set_site(&sender.site);
     let (subscriptions, heartbeat) = (loaded.subscriptions, loaded.heartbeat);
     mounts::watch(&config)?;
     if let Some(folder) = loaded.trail_folder {
@@ -129,7 +130,7 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
         notices.change(|noted| noted.clients = Some(for_clients(addresses.public, certificate)));
         strongroom_workers::spawn(renewal::keep_up(renewals, notices, Some(asked)));
         strongroom_workers::spawn(auto_unseal::watch(Arc::clone(service), check_sources));
-        notifications::start(service, name, &subscriptions, heartbeat);
+        notifications::start(service, sender, &subscriptions, heartbeat);
         let scheme = match certificate {
             Some(_) => "https",
             None => "http",

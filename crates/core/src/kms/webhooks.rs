@@ -7,7 +7,7 @@ mod pause;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Mutex;
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -67,9 +67,12 @@ pub trait Mailer: Send + Sync {
     ) -> Task<'m, Result<(), Refusal>>;
 }
 
-/// The configured webhooks, by topic ARN.
+/// The configured webhooks.
 #[derive(Default)]
-pub struct Webhooks(BTreeMap<String, Webhook>);
+pub struct Webhooks {
+    by_topic: BTreeMap<String, Webhook>,
+    site: OnceLock<String>,
+}
 
 struct Webhook {
     account: AccountId,
@@ -144,10 +147,10 @@ impl Webhooks {
             "the topic must be arn:aws:sns:REGION:ACCOUNT:NAME, where NAME has letters, digits, \
              hyphens or underscores",
         )?;
-        if self.0.contains_key(&options.topic) {
+        if self.by_topic.contains_key(&options.topic) {
             return Err("the topic is configured twice".into());
         }
-        if self.0.len() == WEBHOOKS_MAX {
+        if self.by_topic.len() == WEBHOOKS_MAX {
             return Err(format!("at most {WEBHOOKS_MAX} webhooks can be configured"));
         }
         let webhook = Webhook {
@@ -160,30 +163,35 @@ impl Webhooks {
             env: env.clone(),
             pause: Mutex::default(),
         };
-        self.0.insert(options.topic, webhook);
+        self.by_topic.insert(options.topic, webhook);
         Ok(())
+    }
+
+    /// Sets the ID of the sending site, once. It is unknown until the data folder is open.
+    pub fn set_site(&self, site: &str) {
+        self.site.get_or_init(|| site.to_owned());
     }
 
     /// Returns the topics of all webhooks.
     pub fn topics(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(String::as_str)
+        self.by_topic.keys().map(String::as_str)
     }
 
     /// Returns whether the alarms of `account` in `region` may notify `topic`.
     pub fn serves(&self, topic: &str, account: AccountId, region: &Region) -> bool {
-        let webhook = self.0.get(topic);
+        let webhook = self.by_topic.get(topic);
         webhook.is_some_and(|webhook| webhook.account == account && webhook.region == *region)
     }
 
     /// Returns the account in the topic of a configured webhook.
     pub fn account(&self, topic: &str) -> Option<AccountId> {
-        self.0.get(topic).map(|webhook| webhook.account)
+        self.by_topic.get(topic).map(|webhook| webhook.account)
     }
 
     /// Returns whether the receiver's pause has just begun. An attempt would then send nothing, and
     /// count one failure twice. A pause that lasts is a failure of its own.
     pub fn is_pausing(&self, topic: &str) -> bool {
-        self.0
+        self.by_topic
             .get(topic)
             .is_some_and(|webhook| locked(&webhook.pause).is_recent(webhook.env.clock.monotonic()))
     }
@@ -192,10 +200,14 @@ impl Webhooks {
     /// nothing is sent, and its last error is returned again.
     pub async fn post(&self, notification: &Notification) -> Result<(), DeliveryError> {
         let topic = notification.topic.as_str();
-        let webhook = self.0.get(topic).ok_or(DeliveryError::NotConfigured)?;
+        let webhook = self
+            .by_topic
+            .get(topic)
+            .ok_or(DeliveryError::NotConfigured)?;
         let clock = &webhook.env.clock;
         locked(&webhook.pause).check(clock.monotonic())?;
-        let Err(refusal) = webhook.send(notification, clock.now()).await else {
+        let site = self.site.get().map_or("", String::as_str);
+        let Err(refusal) = webhook.send(notification, site, clock.now()).await else {
             locked(&webhook.pause).count_success();
             return Ok(());
         };
@@ -212,9 +224,14 @@ impl Webhooks {
 }
 
 impl Webhook {
-    async fn send(&self, notification: &Notification, now: UnixMillis) -> Result<(), Refusal> {
+    async fn send(
+        &self,
+        notification: &Notification,
+        site: &str,
+        now: UnixMillis,
+    ) -> Result<(), Refusal> {
         let body = match (&self.template, &self.receiver) {
-            (Some(template), _) => template.render(notification, now),
+            (Some(template), _) => template.render(notification, site, now),
             (None, Receiver::Http(..)) => self.format.render(notification),
             (None, Receiver::Mail(_)) => notification.text.clone(),
         };

@@ -10,7 +10,7 @@ use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{self, Next, Worker};
 use strongroom_health::Condition;
 use strongroom_service_notifications::Subscription;
-use strongroom_service_notifications::conditions::{Observation, Reporter};
+use strongroom_service_notifications::conditions::{Observation, Reporter, Sender};
 
 use super::Server;
 
@@ -19,10 +19,10 @@ const ROUNDS_PER_OBSERVATION: u8 = 4;
 /// The pause before the next heartbeat after a failure, or while the server does not serve.
 const HEARTBEAT_RETRY: Duration = Duration::from_secs(2);
 
-/// Starts the tasks that the configuration asks for. Messages call the server by its `name`.
+/// Starts the tasks that the configuration asks for.
 pub fn start(
     server: &Arc<Server>,
-    name: String,
+    sender: Sender,
     subscriptions: &[Subscription],
     heartbeat: Option<Heartbeat>,
 ) {
@@ -30,7 +30,7 @@ pub fn start(
         Arc::clone(&server.settings.webhooks),
         server.folder.path().to_owned(),
     );
-    if let Some(reporter) = Reporter::open(&server.env, webhooks, subscriptions, folder, name) {
+    if let Some(reporter) = Reporter::open(&server.env, webhooks, subscriptions, folder, sender) {
         strongroom_workers::spawn(runner::run(Conditions {
             server: Arc::clone(server),
             reporter,

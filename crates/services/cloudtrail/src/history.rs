@@ -27,6 +27,7 @@ pub(crate) use cursor::{decode_token, encode_token};
 pub(crate) use index::Indexer;
 pub use index::summary_path;
 use known::Known;
+pub(crate) use matching::{GLOBAL_REGION, GLOBAL_SOURCE};
 use rate::Rates;
 pub use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
 pub use scan::{Found, Page, missing_before};

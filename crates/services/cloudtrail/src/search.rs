@@ -5,6 +5,7 @@
 
 mod former_keys;
 mod gap;
+mod iam_changes;
 mod sessions;
 mod starts;
 
@@ -34,6 +35,7 @@ use crate::history::{Cursor, Found, Lookups, Query, Uses, decode_token, encode_t
 use crate::recent_changes::log_recent_changes;
 pub use former_keys::{FormerKeys, HistoryGap, former_keys};
 pub use gap::{Gap, Scope};
+pub use iam_changes::{IamChange, IamChanges, iam_changes};
 pub use sessions::{Sessions, sessions_of};
 pub use starts::{Start, Starter, Starts, starts};
 

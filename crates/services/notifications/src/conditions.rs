@@ -2,6 +2,7 @@
 //! leader, whose loss it must be able to report.
 
 mod claims;
+mod origin;
 mod tracker;
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use strongroom_store::{read_file, replace_file};
 use crate::courier::{Courier, REPAIR, REPORT_TIME_MAX, failing};
 use crate::subscription::{Scope, Subscription};
 use claims::{Claims, Occurrence, Role};
+pub use origin::Sender;
 use tracker::{BLINDING, Sighting, Tracker, View};
 
 /// The file in the data folder that remembers what each webhook was told.
@@ -42,7 +44,7 @@ pub struct Reporter {
     env: Env,
     webhooks: Arc<Webhooks>,
     folder: PathBuf,
-    server: String,
+    sender: Sender,
     lanes: Vec<Lane>,
     claims: Claims,
     /// Since when the same checks have been running.
@@ -64,6 +66,8 @@ struct Lane {
 #[derive(Serialize, Deserialize)]
 struct Saved<T> {
     version: u32,
+    /// The ID of the data folder that wrote it.
+    folder: Option<String>,
     /// By topic.
     webhooks: BTreeMap<String, T>,
 }
@@ -75,14 +79,14 @@ impl Reporter {
         webhooks: Arc<Webhooks>,
         subscriptions: &[Subscription],
         folder: PathBuf,
-        server: String,
+        sender: Sender,
     ) -> Option<Self> {
         let mut subscriptions = subscriptions
             .iter()
             .filter(|subscription| subscription.conditions)
             .peekable();
         subscriptions.peek()?;
-        let mut trackers = load(&folder).unwrap_or_else(|error| {
+        let mut trackers = load(&folder, &sender).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read {FILE}; webhooks may hear of conditions again, or miss their end");
             BTreeMap::new()
         });
@@ -98,7 +102,7 @@ impl Reporter {
             webhooks,
             lanes: lanes.collect(),
             folder,
-            server,
+            sender,
             claims: Claims::default(),
             complete_since: None,
             was_leading: false,
@@ -146,6 +150,7 @@ impl Reporter {
             });
             let view = View {
                 sightings: sightings.collect(),
+                origin: self.sender.origin(lane.scope),
                 complete_since: self.complete_since,
             };
             lane.tracker
@@ -162,7 +167,7 @@ impl Reporter {
                 lane.tracker.remove(&id);
             }
             if let Some(change) = lane.tracker.next().filter(|_| lane.courier.is_ready(now)) {
-                let server = (lane.scope == Scope::Server).then_some(self.server.as_str());
+                let server = (lane.scope == Scope::Server).then_some(self.sender.name.as_str());
                 lane.courier
                     .send(&self.webhooks, change.notification(&lane.topic, server));
             }
@@ -197,6 +202,7 @@ impl Reporter {
             .collect();
         let bytes = serde_json::to_vec(&Saved {
             version: FILE_VERSION,
+            folder: Some(self.sender.folder.clone()),
             webhooks,
         })
         .unwrap_or_default();
@@ -242,12 +248,15 @@ fn sighting(
     })
 }
 
-fn load(folder: &Path) -> io::Result<BTreeMap<String, Tracker>> {
+fn load(folder: &Path, sender: &Sender) -> io::Result<BTreeMap<String, Tracker>> {
     let Some(bytes) = read_file(&folder.join(FILE), FILE_BYTES_MAX)? else {
         return Ok(BTreeMap::new());
     };
     let saved: Saved<Tracker> = serde_json::from_slice(&bytes)?;
+    let is_copy = saved.folder.is_some_and(|id| id != sender.folder);
     match saved.version {
+        // A copy must not resolve the alerts of its original.
+        FILE_VERSION if is_copy => Ok(BTreeMap::new()),
         FILE_VERSION => Ok(saved.webhooks),
         version => Err(io::Error::other(format!(
             "its version {version} is unknown"

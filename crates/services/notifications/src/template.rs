@@ -15,8 +15,9 @@ use strongroom_core::kms::{BodyTemplate, Notification};
 pub use ready::{ready_for, ready_names};
 
 const TOKEN: &str = "token";
-const PLACEHOLDERS: [&str; 11] = [
-    "subject", "text", "id", "time", "name", "server", "severity", "key", "action", "expiry", TOKEN,
+const PLACEHOLDERS: [&str; 13] = [
+    "subject", "text", "id", "time", "name", "server", "site", "node", "severity", "key", "action",
+    "expiry", TOKEN,
 ];
 /// How long the alert of an event stays open. No message ends it.
 const EVENT_LIFETIME: Duration = Duration::from_secs(60 * 60);
@@ -89,18 +90,23 @@ impl BodyTemplate for Template {
         }
     }
 
-    fn render(&self, notification: &Notification, now: UnixMillis) -> String {
+    fn render(&self, notification: &Notification, site: &str, now: UnixMillis) -> String {
         let members: Value = serde_json::from_str(&notification.message).unwrap_or_default();
         let member = |name: &str| members.get(name).and_then(Value::as_str);
         let (alarm, id) = (member("AlarmArn"), &notification.id);
         let name = member("Name")
             .or_else(|| member("AlarmName"))
             .unwrap_or("test");
-        // The key has no server, because another node can report the end of a condition.
+        // A condition names the site and node of its beginning, which can differ from today's.
+        let site = match member("Type") {
+            Some("Condition") => member("Site").unwrap_or_default(),
+            _ => site,
+        };
+        let node = member("Node").unwrap_or_default();
         let (key, severity, lifetime) = match (member("Type"), alarm) {
-            (_, Some(arn)) => (arn.to_owned(), "critical", STATE_LIFETIME),
+            (_, Some(arn)) => (alert_key(&[site, arn]), "critical", STATE_LIFETIME),
             (Some("Condition"), _) => (
-                format!("{name} {}", notification.topic),
+                alert_key(&[site, node, name, &notification.topic]),
                 member("Severity").unwrap_or("warning"),
                 STATE_LIFETIME,
             ),
@@ -119,6 +125,8 @@ impl BodyTemplate for Template {
             "time" => iso8601(notification.time),
             "name" => name.to_owned(),
             "server" => member("Server").unwrap_or("Strongroom").to_owned(),
+            "site" => site.to_owned(),
+            "node" => node.to_owned(),
             "severity" => severity.to_owned(),
             "key" => key.clone(),
             "action" => action.to_owned(),
@@ -146,6 +154,11 @@ impl Body {
             }
         }
     }
+}
+
+/// Joins the parts that are not empty. The longest comes last, because a receiver may cut the key.
+fn alert_key(parts: &[&str]) -> String {
+    Vec::from_iter(parts.iter().copied().filter(|part| !part.is_empty())).join(" ")
 }
 
 fn fill_json(json: &mut Value, lookup: Lookup<'_>) -> Result<(), InvalidTemplate> {

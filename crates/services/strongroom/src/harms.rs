@@ -81,6 +81,7 @@ fn team_change(subject: &Subject<'_>) -> Option<Description> {
     let members = ["principal", "name", "user", "group"].into_iter();
     let principals = members.filter_map(|name| subject.parameter(name));
     let resources = Subject::items(subject.value("resources")).iter();
+    let resources = resources.chain(subject.value("narrowing").and_then(|it| it.get("from")));
     let names = principals.chain(resources.filter_map(|resource| resource.get("name")?.as_text()));
     (subject.value("dryRun") != Some(&Value::Bool(true)))
         .then(|| Description::of_call(subject).naming(names))

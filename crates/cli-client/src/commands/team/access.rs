@@ -12,7 +12,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 
 use super::uses::{Search, seconds_ago};
-use super::{SECONDS_PER_DAY, call, duration, principals, say, texts, to_json, unused};
+use super::{SECONDS_PER_DAY, call, principals, say, texts, to_json, unused};
 use crate::commands::audit::source;
 use crate::customer::{Api, Customer, region_of};
 use crate::input::identifier;
@@ -39,9 +39,10 @@ pub struct Arguments {
     /// Show who can use this parameter or prefix
     #[arg(long, value_name = "NAME", value_parser = identifier)]
     parameter: Option<String>,
-    /// List the permissions without a use in this time, such as 90d, and how to remove them
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
-    unused: Option<u32>,
+    /// List the permissions without a use in this time, such as 90d, or since a UTC date or time,
+    /// and how to remove them
+    #[arg(long, value_name = "PERIOD", value_parser = unused::period_start)]
+    unused: Option<UnixMillis>,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -81,8 +82,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         .find_map(|(kind, name)| Some((kind, name.as_deref()?)));
     let mut customer = source::open(&arguments.api, resource.map(|(_, name)| name))?;
     let principal = arguments.name.as_deref();
-    if let Some(seconds) = arguments.unused {
-        let review = unused::review(&mut customer, principal, seconds_ago(seconds))?;
+    if let Some(start) = arguments.unused {
+        let review = unused::review(&mut customer, principal, start)?;
         return match arguments.json {
             true => review.print_json(),
             false => review.print_script(),

@@ -1,9 +1,11 @@
 //! `strongroom allow` and `strongroom revoke`.
 
+use std::mem::take;
+
 use strongroom_aws::shape::Shape;
 use strongroom_aws::strongroom::{
-    AccessSeconds, AllowAccessRequest, AssetList, AssetReference, AssetType, ChangeAccessResponse,
-    PermissionLevel, RevokeAccessRequest, Switch,
+    AccessNarrowing, AccessSeconds, AllowAccessRequest, AssetList, AssetReference, AssetType,
+    ChangeAccessResponse, PermissionLevel, RevokeAccessRequest, Switch,
 };
 
 use super::orphans::Orphans;
@@ -36,6 +38,9 @@ pub struct Revoke {
     /// Remove only what this owner shared; it may be the ID of a removed user
     #[arg(long, value_name = "NAME", value_parser = identifier, conflicts_with = "own_access_key")]
     shared_by: Option<String>,
+    /// Keep this part of the permission, such as read:shop/db, in the same change; may be repeated
+    #[arg(long, value_name = "LEVEL:NAME", value_parser = part, conflicts_with_all = ["own_access_key", "shared_by"])]
+    narrow_to: Vec<(PermissionLevel, String)>,
     #[command(flatten)]
     orphans: Orphans,
 }
@@ -128,12 +133,20 @@ pub(crate) fn revoke(
         selection,
         keep_others,
         shared_by,
+        narrow_to,
         orphans,
     }: &Revoke,
 ) -> Result<(), Failed> {
+    let mut resources = selection.resources();
+    // It replaces the resources, so a server that does not know it revokes nothing.
+    let narrowing = match narrow_to.as_slice() {
+        [] => None,
+        parts => Some(narrowing(take(&mut resources.0), parts)?),
+    };
     let input = RevokeAccessRequest {
         principal: selection.name.as_str().into(),
-        resources: selection.resources(),
+        resources,
+        narrowing,
         own_access_key: selection.own_access_key.then_some(Switch(true)),
         shared_by: shared_by.as_deref().map(Into::into),
         is_dry_run: Some(Switch(selection.dry_run)),
@@ -253,6 +266,37 @@ impl Selection {
             .for_each(note);
         Ok(response)
     }
+}
+
+/// Parses `LEVEL:NAME`.
+fn part(text: &str) -> Result<(PermissionLevel, String), &'static str> {
+    const EXPECTED: &str =
+        "expected a level and a name, such as read:shop/db or sign:alias/releases";
+    let (level, name) = text.split_once(':').ok_or(EXPECTED)?;
+    let mut levels = PermissionLevel::ALL.iter();
+    let level = levels
+        .find(|known| known.as_str() == level)
+        .ok_or(EXPECTED)?;
+    Ok((*level, identifier(name)?))
+}
+
+fn narrowing(
+    selected: Vec<AssetReference>,
+    parts: &[(PermissionLevel, String)],
+) -> Result<AccessNarrowing, Failed> {
+    let Ok([wide @ AssetReference { level: Some(_), .. }]) = <[_; 1]>::try_from(selected) else {
+        return Err(
+            "--narrow-to needs one resource and its level, such as --secret 'shop/*' --write"
+                .into(),
+        );
+    };
+    let parts = parts.iter().map(|(level, name)| AssetReference {
+        kind: wide.kind,
+        name: name.as_str().into(),
+        level: Some(*level),
+    });
+    let parts = AssetList(parts.collect());
+    Ok(AccessNarrowing { wide, parts })
 }
 
 /// Prints the removed and the added permissions, each with its verb.

@@ -76,6 +76,7 @@ fn revoke(customer: &mut Customer, orphan: &HeldPermission) -> Result<(), Failed
         }]),
         own_access_key: None,
         shared_by: Some(text(&orphan.shared_by).into()),
+        narrowing: None,
         is_dry_run: None,
     };
     let response: ChangeAccessResponse = call(customer, "RevokeAccess", &request).map_err(|error| {

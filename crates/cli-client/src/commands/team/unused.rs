@@ -4,10 +4,11 @@ use serde_json::json;
 use strongroom_aws::strongroom::{
     EventTime, ListUnusedAccessRequest, ListUnusedAccessResponse, UnusedPermission,
 };
-use strongroom_aws::time::iso8601;
+use strongroom_aws::time::{iso8601, typed};
 use strongroom_base::{Env, UnixMillis};
 
-use super::{call, say, texts, to_json};
+use super::uses::seconds_ago;
+use super::{call, duration, say, texts, to_json};
 use crate::Failed;
 use crate::customer::Customer;
 use crate::progress::Meter;
@@ -16,6 +17,15 @@ pub(super) struct Review {
     region: String,
     since: String,
     result: ListUnusedAccessResponse,
+}
+
+/// Parses a duration that ends now, or the time at which the period starts.
+pub(super) fn period_start(text: &str) -> Result<UnixMillis, &'static str> {
+    let start = duration(text).map(seconds_ago).ok();
+    start
+        .or_else(|| typed::time(text).ok())
+        .filter(|start| *start <= Env::system().clock.now())
+        .ok_or("expected a duration of up to ten years, such as 90d, or a past time, such as 2026-11-01T12:00:00Z")
 }
 
 /// Reviews the permissions of `principal` and its groups, or of everyone.
@@ -80,7 +90,7 @@ impl Review {
                 (0, 0) => "# No unused permission was found in the identity-based policies.",
                 (0, _) => "# There is no advice, but the permissions above may be unused.",
                 _ => {
-                    "# Check each line: a permission may be new, or needed only for a restart or a recovery."
+                    "# Check each line: a permission may be needed only for a restart or a recovery."
                 }
             },
         )?;

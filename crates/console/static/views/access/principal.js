@@ -29,7 +29,7 @@ import { HISTORY_DAYS } from "./uses.js";
  * @returns {import("../../ui/tabs.js").Tab | false}
  */
 export function principalAccessTab(Principal) {
-  const description = `On keys, secrets and parameters, with their use in the last ${HISTORY_DAYS} days. An unused one may be new, or needed only for a restart or a recovery.`;
+  const description = `On keys, secrets and parameters, with their use in the last ${HISTORY_DAYS} days. An unused one may be needed only for a restart or a recovery.`;
   const content = () => [
     panel(
       { title: "Permissions", description, actions: giveButton(Principal) },

@@ -56,7 +56,8 @@ export function verdict({ holder, permission, statement }, review) {
   const isMeant = ({ Principal, Permission }) => Principal === holder && Permission === name;
   const found = review.Findings.find(isMeant);
   if (found) return finding(found);
-  return muted(review.Undetermined.some(isMeant) ? "Not reviewed" : "No finding");
+  const open = review.Undetermined.find(isMeant);
+  return open ? [muted("Not reviewed"), h("small", {}, open.Finding)] : muted("No finding");
 }
 
 /** @param {Review["Findings"][number]} unused */

@@ -26,8 +26,8 @@ pub trait BodyTemplate: Send + Sync {
     /// Returns the media type of its bodies.
     fn content_type(&self) -> &'static str;
 
-    /// Returns the body of a request that is sent at `now`.
-    fn render(&self, notification: &Notification, now: UnixMillis) -> String;
+    /// Returns the body of a request that `site` sends at `now`.
+    fn render(&self, notification: &Notification, site: &str, now: UnixMillis) -> String;
 }
 
 /// The content of one request to a webhook, for every format.

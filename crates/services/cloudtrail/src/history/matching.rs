@@ -8,8 +8,8 @@ use strongroom_base::id::Region;
 use super::Query;
 
 /// A service that is in no Region, and where its events stand (CloudTrail User Guide, "Global service events").
-const GLOBAL_SOURCE: &str = "iam.amazonaws.com";
-const GLOBAL_REGION: &str = "us-east-1";
+pub(crate) const GLOBAL_SOURCE: &str = "iam.amazonaws.com";
+pub(crate) const GLOBAL_REGION: &str = "us-east-1";
 
 impl Query {
     /// Whether it asks for `event`.

@@ -1,5 +1,6 @@
 //! Decides which node reports an occurrence that several of them see: the one that has claimed it,
-//! or else the lowest. A node that reaches no other reports all that it sees.
+//! or else the lowest. A node that reaches no other reports all that it sees, and each node reports
+//! the conditions that are about itself.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,6 +11,8 @@ use strongroom_base::Instant;
 use strongroom_core::nodes::{Message, NodeId, Nodes};
 use strongroom_core::threads::sharded::locked;
 use strongroom_health::{Condition, Finding};
+
+use super::origin::is_of_site;
 
 /// An occurrence counts once it has lasted this long. That skips the moments of a normal start, and
 /// lets other nodes learn of it before this one claims it.
@@ -115,7 +118,7 @@ impl Claims {
         // For each occurrence of other nodes: their highest stage, and whether one precedes this node.
         let mut elsewhere: BTreeMap<&Occurrence, (Stage, bool)> = BTreeMap::new();
         for (id, (_, report)) in &self.replies {
-            for (occurrence, stage) in report {
+            for (occurrence, stage) in report.iter().filter(|(it, _)| is_of_site(&it.name)) {
                 let (highest, precedes) = elsewhere.entry(occurrence).or_insert((*stage, false));
                 *highest = (*stage).max(*highest);
                 *precedes |= Some(*id) < own_id;
@@ -144,7 +147,9 @@ impl Claims {
             held.is_claimed = stage > Stage::Seen;
             held.was_delivered_elsewhere |= matches!(other, Some((Stage::Delivered, _)));
             roles.push((occurrence.clone(), held.role(other.map(|(stage, _)| stage))));
-            report.push((occurrence.clone(), stage));
+            if is_of_site(&occurrence.name) {
+                report.push((occurrence.clone(), stage));
+            }
             self.held.insert(occurrence, held);
         }
         for (occurrence, (stage, _)) in elsewhere {

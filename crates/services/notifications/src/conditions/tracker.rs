@@ -12,6 +12,7 @@ use strongroom_core::kms::Notification;
 use strongroom_health::{Condition, Severity};
 
 use super::claims::Role;
+use super::origin::Origin;
 use crate::message::Message;
 
 const REMINDER: Duration = Duration::from_secs(60 * 60);
@@ -39,6 +40,8 @@ pub(super) const BLINDING: [Condition; 3] = [
 /// The occurrences that a webhook may know of.
 pub(super) struct View {
     pub(super) sightings: Vec<Sighting>,
+    /// That of the server which sees them.
+    pub(super) origin: Origin,
     /// Since when all checks have been running.
     pub(super) complete_since: Option<Instant>,
 }
@@ -65,6 +68,9 @@ pub(super) struct Tracker {
 struct Open {
     /// The causes that were queued, and still held when it was last seen.
     causes: BTreeSet<String>,
+    /// It lasts until the end, even if the node is renamed or moves to another cluster.
+    #[serde(default)]
+    origin: Origin,
     #[serde(skip)]
     beginnings: u8,
     #[serde(skip)]
@@ -79,6 +85,8 @@ pub(super) struct Change {
     id: String,
     time: i64,
     name: String,
+    #[serde(default)]
+    origin: Origin,
     state: State,
     causes: Vec<String>,
     next_step: Option<String>,
@@ -96,7 +104,7 @@ impl Tracker {
     /// The message with the ID `in_flight` stays in the queue.
     pub(super) fn update(&mut self, env: &Env, view: &View, in_flight: Option<&str>) {
         let now = env.clock.monotonic();
-        for (name, state, causes, next_step) in self.decide(now, view) {
+        for (name, state, origin, causes, next_step) in self.decide(now, view) {
             let is_displaced =
                 |change: &Change| change.name == name && Some(change.id.as_str()) != in_flight;
             if self
@@ -114,6 +122,7 @@ impl Tracker {
                 id,
                 time,
                 name,
+                origin,
                 state,
                 causes,
                 next_step,
@@ -143,20 +152,27 @@ impl Tracker {
         let mut decisions = Vec::from_iter(
             by_name
                 .iter()
-                .filter_map(|(name, sightings)| self.follow(now, name, sightings)),
+                .filter_map(|(name, sightings)| self.follow(now, &view.origin, name, sightings)),
         );
         let is_over = |name: &String, open: &mut Open| {
             !by_name.contains_key(name.as_str()) && open.has_ended(now, name, view.complete_since)
         };
         for (name, open) in self.open.extract_if(.., is_over) {
             self.ended.insert(name.clone(), (now, open.beginnings));
-            decisions.push((name, State::Ended, shown(open.causes.iter()), None));
+            let causes = shown(open.causes.iter());
+            decisions.push((name, State::Ended, open.origin, causes, None));
         }
         decisions
     }
 
     /// Handles a condition that some node sees.
-    fn follow(&mut self, now: Instant, name: &str, sightings: &[&Sighting]) -> Option<Decision> {
+    fn follow(
+        &mut self,
+        now: Instant,
+        origin: &Origin,
+        name: &str,
+        sightings: &[&Sighting],
+    ) -> Option<Decision> {
         if sightings
             .iter()
             .all(|sighting| sighting.role == Role::Foreign)
@@ -177,6 +193,7 @@ impl Tracker {
         let is_new = !self.open.contains_key(name);
         let open = self.open.entry(name.to_owned()).or_default();
         if is_new {
+            open.origin = origin.of(name);
             open.beginnings = self
                 .ended
                 .remove(name)
@@ -209,12 +226,13 @@ impl Tracker {
             }
         };
         open.told = Some(now);
-        Some((name.to_owned(), state, causes, Some(next_step.clone())))
+        let (origin, next_step) = (open.origin.clone(), Some(next_step.clone()));
+        Some((name.to_owned(), state, origin, causes, next_step))
     }
 }
 
-/// The name, state, causes and next step of a message.
-type Decision = (String, State, Vec<String>, Option<String>);
+/// The name, state, origin, causes and next step of a message.
+type Decision = (String, State, Origin, Vec<String>, Option<String>);
 
 impl Open {
     fn has_ended(&self, now: Instant, name: &str, complete_since: Option<Instant>) -> bool {
@@ -260,6 +278,8 @@ impl Change {
             .list("Causes", "Cause", &self.causes)
             .field("NextStep", "Next step", self.next_step.as_deref())
             .field("Server", "Server", server)
+            .field("Site", "Site", self.origin.site.as_deref())
+            .field("Node", "Node", self.origin.node.as_deref())
             .finish(&self.id, topic)
     }
 }

@@ -28,10 +28,12 @@ const READY: [(&str, &str); 7] = [
                 "severity": "{{severity}}", "timestamp": "{{time}}",
                 "custom_details": {"text": "{{text}}"}}}"#,
     ),
-    // The labels identify an alert. Without `endsAt`, it would end unless it is repeated.
+    // The labels identify an alert, and Alertmanager drops the empty ones. Without `endsAt`, the
+    // alert would end unless it is repeated.
     (
         "alertmanager",
-        r#"[{"labels": {"alertname": "{{name}}", "severity": "{{severity}}", "key": "{{key}}"},
+        r#"[{"labels": {"alertname": "{{name}}", "severity": "{{severity}}", "key": "{{key}}",
+                "site": "{{site}}", "node": "{{node}}"},
             "annotations": {"summary": "{{subject}}", "description": "{{text}}"},
             "startsAt": "{{time}}", "endsAt": "{{expiry}}"}]"#,
     ),

@@ -201,14 +201,18 @@ impl Scope {
         self.now.since(time).as_secs() / DAY_SECONDS
     }
 
-    /// Describes the idle time of a key or a credential, if it reaches the threshold.
+    /// Describes the idle time of a key or a credential, if it reaches the threshold and no
+    /// restore may have lost a use in that time.
     pub(super) fn idleness(
         &self,
         last_use: Option<UnixMillis>,
         created: UnixMillis,
     ) -> Option<String> {
         let days = self.days_since(last_use.unwrap_or(created));
-        (days >= self.unused_days).then(|| match last_use {
+        let is_known = self
+            .restored
+            .is_none_or(|time| self.days_since(time) >= self.unused_days);
+        (is_known && days >= self.unused_days).then(|| match last_use {
             Some(_) => format!("Last used {} ago.", counted(days, "day")),
             None => format!(
                 "No use is recorded since its creation {} ago.",

@@ -1,5 +1,7 @@
 //! AllowAccess and RevokeAccess: rewrite the generated policy of one holder, and check the result.
 
+mod narrowing;
+
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
     AllowAccessRequest, AssetList, AssetType, ChangeAccessResponse, HeldPermissionList, HolderType,
@@ -98,6 +100,9 @@ impl Operation for RevokeAccess {
     async fn run(request: Authorized<'_, Self>) -> Result<ChangeAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let (iam, is_dry_run) = (Iam::new(call)?, is_on(input.is_dry_run));
+        if let Some(narrowing) = &input.narrowing {
+            return narrowing::run(iam, input, narrowing).await;
+        }
         let has_options = input.shared_by.is_some();
         if is_own_access_key(&input.resources, input.own_access_key, has_options)? {
             return own_access_key::change(&iam, &input.principal, Goal::NoAccess, is_dry_run)

@@ -1,3 +1,4 @@
+mod narrowing;
 mod own;
 mod sessions;
 mod sharing;

@@ -4,6 +4,7 @@
 //! permissions, not on the length of the log. A node that lacks the review of a marker begins it again.
 
 mod advice;
+mod age;
 mod review;
 
 use std::sync::Mutex;
@@ -70,7 +71,7 @@ impl Operation for ListUnusedAccess {
         };
         let has_more = review.read_page(call).await;
         if let Ok(false) = has_more {
-            return review.finish(call).await;
+            return Ok(review.finish());
         }
         let response = review.progress(Some(marker));
         let since = clock.monotonic();

@@ -55,6 +55,28 @@ fn one_node_reports_a_shared_occurrence_and_its_successor_repeats_only_what_was_
 }
 
 #[test]
+fn each_node_reports_a_condition_that_is_about_itself() {
+    let findings = [Condition::DiskFull.found("c", "n")];
+    let elsewhere = Vec::from_iter(
+        occurrences(&findings)
+            .into_iter()
+            .map(|it| (it, Stage::Delivered)),
+    );
+    let (mut claims, at) = (Claims::default(), |second| {
+        Instant(Duration::from_secs(second))
+    });
+    claims.replies.insert(1, (at(0), elsewhere));
+    claims.decide(at(0), &findings, &[], Some(2));
+    assert_eq!(
+        claims.decide(at(3), &findings, &[], Some(2))[0].1,
+        Role::Own
+    );
+    assert_eq!(*locked(&claims.report), []);
+    // Another node's full disk does not keep this one's alert open.
+    assert_eq!(claims.decide(at(4), &[], &[], Some(2)), []);
+}
+
+#[test]
 fn a_node_keeps_its_condition_until_another_has_claimed_it() {
     let mut cluster = Cluster {
         nodes: Default::default(),

@@ -1,7 +1,11 @@
+use serde_json::Value;
+use strongroom_core::kms::BodyTemplate;
+
 use Role::{Foreign, Inherited, Own};
 use State::{Began, Continues, Ended};
 
 use super::*;
+use crate::template::Template;
 
 /// The second of an observation, since when it is complete, its causes, and the expected message.
 type Step = (
@@ -22,8 +26,35 @@ fn view(name: &str, complete_since: Option<u64>, causes: &[(&str, Role)]) -> Vie
     };
     View {
         sightings: causes.iter().map(sighting).collect(),
+        origin: origin("main", "a"),
         complete_since: complete_since.map(at),
     }
+}
+
+fn origin(site: &str, node: &str) -> Origin {
+    Origin {
+        site: Some(site.into()),
+        node: Some(node.into()),
+    }
+}
+
+/// Returns the identity of the last queued message in PagerDuty and in Alertmanager.
+fn identities(tracker: &Tracker) -> [Value; 2] {
+    let topic = format!("arn:aws:sns:us-east-1:111122223333:{}", "t".repeat(256));
+    let notification = tracker.queue.last().unwrap().notification(&topic, None);
+    [("pagerduty", "/dedup_key"), ("alertmanager", "/0/labels")].map(|(name, identity)| {
+        let mut token = Some(strongroom_base::Secret::new("t".to_owned()));
+        let template = Template::parse(name, &mut token).unwrap();
+        let body = template.render(&notification, "today's site", UnixMillis(0));
+        let body: Value = serde_json::from_str(&body).unwrap();
+        body.pointer(identity).unwrap().clone()
+    })
+}
+
+fn begun(name: &str, origin: Origin) -> Tracker {
+    let (mut tracker, view) = (Tracker::default(), view(name, None, A));
+    tracker.update(&Env::system(), &View { origin, ..view }, None);
+    tracker
 }
 
 fn at(second: u64) -> Instant {
@@ -76,7 +107,7 @@ fn neither_a_restart_nor_a_sealed_server_ends_or_repeats_a_condition() {
     let saved = serde_json::to_string(&tracker).unwrap();
     assert_eq!(
         saved,
-        r#"{"open":{"backup_failed":{"causes":["a"]}},"queue":[]}"#
+        r#"{"open":{"backup_failed":{"causes":["a"],"origin":{"site":"main","node":null}}},"queue":[]}"#
     );
     for (causes, expected) in [(A, None), (&[], Some(Ended))] {
         let steps: [Step; 3] = [
@@ -110,6 +141,39 @@ fn the_last_node_that_sees_a_condition_reports_its_end() {
         (99, Some(0), &[], Some(Ended)),
     ];
     check(&mut Tracker::default(), "disk_full", &last);
+}
+
+#[test]
+fn an_alert_belongs_to_its_site_and_to_its_node_if_it_is_about_one() {
+    for (name, other, is_same) in [
+        ("sealed", origin("main", "a"), true),
+        ("sealed", origin("main", "b"), false),
+        ("sealed", origin("second", "a"), false),
+        ("etcd_unavailable", origin("main", "b"), false),
+        ("backup_failed", origin("main", "b"), true),
+        ("backup_failed", origin("second", "a"), false),
+    ] {
+        let own = identities(&begun(name, origin("main", "a")));
+        for (own, other) in own.iter().zip(&identities(&begun(name, other))) {
+            assert_eq!(own == other, is_same, "{own} and {other}");
+        }
+    }
+}
+
+#[test]
+fn an_alert_ends_under_the_identity_of_its_beginning() {
+    let former = begun("sealed", origin("former", "z"));
+    // Version 0.7.0 saved and sent no origin.
+    let released = r#"{"open":{"sealed":{"causes":["a"]}},"queue":[]}"#.to_owned();
+    for (saved, began) in [
+        (serde_json::to_string(&former).unwrap(), former),
+        (released, begun("sealed", Origin::default())),
+    ] {
+        let mut tracker: Tracker = serde_json::from_str(&saved).unwrap();
+        tracker.update(&Env::system(), &view("sealed", None, &[]), None);
+        assert_eq!(tracker.queue.last().unwrap().state, Ended);
+        assert_eq!(identities(&tracker), identities(&began));
+    }
 }
 
 #[test]

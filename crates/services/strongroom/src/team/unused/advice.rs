@@ -8,20 +8,23 @@
 //! permission, and replays it against the replacement. No command is printed without that replay,
 //! so there is none for a handwritten statement, whose other calls the summary of the log lacks.
 //!
+//! INVARIANT: each piece of advice is one command, which writes one policy once.
+//!
 //! INVARIANT: a change can check more permissions than its record names, so no advice removes
 //! another of the caller's permissions on a resource that it changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_aws::strongroom::{
-    AssetType, HeldPermission, PermissionLevel, TextList, UnusedPermission, WrittenStatement,
-    is_use, kind_and_name,
+    HeldPermission, PermissionLevel, TextList, UnusedPermission, WrittenStatement, is_use,
+    kind_and_name,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_policy::{Case, ResourcePolicy, matches_pattern};
 use strongroom_service_ssm::hiding::BY_PATH;
 
+use super::age::Age;
 use crate::access::level::{Level, from_now, one};
 use crate::access::subject::{Kind, Subject};
 use crate::question::text_list;
@@ -49,6 +52,7 @@ pub(super) struct Entry {
     holder: String,
     name: String,
     source: Source,
+    pub age: Age,
     /// Why the log cannot tell whether it is needed.
     exemption: Option<String>,
     /// A change of one of its resources, which may have needed it without a record.
@@ -88,20 +92,21 @@ impl Entry {
             sources.push((
                 held.to_string(),
                 Source::Generated(given.permission.right, held),
+                Age::of_permission(holder, given.permission),
             ));
         }
         let (policies, statements) = written_policies(iam, holder)?;
-        sources.extend(
-            statements
-                .into_iter()
-                .map(|it| (it.name.as_str().to_owned(), Source::Written(it))),
-        );
-        sources.extend(
-            policies
-                .iter()
-                .map(|name| (format!("policy {name}"), Source::Policy)),
-        );
-        let entries = sources.into_iter().map(|(name, source)| {
+        for statement in statements {
+            // It ends with the name of its policy, which has no spaces.
+            let name = statement.name.as_str().to_owned();
+            let age = Age::of_policy(holder, name.rsplit(' ').next().unwrap_or_default());
+            sources.push((name, Source::Written(statement), age));
+        }
+        for name in &policies {
+            let age = Age::of_policy(holder, name);
+            sources.push((format!("policy {name}"), Source::Policy, age));
+        }
+        let entries = sources.into_iter().map(|(name, source, age)| {
             let elsewhere = source.other_region(call);
             Self {
                 holder: holder.label(),
@@ -112,6 +117,7 @@ impl Entry {
                     .or(source.exemption())
                     .map(str::to_owned),
                 source,
+                age,
                 change: None,
                 actions: BTreeSet::new(),
                 used: BTreeMap::new(),
@@ -228,11 +234,9 @@ impl Entry {
         member: Option<&str>,
     ) -> Result<Verdict, Failure> {
         Ok(match (self.by_uses(call, member)?, &self.change) {
-            (Verdict::Unused(row), Some(change)) => Verdict::Undetermined(UnusedPermission {
-                finding: unrecorded(change).as_str().into(),
-                commands: TextList::default(),
-                ..row
-            }),
+            (Verdict::Unused(row), Some(change)) => {
+                Verdict::Undetermined(withheld(row, &unrecorded(change)))
+            }
             (verdict, _) => verdict,
         })
     }
@@ -261,7 +265,7 @@ impl Entry {
             && let Some(needed) = self.replacement(call, right, held)?
         {
             is_narrowest = needed == [(*right, held.name.as_str())];
-            match self.commands(call, (right, held), &needed) {
+            match self.command(call, (right, held), &needed) {
                 Some(line) if needed.is_empty() => {
                     return Ok(Verdict::Unused(row("not used", vec![line])));
                 }
@@ -305,46 +309,32 @@ impl Entry {
             && SECRET_TOOLS.contains(&action)
     }
 
-    /// Returns the line that replaces it with the `narrower` permissions.
-    fn commands(
+    /// Returns the command that replaces it with the `narrower` permissions.
+    fn command(
         &self,
         call: &Call<'_>,
         (right, held): (&Right, &HeldPermission),
         narrower: &[Replacement<'_>],
     ) -> Option<String> {
-        let command = |verb: &str, right: &Right, name: &str| {
-            let (holder, name) = (
-                shlex::try_quote(&self.holder).ok()?,
-                shlex::try_quote(name).ok()?,
-            );
-            let (kind, level) = (right.kind.as_str(), right.level.as_str());
-            let separator = if name.starts_with('-') { '=' } else { ' ' };
-            Some(format!(
-                "strongroom {verb} {holder} --{kind}{separator}{name} --{level} --region {}",
-                call.region
-            ))
-        };
-        let mut commands = Vec::new();
-        for (right, name) in narrower {
-            // It may have been looked up in vain, or deleted since.
-            let future = if right.kind == AssetType::Key {
-                ""
-            } else {
-                " --future"
-            };
-            commands.push(command("allow", right, name)? + future);
-        }
-        // An administrator's permission of the same name may have to stay.
-        let owner = held
-            .shared_by
-            .iter()
-            .map(|id| format!(" --shared-by {}", id.as_str()));
-        commands.push(
-            command("revoke", right, held.name.as_str())?
-                + &String::from_iter(owner)
-                + " --keep-others",
+        let (holder, name) = (
+            shlex::try_quote(&self.holder).ok()?,
+            shlex::try_quote(held.name.as_str()).ok()?,
         );
-        Some(commands.join(" && "))
+        let (kind, level) = (right.kind.as_str(), right.level.as_str());
+        let separator = if name.starts_with('-') { '=' } else { ' ' };
+        let mut words = vec![format!(
+            "strongroom revoke {holder} --{kind}{separator}{name} --{level}"
+        )];
+        for (right, name) in narrower {
+            let part = format!("{}:{name}", right.level.as_str());
+            words.push(format!("--narrow-to {}", shlex::try_quote(&part).ok()?));
+        }
+        words.push(format!("--region {}", call.region));
+        // An administrator's permission of the same name may have to stay.
+        let owner = held.shared_by.as_ref();
+        words.extend(owner.map(|id| format!("--shared-by {}", id.as_str())));
+        words.extend(narrower.is_empty().then(|| "--keep-others".to_owned()));
+        Some(words.join(" "))
     }
 
     /// Returns the narrowest permissions that allow all its uses, if there are such.
@@ -434,6 +424,15 @@ impl Source {
 
     fn is_wide(&self) -> bool {
         self.patterns().any(|pattern| pattern.ends_with('*'))
+    }
+}
+
+/// Replaces the finding and the commands of `row` with the `reason` why there is no advice.
+pub(super) fn withheld(row: UnusedPermission, reason: &str) -> UnusedPermission {
+    UnusedPermission {
+        finding: reason.into(),
+        commands: TextList::default(),
+        ..row
     }
 }
 

@@ -1,12 +1,16 @@
 //! Attributes each use in the audit log, and each permission that its service declares it to have
 //! checked, to the permissions of its caller.
+//!
+//! INVARIANT: a permission is called unused only if the log has every call of the period, and the
+//! permission was in force for all of it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
 
 use strongroom_aws::strongroom::{
     EventTime, HolderType, ListUnusedAccessRequest, ListUnusedAccessResponse, Marker, RecordCount,
-    ResourceUse, SearchEventsRequest, Switch, TextList, UnusedPermissionList, is_use,
+    ResourceUse, SearchEventsRequest, Switch, TextList, UnusedPermission, UnusedPermissionList,
+    is_use,
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
@@ -15,7 +19,8 @@ use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_cloudtrail::search;
 
-use super::advice::{Entry, Verdict};
+use super::advice::{Entry, Verdict, withheld};
+use super::age::Ages;
 use crate::question::text_list;
 use crate::team::given::Given;
 use crate::team::holder::Holder;
@@ -30,9 +35,11 @@ const NOT_REVIEWED: [&str; 4] = [
     "calls of other services, and calls in other Regions",
 ];
 const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
+const INCOMPLETE: &str = "the audit log may lack its uses in this period";
 
 #[derive(Default)]
 pub(super) struct Review {
+    /// In milliseconds since the epoch.
     start: i64,
     search: SearchEventsRequest,
     /// The ID and label of the user that the review is about.
@@ -44,6 +51,18 @@ pub(super) struct Review {
     unnamed: BTreeSet<(String, String, String)>,
     warnings: BTreeSet<String>,
     record_count: i32,
+    /// Whether the log may lack a call of the period.
+    is_incomplete: bool,
+    /// Present once all uses are counted.
+    verdicts: Option<Verdicts>,
+}
+
+#[derive(Default)]
+struct Verdicts {
+    undetermined: Vec<UnusedPermission>,
+    unused: Vec<UnusedPermission>,
+    /// The age of each of `unused`.
+    ages: Ages,
 }
 
 impl Review {
@@ -54,7 +73,7 @@ impl Review {
     ) -> Result<Self, Failure> {
         let (call, EventTime(start)) = (iam.call, input.start_time);
         let mut review = Self {
-            start: start.seconds(),
+            start: start.0,
             ..Self::default()
         };
         let caches = call
@@ -111,8 +130,24 @@ impl Review {
         Ok(review)
     }
 
-    /// Counts the uses of one page of the log, and returns whether there are more.
+    /// Reads a part of the log, first for uses and then for ages. Returns whether there is more.
     pub(super) async fn read_page(&mut self, call: &Call<'_>) -> Result<bool, Failure> {
+        if self.verdicts.is_none() {
+            if self.read_uses(call).await? {
+                return Ok(true);
+            }
+            self.verdicts = Some(self.judge(call).await?);
+        }
+        match &mut self.verdicts {
+            Some(verdicts) if !self.is_incomplete => {
+                verdicts.ages.read(call, UnixMillis(self.start)).await
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// Counts the uses of one page of the log, and returns whether there are more.
+    async fn read_uses(&mut self, call: &Call<'_>) -> Result<bool, Failure> {
         let page = search::page(call, &self.search, |_, _| {
             Box::pin(async { Ok(Vec::new()) })
         })
@@ -121,13 +156,15 @@ impl Review {
             aside().await;
             self.add_use(call, used)?;
         }
+        self.is_incomplete |= page.incomplete_reasons.is_some();
         let reasons = page.incomplete_reasons.iter().flat_map(|list| &list.0);
         self.warnings
             .extend(reasons.map(|reason| reason.as_str().to_owned()));
         // Only the first page covers the logs of all nodes.
         if let (None, Some(EventTime(reach))) = (&self.search.marker, page.history_start)
-            && Some(reach) > self.search.start_time.map(|EventTime(start)| start)
+            && reach.0 > self.start
         {
+            self.is_incomplete = true;
             self.warnings.insert(format!(
                 "The audit log reaches back only to {}.",
                 iso8601(reach)
@@ -152,10 +189,29 @@ impl Review {
         }
     }
 
-    pub(super) async fn finish(
-        mut self,
-        call: &Call<'_>,
-    ) -> Result<ListUnusedAccessResponse, Failure> {
+    pub(super) fn finish(self) -> ListUnusedAccessResponse {
+        let mut response = self.progress(None);
+        let verdicts = self.verdicts.unwrap_or_default();
+        response.undetermined.0 = verdicts.undetermined;
+        for (row, doubt) in verdicts.unused.into_iter().zip(verdicts.ages.doubts()) {
+            match self
+                .is_incomplete
+                .then_some(INCOMPLETE)
+                .or(doubt.as_deref())
+            {
+                Some(reason) => response.undetermined.0.push(withheld(row, reason)),
+                None => response.findings.0.push(row),
+            }
+        }
+        let omitted = NOT_REVIEWED
+            .into_iter()
+            .chain(self.member.is_none().then_some(MEMBERS));
+        response.not_reviewed = text_list(omitted);
+        response.warnings = text_list(self.warnings);
+        response
+    }
+
+    async fn judge(&mut self, call: &Call<'_>) -> Result<Verdicts, Failure> {
         for (id, action, cause) in take(&mut self.unnamed) {
             if !self
                 .of_caller(&id)
@@ -165,22 +221,22 @@ impl Review {
                     .for_each(|entry| entry.spare(&action, &cause));
             }
         }
-        let mut response = self.progress(None);
-        let member = self.member.map(|(_, label)| label);
+        let mut verdicts = Verdicts::default();
+        let member = self.member.as_ref().map(|(_, label)| label.as_str());
         for entry in &self.entries {
             aside().await;
-            match entry.verdict(call, member.as_deref())? {
+            match entry.verdict(call, member)? {
                 Verdict::Needed => {}
-                Verdict::Unused(row) => response.findings.0.push(row),
-                Verdict::Undetermined(row) => response.undetermined.0.push(row),
+                Verdict::Unused(row) => {
+                    let mut age = entry.age.clone();
+                    age.check_store(call, UnixMillis(self.start))?;
+                    verdicts.ages.push(age);
+                    verdicts.unused.push(row);
+                }
+                Verdict::Undetermined(row) => verdicts.undetermined.push(row),
             }
         }
-        let omitted = NOT_REVIEWED
-            .into_iter()
-            .chain(member.is_none().then_some(MEMBERS));
-        response.not_reviewed = text_list(omitted);
-        response.warnings = text_list(self.warnings);
-        Ok(response)
+        Ok(verdicts)
     }
 
     fn add_use(&mut self, call: &Call<'_>, used: &ResourceUse) -> Result<(), Failure> {
@@ -188,7 +244,7 @@ impl Review {
         let caller = used.service.as_ref().map_or(action, |name| name.as_str());
         let service = caller.split(['.', ':']).next().unwrap_or_default();
         let needs = call.kms.catalog.needs(service);
-        if used.time.0.plus(needs.cache_time).seconds() < self.start {
+        if used.time.0.plus(needs.cache_time).seconds() < UnixMillis(self.start).seconds() {
             return Ok(());
         }
         let through = used.through.as_ref().map(|arn| arn.as_str());

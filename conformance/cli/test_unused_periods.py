@@ -1,0 +1,143 @@
+"""`access --unused` advises only on what its period can show, and each piece of advice is one change."""
+
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from access_api import AccessApi
+from audited_server import ACCOUNT, AuditedServer, now
+from console_server import allow, policy
+from periods import start_period
+from workstation import Workstation
+
+INCOMPLETE = "the audit log may lack its uses in this period"
+
+
+@pytest.fixture
+def me(tmp_path: Path) -> Workstation:
+    return Workstation(tmp_path)
+
+
+def run(me: Workstation, *commands: str) -> None:
+    for command in commands:
+        me.run(command, b"a")
+
+
+def review(me: Workstation, since: str) -> tuple[set[str], dict[str, str]]:
+    """Returns the permissions that have advice, and why each other one has none."""
+    answer = me.json(f"access --unused {since}")
+    assert not any(row["Commands"] for row in answer["Undetermined"])
+    withheld = {row["Permission"]: row["Finding"] for row in answer["Undetermined"]}
+    return {row["Permission"] for row in answer["Findings"]}, withheld
+
+
+def test_a_new_permission_gets_no_advice_and_an_old_one_beside_it_does(me: Workstation) -> None:
+    run(me, "user add app", *(f"key create --alias {name}" for name in ("idle", "again", "new", "gone")))
+    run(me, "allow app --key idle --key again --key gone", "allow app --key new --dry-run")
+    since = start_period()
+    run(me, "allow app --key new", "revoke app --key again --key gone")
+    me.client("iam").update_user(UserName="app", NewUserName="shop")
+    run(me, "allow shop --key again")
+    advised, withheld = review(me, since)
+    assert (advised, withheld.keys()) == ({"key alias/idle (use)"}, {"key alias/new (use)", "key alias/again (use)"})
+    assert all("the audit log first shows it at" in reason for reason in withheld.values())
+    assert len(review(me, start_period())[0]) == 3
+    script = me.run("access --unused 90d").decode()
+    assert "The audit log reaches back only to" in script and not re.search("^strongroom", script, re.MULTILINE)
+
+
+def test_a_permission_in_another_region_is_dated_too(me: Workstation) -> None:
+    me.environment["AWS_REGION"] = "eu-west-1"
+    run(me, "user add app", "allow app --secret old --future")
+    since = start_period()
+    run(me, "allow app --secret new --future")
+    assert review(me, since)[0] == {"secret old (read)"}
+
+
+def test_a_permission_that_only_became_usable_in_the_period_gets_no_advice(me: Workstation) -> None:
+    iam, kms = me.client("iam"), me.client("kms")
+    trust = policy({"Effect": "Allow", "Principal": {"AWS": me.account}, "Action": "sts:AssumeRole"})
+    key = kms.create_key()["KeyMetadata"]["KeyId"]
+    iam.create_role(RoleName="batch", AssumeRolePolicyDocument=trust)
+    managed = iam.create_policy(PolicyName="managed", PolicyDocument=policy(allow("kms:Sign")))["Policy"]["Arn"]
+    run(me, "user add app", "group add team", "key create --alias orders")
+    run(me, f"allow app --key {key} --secret later --parameter /later --future")
+    run(me, "allow team --secret team --future", "allow batch --secret batch --future")
+    since = start_period()
+    assert len(review(me, since)[0]) == 5
+
+    kms.update_alias(AliasName="alias/orders", TargetKeyId=key)
+    run(me, "secret put later", "parameter put /later", "group join team app")
+    iam.update_assume_role_policy(RoleName="batch", PolicyDocument=trust)
+    iam.attach_user_policy(UserName="app", PolicyArn=managed)
+    iam.put_user_policy(UserName="app", PolicyName="inline", PolicyDocument=policy(allow("kms:Verify")))
+    advised, withheld = review(me, since)
+    assert advised == set()
+    for permission, reason in {
+        "key alias/orders (use)": "alias/orders began to name this key",
+        "secret later (read)": "the secret was created",
+        "parameter /later (read)": "the parameter was created",
+        "secret team (read)": "a user joined the group",
+        "secret batch (read)": "the role's trust policy was changed",
+        "statement 1 of managed": "its policy was changed or attached",
+        "statement 1 of inline": "its policy was changed or attached",
+    }.items():
+        assert withheld[permission].startswith(reason)
+
+
+def prune(server: AuditedServer, before: str) -> None:
+    server.prune(before)
+
+
+def damage(server: AuditedServer, _: str) -> None:
+    segment = server.segments()[1]
+    content = bytearray(segment.read_bytes())
+    content[len(content) // 2] ^= 1
+    segment.write_bytes(content)
+
+
+@pytest.mark.parametrize("lose", [prune, damage])
+def test_a_log_that_lacks_a_part_of_the_period_gives_no_advice(
+    tmp_path_factory: pytest.TempPathFactory, lose: Callable[[AuditedServer, str], None]
+) -> None:
+    with AuditedServer(tmp_path_factory.mktemp("u")) as server:
+
+        def restart() -> Workstation:
+            server.stop()
+            server.start()
+            return connect(server)
+
+        server.start()
+        run(connect(server), "user add app", "allow app --secret idle --future")
+        since = start_period()
+        assert review(restart(), since) == ({"secret idle (read)"}, {})
+        server.stop()
+        before = now()
+        server.start()
+        lose(server, before)
+        me = restart()
+        assert review(me, since) == (set(), {"secret idle (read)": INCOMPLETE})
+        assert me.json(f"access --unused {since}")["Warnings"]
+
+
+def connect(server: AuditedServer) -> Workstation:
+    me = Workstation(server.folder, server.endpoint)
+    me.environment["AWS_ACCESS_KEY_ID"] = ACCOUNT
+    return me
+
+
+def test_a_piece_of_advice_writes_one_policy_once(me: Workstation) -> None:
+    run(me, "user add app", "secret put shop/db", "secret put shop/token", "allow app --secret shop/* --write")
+    since = start_period()
+    app = dict(re.findall(r"^export (\w+)=(.*)$", (me.folder / "app.env").read_text(), re.MULTILINE))
+    me.run("secret get shop/db", **app)
+    me.run("secret get shop/token", **app)
+    [command] = re.findall("^strongroom (.*)$", me.run(f"access --unused {since}").decode(), re.MULTILINE)
+    assert "is not a part of" in me.refused(f"{command} --narrow-to read:other/db")
+    assert "needs one resource and its level" in me.refused("revoke app --secret shop/* --narrow-to read:shop/db")
+    me.run(command)
+    left = {(held["Name"], held["Level"]) for held in me.json("user list")[0]["Permissions"]}
+    assert left == {("shop/db", "read"), ("shop/token", "read")}
+    writes = AccessApi(me.endpoint, me.account).search_events(Operations=["PutUserPolicy", "DeleteUserPolicy"])
+    assert len(writes["Events"]) == 2, "one for `allow`, and one for the advice"
