@@ -8,6 +8,7 @@ mod bucket;
 mod fault;
 pub(super) mod folder;
 pub(super) mod name;
+pub mod objects;
 pub(crate) mod series;
 mod source;
 pub(crate) mod status;
@@ -38,7 +39,7 @@ pub use folder::FolderTarget;
 pub use name::{Name, Series};
 pub use source::Source;
 pub use status::{ALL as RECORDS, BackupStatus, LastBackup};
-pub use target::{Journals, Target};
+pub use target::{Files, Journals, Target};
 
 use super::detached::detach;
 use super::journal::archive::Archive;

@@ -3,6 +3,11 @@
 //! - `server`: the server's backup file;
 //! - `objects/`: a consistent copy of the gateway's folder;
 //! - `SHA256SUMS`: the digests of all files, and in its last line that of the list itself.
+//!
+//! Scheduled backups keep the same folder in their target, in pieces that successive copies share.
+
+pub(crate) mod copies;
+pub(crate) mod scheduled;
 
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Read, Write};
@@ -162,16 +167,19 @@ fn check_each(backup: &Path, mut read: impl FnMut(&Path) -> io::Result<String>) 
         listed.update(line.as_bytes());
         let (digest, name) = text.split_once("  ").ok_or_else(|| damaged(&path))?;
         let name = Path::new(name);
-        if !name
-            .components()
-            .all(|it| matches!(it, Component::Normal(_)))
-        {
+        if !is_relative(name) {
             return Err(damaged(&path));
         }
         if read(name)? != digest {
             return Err(damaged(&backup.join(name)));
         }
     }
+}
+
+/// Returns whether `name` stays within the folder that it is joined to.
+fn is_relative(name: &Path) -> bool {
+    name.components()
+        .all(|it| matches!(it, Component::Normal(_)))
 }
 
 fn copy(source: &Path, target: &Path) -> io::Result<(String, u64)> {
@@ -200,9 +208,12 @@ fn digest(source: &Path, output: &mut impl Write) -> io::Result<(String, u64)> {
     }
 }
 
-/// Leaves space for a server or gateway that shares the disk.
 fn require_space(source: &Path, directory: &Path) -> io::Result<()> {
-    let needed = source.metadata().map_err(at(source))?.len();
+    require_room(source.metadata().map_err(at(source))?.len(), directory)
+}
+
+/// Leaves space for a server or gateway that shares the disk.
+fn require_room(needed: u64, directory: &Path) -> io::Result<()> {
     let disk = rustix::fs::statvfs(directory)?;
     match disk.f_bavail.saturating_mul(disk.f_frsize) >= needed.saturating_add(FREE_BYTES_RESERVE) {
         true => Ok(()),

@@ -46,6 +46,7 @@ use strongroom_core::threads::queue::{Throttled, body};
 use strongroom_service_s3::messages;
 
 use crate::server::Server;
+use crate::server::gateway_health::StoreLocation;
 use crate::server::notices::LoadedFiles;
 use crate::services;
 
@@ -266,6 +267,9 @@ async fn answer_gateway(
         _ if request.uri.path() == LoadedFiles::PATH => {
             record_report(&request.body, |it| server.gateway_health.record_files(it))
         }
+        _ if request.uri.path() == StoreLocation::PATH => record_report(&request.body, |it| {
+            server.gateway_health.record_location(it)
+        }),
         _ if request.uri.path() == StoreFault::PATH => record_report(&request.body, |it| {
             server.gateway_health.record_store_fault(it)
         }),

@@ -5,6 +5,7 @@ mod diagnosis;
 mod document;
 mod download;
 mod exchange;
+mod files;
 mod journals;
 mod read_ahead;
 mod retry;
@@ -22,7 +23,7 @@ use strongroom_client::S3Client;
 
 use super::name::{Name, Series};
 use super::source::Source;
-use super::target::{Journals, LISTED_MAX, Target, check_listed};
+use super::target::{Files, Journals, LISTED_MAX, Target, check_listed};
 use super::unreadable::Unreadable;
 use crate::making::NotMade;
 use document::{Refused, texts};
@@ -223,6 +224,10 @@ impl Target for BucketTarget {
 
     fn journals(&self) -> &dyn Journals {
         self
+    }
+
+    fn files(&self) -> Option<&dyn Files> {
+        Some(self)
     }
 
     fn remedy(&self, error: &io::Error) -> &'static str {

@@ -1,5 +1,6 @@
 //! A folder as the target of backups. Other files, other domains and other nodes may share it.
 
+mod files;
 mod journals;
 mod stored_file;
 
@@ -16,13 +17,13 @@ use strongroom_store::make_folder;
 
 use super::name::{Name, Series};
 use super::source::Source;
-use super::target::{Journals, Target, check_listed};
+use super::target::{Files, Journals, Target, check_listed};
 use super::unreadable::Unreadable;
 use crate::making::NotMade;
 use stored_file::StoredFile;
 
 /// Ends the name of a backup while it is written. Its writer holds a lock on the file.
-const PARTIAL: &str = ".partial";
+pub(super) const PARTIAL: &str = ".partial";
 
 /// A folder that stores backups.
 pub struct FolderTarget {
@@ -131,6 +132,10 @@ impl Target for FolderTarget {
 
     fn journals(&self) -> &dyn Journals {
         self
+    }
+
+    fn files(&self) -> Option<&dyn Files> {
+        Some(self)
     }
 
     fn remedy(&self, error: &io::Error) -> &'static str {

@@ -61,6 +61,11 @@ pub trait Target: Display + Send + Sync {
     /// Returns the journals beside the backups.
     fn journals(&self) -> &dyn Journals;
 
+    /// Returns the files that hold copies of S3 objects, if it can have any.
+    fn files(&self) -> Option<&dyn Files> {
+        None
+    }
+
     /// Returns what an operator can do about an error of the other methods.
     fn remedy(&self, error: &io::Error) -> &'static str;
 }
@@ -94,6 +99,25 @@ pub trait Journals {
 
     /// Removes a file, unless it is already gone.
     fn delete(&self, journal: &str, number: u64) -> io::Result<()>;
+}
+
+/// The files of a target, by their paths within it. Every method may block.
+pub trait Files {
+    /// Calls `take` with the path of each file below `folder`, relative to that folder.
+    fn for_each_file(
+        &self,
+        folder: &str,
+        take: &mut dyn FnMut(&str) -> io::Result<()>,
+    ) -> io::Result<()>;
+
+    /// Creates or replaces a file durably, with all of `content` or not at all.
+    fn put_file(&self, path: &str, content: Vec<u8>) -> io::Result<()>;
+
+    /// Reads a file as the target has stored it.
+    fn open_file(&self, path: &str) -> io::Result<Box<dyn Read>>;
+
+    /// Removes a file, unless it is already gone.
+    fn remove_file(&self, path: &str) -> io::Result<()>;
 }
 
 /// Returns the name of a journal's file.

@@ -25,7 +25,7 @@ use strongroom_s3::{Claim, Gateway, Options, Service};
 use strongroom_server::http::places;
 use strongroom_server::http::service_sockets::{self, Reach};
 use strongroom_server::http::tls::Certificate;
-use strongroom_server::server::gateway_health::HEARTBEAT_INTERVAL;
+use strongroom_server::server::gateway_health::{HEARTBEAT_INTERVAL, StoreLocation};
 use strongroom_server::server::notices::Notices;
 use strongroom_server::server::renewal::{self, Renewal};
 use strongroom_store::folder_of;
@@ -149,7 +149,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     // it handles.
     let mut stop = pin!(server::told_to_end()?);
     let (hangup, mut renewals) = (supervision::reload_requests()?, Vec::new());
-    let (store, name) = store(&arguments.location, &env, &mut renewals)?;
+    let (store, name, location) = store(&arguments.location, &env, &mut renewals)?;
     let (listener, endpoint) = listener(arguments, &mut renewals).await?;
     let notices = Arc::<Notices>::default();
     strongroom_workers::spawn(renewal::keep_up(
@@ -202,7 +202,12 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     // A server that has started this gateway monitors the process directly.
     if !arguments.until_input_ends {
         strongroom_workers::spawn(watch_store(store, service.to_owned(), Arc::clone(&clock)));
-        strongroom_workers::spawn(send_heartbeats(service.to_owned(), notices, clock));
+        strongroom_workers::spawn(send_heartbeats(
+            service.to_owned(),
+            location,
+            notices,
+            clock,
+        ));
     }
     let threads = Threads::start(processors(), || {})?;
     supervision::notify_ready();
@@ -258,9 +263,14 @@ async fn report(client: &Service, service: &Path, fault: Option<StoreFault>) {
     tokio::time::sleep(HEARTBEAT_INTERVAL).await;
 }
 
-/// Connects to the server periodically, so that `strongroom status` can report an idle gateway,
-/// and sends the state of the gateway's files while they need an operator.
-async fn send_heartbeats(service: PathBuf, notices: Arc<Notices>, clock: Arc<dyn Clock>) {
+/// Connects to the server periodically, so that `strongroom status` can report an idle gateway. It
+/// sends the store's location, and the state of the gateway's files while they need an operator.
+async fn send_heartbeats(
+    service: PathBuf,
+    location: StoreLocation,
+    notices: Arc<Notices>,
+    clock: Arc<dyn Clock>,
+) {
     let client = Service::new(service.clone(), Arc::clone(&clock));
     let mut was_reachable = true;
     loop {
@@ -270,6 +280,10 @@ async fn send_heartbeats(service: PathBuf, notices: Arc<Notices>, clock: Arc<dyn
             tracing::warn!(%socket, %error, "cannot reach the server; start it, or check --service");
         }
         was_reachable = connected.is_ok();
+        if was_reachable {
+            // A server of an earlier release refuses the message.
+            let _ = client.call(&location).await;
+        }
         let files = notices.noted().files;
         if was_reachable && !files.findings(clock.now()).is_empty() {
             // The client logs a failure, and the next heartbeat repeats the report.
@@ -280,17 +294,22 @@ async fn send_heartbeats(service: PathBuf, notices: Arc<Notices>, clock: Arc<dyn
 }
 
 /// Opens the store, and adds its credentials to the files that are reloaded. Also returns the name
-/// by which the server knows the store.
+/// by which the server knows the store, and its location.
 fn store(
     location: &Location,
     env: &Env,
     renewals: &mut Vec<Renewal>,
-) -> Result<(Arc<dyn Store>, String), Failed> {
+) -> Result<(Arc<dyn Store>, String, StoreLocation), Failed> {
     match location.backend(env)? {
-        Backend::Folder(folder) => {
-            let folder = Folder::open(folder, env).map_err(|error| explain(folder, &error))?;
+        Backend::Folder(path) => {
+            let folder = Folder::open(path, env).map_err(|error| explain(path, &error))?;
             let name = format!("{FOLDER_PREFIX}{}", folder.id());
-            Ok((Arc::new(folder), name))
+            let location = StoreLocation::Folder {
+                id: folder.id().to_owned(),
+                // JSON has only UTF-8. The server reports a path that it cannot find.
+                path: path.canonicalize()?.to_string_lossy().into_owned().into(),
+            };
+            Ok((Arc::new(folder), name, location))
         }
         Backend::Remote(remote, file) => {
             let remote = Arc::new(remote);
@@ -300,7 +319,7 @@ fn store(
                 Ok(())
             };
             renewals.push(Renewal::new(vec![file.to_owned()], Box::new(reload)));
-            Ok((remote, location.canonical_url()))
+            Ok((remote, location.canonical_url(), StoreLocation::Remote))
         }
     }
 }

@@ -32,7 +32,7 @@ use self::database::{Database, Lock, Readers};
 use self::files::{Files, NewFile};
 use self::objects::{Deletion, Object, ObjectData};
 use self::removal::{Pin, Pins, Removal, Remover};
-pub use self::snapshot::{Snapshot, bindings};
+pub use self::snapshot::{Export, Import, Snapshot, bindings};
 use self::writer::Writer;
 use super::{
     Attributes, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,

@@ -2,9 +2,11 @@
 //! it is a separate service, which shows that it is alive by connecting to its service socket.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use strongroom_aws::s3::admission::{Message, StoreFault};
 use strongroom_core::key_process::failures::Failures;
 use strongroom_health::{Condition, Finding};
@@ -15,10 +17,32 @@ use crate::server::notices::LoadedFiles;
 /// How often a separate gateway connects to the server.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most stores of one server's gateways that are remembered.
+const STORES_MAX: usize = 64;
 
 /// A separate gateway sends this with each heartbeat while its files need an operator.
 impl Message for LoadedFiles {
     const PATH: &'static str = "/strongroom/s3/loaded-files";
+    type Reply = ();
+}
+
+/// Where a separate gateway keeps its objects. It sends this with each heartbeat, so that scheduled
+/// backups need no setting for it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum StoreLocation {
+    /// In its own folder.
+    Folder {
+        /// The folder's random ID.
+        id: String,
+        /// Its path, without symbolic links.
+        path: PathBuf,
+    },
+    /// In another S3 store.
+    Remote,
+}
+
+impl Message for StoreLocation {
+    const PATH: &'static str = "/strongroom/s3/store-location";
     type Reply = ();
 }
 
@@ -51,6 +75,8 @@ struct Observed {
     files: Option<(LoadedFiles, Instant)>,
     /// When each fault of its store was last reported.
     store_faults: BTreeMap<StoreFault, Instant>,
+    /// When each store was last reported.
+    locations: BTreeMap<StoreLocation, Instant>,
 }
 
 impl GatewayHealth {
@@ -98,6 +124,22 @@ impl GatewayHealth {
         let faults = self.observed().store_faults.clone().into_iter();
         let recent = faults.filter(|(_, time)| time.elapsed() < HEARTBEAT_TIMEOUT);
         recent.map(|(fault, _)| store_finding(fault)).collect()
+    }
+
+    /// Records where a separate gateway keeps its objects.
+    pub(crate) fn record_location(&self, location: StoreLocation) {
+        let locations = &mut self.observed().locations;
+        locations.retain(|_, time| time.elapsed() < HEARTBEAT_TIMEOUT);
+        if locations.len() < STORES_MAX {
+            locations.insert(location, Instant::now());
+        }
+    }
+
+    /// Returns the stores of the separate gateways that are running.
+    pub fn locations(&self) -> Vec<StoreLocation> {
+        let locations = self.observed().locations.clone().into_iter();
+        let recent = locations.filter(|(_, time)| time.elapsed() < HEARTBEAT_TIMEOUT);
+        recent.map(|(location, _)| location).collect()
     }
 
     /// Returns the gateway's state and its recent failures.

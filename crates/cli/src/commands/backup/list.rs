@@ -3,11 +3,14 @@
 use std::io::{self, Write};
 use std::path::PathBuf;
 
+use serde::Serialize;
+use serde_json::{Value, json};
 use strongroom_backup::contents::{Contents, History, Scope};
 use strongroom_base::Env;
 
 use crate::Failed;
 use crate::commands::restore::target;
+use crate::object_backup::copies::Found;
 use crate::operator::Server;
 use crate::output::Standard;
 use crate::table::printable;
@@ -23,6 +26,14 @@ pub(super) struct Arguments {
     server: Server,
 }
 
+#[derive(Serialize)]
+struct Listing {
+    #[serde(flatten)]
+    contents: Contents,
+    /// The copies of S3 objects.
+    objects: Vec<Value>,
+}
+
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let target = target(
         &arguments.server,
@@ -30,14 +41,19 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         &Env::system(),
     )?;
     let contents = Contents::of(&target, Scope::Journal)?;
+    let copies = Found::list(&target, None)?;
     if arguments.json {
-        return Ok(writeln!(
-            Standard,
-            "{}",
-            serde_json::to_string_pretty(&contents)?
-        )?);
+        let objects = copies.iter().map(|it| json!({"name": it.name(), "time": it.time()}));
+        let listing = Listing {
+            contents,
+            objects: objects.collect(),
+        };
+        return Ok(writeln!(Standard, "{}", serde_json::to_string_pretty(&listing)?)?);
     }
     show(&contents)?;
+    for copy in &copies {
+        writeln!(Standard, "S3 objects   {}  {}", copy.time(), copy.name())?;
+    }
     let summary = match contents.histories.is_empty() {
         true => "It has no scheduled backup and no journal.",
         false => {

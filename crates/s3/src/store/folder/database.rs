@@ -165,6 +165,18 @@ pub(super) fn open_read_only(folder: &Path) -> Result<Connection, OpenError> {
     Ok(connection)
 }
 
+/// As [`open_read_only`], for a process that does not trust the folder's gateway: it follows no
+/// symbolic link, and the schema can call no function with side effects.
+pub(super) fn open_untrusted(folder: &Path) -> Result<Connection, OpenError> {
+    let access = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NOFOLLOW;
+    let connection = connect(&folder.join(FILE), access)?;
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_VIEW, false)?;
+    connection.pragma_update(None, "cell_size_check", true)?;
+    ensure_schema(&connection)?;
+    Ok(connection)
+}
+
 /// Creates an empty file with mode 0600 if none exists. SQLite gives its other files the same mode.
 pub(super) fn create(path: &Path) -> io::Result<()> {
     let created = OpenOptions::new()

@@ -14,7 +14,7 @@ use rusqlite::{Connection, params};
 use super::OpenError;
 use super::content::Segments;
 
-const FOLDER: &str = "objects";
+pub(super) const FOLDER: &str = "objects";
 /// The number of files per directory.
 const FILES_PER_DIRECTORY: u64 = 1 << 14;
 

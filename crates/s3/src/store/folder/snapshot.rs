@@ -1,5 +1,9 @@
 //! Read-only access to a folder that a gateway may be using, for backups and operators' commands.
 
+mod export;
+mod import;
+mod record;
+
 use std::fs::File;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
@@ -8,13 +12,18 @@ use std::path::{Path, PathBuf};
 use rusqlite::Connection;
 
 use super::content::{Segment, Segments};
+use super::files::FileName;
 use super::{OpenError, buckets, database, files};
 use crate::store::Binding;
 
-/// A consistent copy of `index.db`. The gateway removes no files while this value exists.
+pub use export::Export;
+pub use import::Import;
+
+/// A consistent state of `index.db`. The gateway removes no files while this value exists.
 pub struct Snapshot {
     index: Connection,
-    _retention: File,
+    /// The locked directory of the files.
+    retention: File,
 }
 
 impl Snapshot {
@@ -39,7 +48,7 @@ impl Snapshot {
         File::open(&copy)?.sync_all()?;
         Ok(Self {
             index: database::open_read_only(target)?,
-            _retention: retention,
+            retention,
         })
     }
 
@@ -51,6 +60,16 @@ impl Snapshot {
         &self,
         mut visit: impl FnMut(PathBuf, u64) -> io::Result<()>,
     ) -> io::Result<()> {
+        self.for_each_segment(|content, name, length| {
+            visit(name.relative_path(), length).map_err(|error| self.name_owner(content, error))
+        })
+    }
+
+    /// Calls `visit` with the content, name and length of every file that the index needs.
+    fn for_each_segment(
+        &self,
+        mut visit: impl FnMut(i64, FileName, u64) -> io::Result<()>,
+    ) -> io::Result<()> {
         let select = "SELECT number, segments FROM contents WHERE users>0 AND has_files=1";
         let mut select = self.index.prepare(select).map_err(io::Error::other)?;
         let rows = select.query_map([], |row| {
@@ -61,8 +80,7 @@ impl Snapshot {
             let segments = Segments::decode(&segments);
             for segment in segments.map_err(|it| io::Error::other(it.to_string()))?.0 {
                 if let Segment::File(name, length) = segment {
-                    visit(name.relative_path(), length)
-                        .map_err(|error| self.name_owner(content, error))?;
+                    visit(content, name, length)?;
                 }
             }
         }
@@ -95,3 +113,6 @@ impl Snapshot {
 pub fn bindings(folder: &Path) -> Result<Vec<(String, Binding)>, OpenError> {
     Ok(buckets::bindings(&database::open_read_only(folder)?)?)
 }
+
+#[cfg(test)]
+mod tests;
