@@ -18,6 +18,8 @@ use strongroom_core::storage::repository::oidc_providers::added_provider_name;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::{Expect, StoreVersion};
 
+pub use strongroom_core::kms::added_providers::ListedProvider;
+
 /// The largest JWK set that is stored.
 pub const KEY_SET_BYTES_MAX: usize = 64 << 10;
 /// The longest audience or discovery URL.
@@ -69,21 +71,6 @@ pub struct Trusted {
 pub struct SessionsEnded {
     /// Names the standbys that may still accept them.
     pub standbys: Option<String>,
-}
-
-/// A provider that the server trusts.
-#[derive(Serialize, Deserialize)]
-pub struct ListedProvider {
-    /// The issuer, as its tokens write it.
-    pub issuer: String,
-    /// The client IDs that its tokens may be issued to.
-    pub audiences: Vec<String>,
-    /// Whether it is an `[[oidc]]` table.
-    pub is_configured: bool,
-    /// Whether the server fetches its keys.
-    pub is_fetched: bool,
-    /// The number of keys that this node has.
-    pub keys: usize,
 }
 
 /// Makes concurrent operators take turns.
@@ -171,21 +158,6 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnd
     Ok(can_end.then(|| SessionsEnded {
         standbys: kms.sessions_on_standbys(),
     }))
-}
-
-/// Returns the stored and the configured providers, by issuer.
-pub(super) fn list(kms: &Kms) -> Result<Vec<ListedProvider>, Failure> {
-    let added = added(kms)?.into_iter().map(|it| (it, false));
-    let all = added.chain(configured(kms).into_iter().map(|it| (it, true)));
-    let mut listed = Vec::from_iter(all.map(|(provider, is_configured)| ListedProvider {
-        keys: provider.key_count(),
-        is_fetched: provider.is_fetched,
-        issuer: provider.issuer,
-        audiences: provider.audiences,
-        is_configured,
-    }));
-    listed.sort_by(|one, other| one.issuer.cmp(&other.issuer));
-    Ok(listed)
 }
 
 impl NewProvider {

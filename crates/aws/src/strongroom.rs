@@ -4,6 +4,7 @@
 mod dependents;
 pub mod explanation;
 mod keys;
+mod providers;
 mod report;
 pub mod sign_in;
 mod status;
@@ -11,6 +12,7 @@ mod team;
 
 pub use dependents::*;
 pub use keys::*;
+pub use providers::*;
 pub use report::*;
 pub use status::*;
 pub use team::*;
@@ -343,6 +345,9 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ExplainDenialRequest, ExplainDenialResponse>("ExplainDenial"),
     OperationModel::new::<GetKeyReportRequest, GetKeyReportResponse>("GetKeyReport"),
     OperationModel::new::<ListAccessRequest, ListAccessResponse>("ListAccess"),
+    OperationModel::new::<ListIdentityProvidersRequest, ListIdentityProvidersResponse>(
+        "ListIdentityProviders",
+    ),
     OperationModel::new::<ListIssuedCertificatesRequest, ListIssuedCertificatesResponse>(
         "ListIssuedCertificates",
     ),

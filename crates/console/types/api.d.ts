@@ -482,6 +482,15 @@ interface CertificateSummary {
   RenewalEligibility?: string;
 }
 
+interface IdentityProvider {
+  Issuer: string;
+  Arn: string;
+  Source: "Configuration" | "Added" | "Account";
+  State: "Trusted" | "Rejected" | "Overridden" | "NotSetUp";
+  /** Absent without iam:GetOpenIDConnectProvider. */
+  Audiences?: string[];
+}
+
 interface IssuedCertificate {
   Serial: string;
   Subject: string;
@@ -559,7 +568,6 @@ interface Responses {
   "iam:GetGroup": { Group: Group; Users: User[] };
   "iam:GetGroupPolicy": { PolicyDocument: string };
   "iam:GetLoginProfile": object;
-  "iam:GetOpenIDConnectProvider": { ClientIDList?: string[]; CreateDate?: string };
   "iam:GetPolicy": { Policy: ManagedPolicy };
   "iam:GetPolicyVersion": { PolicyVersion: { Document: string } };
   "iam:GetRole": { Role: Role };
@@ -580,7 +588,6 @@ interface Responses {
   "iam:ListGroupsForUser": { Groups: { GroupName: string }[] };
   "iam:ListInstanceProfilesForRole": { InstanceProfiles: { InstanceProfileName: string }[] };
   "iam:ListMFADevices": { MFADevices: { SerialNumber: string; EnableDate: string }[] };
-  "iam:ListOpenIDConnectProviders": { OpenIDConnectProviderList?: { Arn: string }[] };
   "iam:ListPolicies": { Policies: ManagedPolicy[] };
   "iam:ListPolicyVersions": { Versions: PolicyVersion[] };
   "iam:ListRolePolicies": { PolicyNames: string[] };
@@ -704,6 +711,7 @@ interface Responses {
     Notes: string[];
     NextMarker?: string;
   };
+  "strongroom:ListIdentityProviders": { Providers: IdentityProvider[] };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
   "strongroom:ListKeyDependents": { Dependents: DependentGroup[]; IncompleteReasons: string[]; NotChecked: string };
   "strongroom:ListOwnNames": { Names: string[] };

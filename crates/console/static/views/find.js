@@ -147,7 +147,7 @@ function lookups(name) {
       ),
     ),
     lookup("Identity provider", href(["providers"], { search: issuer }), may("iam:ListOpenIDConnectProviders"), () =>
-      isAmong(issuer, "iam:ListOpenIDConnectProviders", (list) => list.OpenIDConnectProviderList?.map(issuerOf)),
+      isAmong(issuer, "strongroom:ListIdentityProviders", (list) => list.Providers.map(issuerOf)),
     ),
     lookup("Trail", href(["trails"], filter), may("cloudtrail:DescribeTrails"), () =>
       isAmong(name, "cloudtrail:DescribeTrails", (list) => list.trailList.map((trail) => trail.Name)),

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use serde::{Deserialize, Serialize};
 use strongroom_health::{Condition, Finding};
 use tokio::runtime::Handle;
 
@@ -17,6 +18,21 @@ use crate::identity::oidc::discovery::Discovery;
 use crate::identity::oidc::{Providers, Unverified, host_of};
 use crate::storage::records::AddedProviderRecord;
 use crate::threads::sharded::locked;
+
+/// A provider that the server trusts.
+#[derive(Serialize, Deserialize)]
+pub struct ListedProvider {
+    /// The issuer, as its tokens write it.
+    pub issuer: String,
+    /// The client IDs that its tokens may be issued to.
+    pub audiences: Vec<String>,
+    /// Whether it is an `[[oidc]]` table.
+    pub is_configured: bool,
+    /// Whether the server fetches its keys.
+    pub is_fetched: bool,
+    /// The number of keys that this node has.
+    pub keys: usize,
+}
 
 /// The parsed form of the records that this node has used.
 #[derive(Default)]
@@ -135,6 +151,25 @@ impl Kms {
             }
         }
         Ok(hosts)
+    }
+
+    /// Returns the stored and the configured providers, by issuer. The command line and the console
+    /// both show this list.
+    pub fn listed_providers(&self) -> Result<Vec<ListedProvider>, Failure> {
+        let added = self.added_providers()?.into_iter().map(|set| (set, false));
+        let configured = (self.settings.identity_providers.load_full(), true);
+        let mut listed = Vec::new();
+        for (providers, is_configured) in added.chain([configured]) {
+            listed.extend(providers.summaries().map(|provider| ListedProvider {
+                keys: provider.key_count(),
+                is_fetched: provider.is_fetched,
+                issuer: provider.issuer,
+                audiences: provider.audiences,
+                is_configured,
+            }));
+        }
+        listed.sort_by(|one, other| one.issuer.cmp(&other.issuer));
+        Ok(listed)
     }
 
     /// Returns each stored provider that can be read.

@@ -56,6 +56,8 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::Named(_), ["kms:DescribeKey"]) => {}
             // ConfirmKeyLoss completes a scheduled deletion.
             (ResourceKind::OwnKey, ["kms:ScheduleKeyDeletion"]) => {}
+            // ListIdentityProviders adds the issuers that every account trusts to that list.
+            (ResourceKind::Account, ["iam:ListOpenIDConnectProviders"]) => {}
             // ListObjects names the spaces too.
             (ResourceKind::Account, ["kmip:ListObjects"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}

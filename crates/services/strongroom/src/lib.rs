@@ -26,6 +26,7 @@ mod explain_denial;
 mod harms;
 mod key_report;
 mod list_access;
+mod list_identity_providers;
 mod list_key_dependents;
 mod needed_keys;
 mod paging;
@@ -101,6 +102,7 @@ table! {
     "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("all users and roles; the resource") ["iam:ListUsers", "iam:ListRoles", "strongroom:ListAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ListEffectiveAccess" json::<team::effective::ListEffectiveAccess>, Named(OWNED) ["strongroom:ListEffectiveAccess", "strongroom:ShareAccess"], Read;
+    "ListIdentityProviders" json::<list_identity_providers::ListIdentityProviders>, Account ["iam:ListOpenIDConnectProviders"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
     "ListOwnNames" json::<team::own::ListOwnNames>, Nothing [], Read;
@@ -146,6 +148,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     ("ListAccess", NOT_IN_AWS),
     ("ListEffectiveAccess", OF_TEAMS),
+    (
+        "ListIdentityProviders",
+        "AWS has no such operation. See [OpenID Connect providers](../../operations/accounts.md#openid-connect-providers).",
+    ),
     (
         "ListIssuedCertificates",
         "AWS has no such operation. See [Find certificates](../../operations/certificates.md#find-certificates).",

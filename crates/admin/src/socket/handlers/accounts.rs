@@ -100,7 +100,7 @@ pub(in crate::socket) async fn list_providers(
     _: request::ListProviders,
 ) -> Outcome<Providers> {
     let kms = context.kms()?;
-    let providers = providers::list(&kms).map_err(Refusal::failed)?;
+    let providers = kms.listed_providers().map_err(Refusal::failed)?;
     Ok(Providers { providers })
 }
 

@@ -1,14 +1,27 @@
-// The OpenID Connect providers that are registered in IAM.
+// The OpenID Connect providers that the server trusts, and those that the account has created in IAM.
 
-import { call } from "../../api/client.js";
 import { pages } from "../../api/pages.js";
-import { card, chips, emptyState, mono, page } from "../../ui/content.js";
+import { card, chips, emptyState, mono, page, status } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
-import { lazy } from "../../ui/loading.js";
 
-/** Returns the issuer without its scheme. @param {{ Arn: string }} provider */
-export const issuerOf = ({ Arn }) => Arn.replace(/^.*?:oidc-provider\//, "");
+/** @type {Record<IdentityProvider["Source"], string>} */
+const SOURCES = {
+  Configuration: "The server's configuration",
+  Added: "Added by an operator",
+  Account: "This account",
+};
+
+/** @type {Record<IdentityProvider["State"], [tone: Tone, label: string, reason?: string]>} */
+const STATES = {
+  Trusted: ["success", "Trusted"],
+  Rejected: ["neutral", "Rejected", "This account has deleted the provider in IAM."],
+  Overridden: ["warning", "Not used", "The provider that an operator added with this issuer applies instead."],
+  NotSetUp: ["warning", "Not set up", "Its tokens are refused until the server's operator adds this issuer."],
+};
+
+/** Returns the issuer without its scheme. @param {IdentityProvider} provider */
+export const issuerOf = ({ Issuer }) => Issuer.replace(/^https:\/\//, "");
 
 export function providerList() {
   const list = searchableTable({
@@ -16,18 +29,21 @@ export function providerList() {
     searchLabel: "Search providers",
     columns: [
       ["Issuer", (provider) => [h("strong", {}, issuerOf(provider)), h("small", {}, mono(provider.Arn))]],
-      ["Audiences", ({ Arn }) => lazy(audiences(Arn))],
+      ["Status", providerStatus],
+      ["Audiences", ({ Audiences }) => (Audiences ? chips(Audiences) : "Needs iam:GetOpenIDConnectProvider")],
+      ["Source", ({ Source }) => SOURCES[Source]],
     ],
-    source: () => pages("iam:ListOpenIDConnectProviders", {}, (response) => response.OpenIDConnectProviderList),
-    text: (provider) => provider.Arn,
+    source: () => pages("strongroom:ListIdentityProviders", {}, (response) => response.Providers),
+    text: (provider) => `${provider.Issuer} ${provider.Arn}`,
     empty: () => emptyState("No identity providers"),
   });
-  const description = "The OpenID Connect providers of this account. A role's trust policy decides whom it admits.";
+  const description =
+    "The tokens of a trusted issuer can begin sessions in this account. A role's trust policy decides whom it admits.";
   return page({ title: "Identity providers", description }, card(list.element));
 }
 
-/** @param {string} OpenIDConnectProviderArn */
-async function audiences(OpenIDConnectProviderArn) {
-  const { ClientIDList = [] } = await call("iam:GetOpenIDConnectProvider", { OpenIDConnectProviderArn });
-  return chips(ClientIDList);
+/** @param {IdentityProvider} provider */
+function providerStatus({ State }) {
+  const [tone, label, reason] = STATES[State];
+  return [status(tone, label), reason && h("small", {}, reason)];
 }
