@@ -121,7 +121,6 @@ conditions! {
     BackupDamaged "backup_damaged" Warning "A file in the backup target cannot be read back.";
     ObjectBackupFailed "object_backup_failed" Warning "The objects in the S3 gateway's folder are not copied to the backup target.";
     JournalFailing "journal_failing" Critical "Changes are not copied to the backup journal.";
-    JournalInactive "journal_inactive" Warning "The backup journal waits for an upgrade to be finalized.";
     StandbyBehind "standby_behind" Critical "The standby does not receive the main server's changes.";
     StandbyStale "standby_stale" Critical "The standby may lack revocations, so it refuses calls.";
     StandbySilent "standby_silent" Warning "A standby does not report its uses of keys, so last uses are unknown.";

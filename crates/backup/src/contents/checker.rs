@@ -125,7 +125,9 @@ impl Backups {
             self.schedule.as_ref()?.target.folder()?.to_owned(),
             self.site.data.clone(),
         );
-        let shares_disk = detach(move || disk::is_shared(&folder, &data)).await.ok()?;
+        // A folder that is missing for a while has not moved to another disk.
+        let locate = move || folder.exists().then(|| disk::is_shared(&folder, &data));
+        let shares_disk = detach(locate).await.ok()??;
         self.report().shares_disk = shares_disk;
         Some(())
     }

@@ -235,7 +235,7 @@ impl Target for BucketTarget {
             return "remove [backup] include_audit_log, or back up to a folder";
         }
         if error.kind() == ErrorKind::Unsupported {
-            return "use a store with conditional writes or a folder, or remove [backup] journal";
+            return r#"use a store with conditional writes or a folder, or set `journal = "off"` in [backup]"#;
         }
         if let Some(object) = Unreadable::of(error) {
             return object.obstacle.remedy();

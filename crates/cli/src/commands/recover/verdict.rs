@@ -18,6 +18,8 @@ use crate::operator::Server;
 
 /// A server reports `backup_overdue` at the latest this long after a backup was due.
 const BACKUP_LATENESS_MAX: Duration = Duration::from_hours(1);
+const REMEDY: &str = "if the server still exists, start and unseal it, and follow `strongroom \
+                      status`; otherwise look for a later copy or target";
 
 /// What is known of the backups under test before they are read.
 pub(crate) struct Subject {
@@ -39,7 +41,7 @@ struct LiveTarget {
 pub(crate) struct Verdict {
     /// These fail a check.
     faults: Vec<String>,
-    /// These do not: the age of a copy, and the lack of a journal that the operator has accepted.
+    /// These do not: the changes after a copy was made, and the accepted lack of a journal.
     limits: Vec<String>,
 }
 
@@ -73,7 +75,10 @@ impl Subject {
             }
             (true, _) => {}
         }
-        verdict.faults.extend(self.uncopied);
+        match self.live {
+            Some(_) => verdict.faults.extend(self.uncopied),
+            None => verdict.limits.extend(self.uncopied),
+        }
         verdict
     }
 }
@@ -104,10 +109,11 @@ impl Verdict {
     /// Fails if keys may be missing.
     pub(crate) fn check(&self, out: &mut Findings) -> Result<(), Failed> {
         super::report::set_doubts(out, &self.doubts());
-        match self.faults.is_empty() {
-            true => Ok(()),
-            false => Err(format!("keys may be missing:\n  {}", self.faults.join("\n  ")).into()),
+        if self.faults.is_empty() {
+            return Ok(());
         }
+        let faults = self.faults.join("\n  ");
+        Err(format!("keys may be missing:\n  {faults}\n  {REMEDY}").into())
     }
 
     /// Prints the reasons that fail no check.

@@ -77,7 +77,7 @@ pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
         settings.audit_watcher = Some(Arc::new(watcher));
     }
     if settings.journal.is_none() && config.data.join(STANDBY_FILE).exists() {
-        return Err("a standby needs the main server's [backup] table, with its `journal`".into());
+        return Err("a standby needs the main server's [backup] table, with its journal".into());
     }
     require_journal_in_folder(config, &settings)?;
     renewals.extend(provider_renewal(key_sets, &settings));

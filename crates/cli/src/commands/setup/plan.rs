@@ -116,7 +116,7 @@ impl Layout {
     pub(super) fn shares_disk(&self, backups: &Path) -> bool {
         let existing = |path: &Path| {
             path.ancestors()
-                .find(|it| it.exists())
+                .find(|folder| folder.exists())
                 .map(Path::to_path_buf)
         };
         let folders = existing(backups).zip(existing(&self.data));
@@ -194,9 +194,11 @@ pub(super) fn has_packaged_settings(file: &Path) -> bool {
     found
         .zip(settings(PACKAGED))
         .is_some_and(|(found, mut packaged)| {
-            // An upgrade keeps the file of an earlier package, which had no backups.
-            if !found.contains_key("backup") {
-                packaged.remove("backup");
+            // An upgrade keeps the file of an earlier package, which lacks these tables.
+            for table in ["backup", "audit"] {
+                if !found.contains_key(table) {
+                    packaged.remove(table);
+                }
             }
             found == packaged
         })

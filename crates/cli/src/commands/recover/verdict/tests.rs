@@ -30,7 +30,12 @@ fn every_doubt_fails_a_check_except_the_age_of_a_copy_and_an_accepted_lack_of_a_
     ];
     for (row, (live, doubt, age, faults, limits)) in cases.into_iter().enumerate() {
         for uncopied in [None, Some("a key".to_owned())] {
-            let expected = (faults + usize::from(uncopied.is_some()), limits);
+            // A copy never has the latest changes of the running server.
+            let expected = match (&uncopied, live) {
+                (None, _) => (faults, limits),
+                (Some(_), Some(_)) => (faults + 1, limits),
+                (Some(_), None) => (faults, limits + 1),
+            };
             let verdict = Subject { live, uncopied }.judge(doubt.as_slice(), age);
             let found = (verdict.faults.len(), verdict.limits.len());
             assert_eq!(found, expected, "row {row}");
