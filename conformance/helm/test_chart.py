@@ -151,6 +151,14 @@ def test_the_journal_is_required_unless_it_is_turned_off(values: Object, mode: s
     assert (settings["backup"]["journal"], settings.get("health")) == (mode, values.get("health"))
 
 
+def test_the_chart_has_the_backup_and_audit_settings_of_the_package() -> None:
+    [config, _] = of_kind(rendered("one"), "ConfigMap")
+    settings = tomllib.loads(config["data"]["strongroom.toml"])
+    packaged = tomllib.loads((CHART.parents[1] / "strongroom.toml").read_text())
+    assert settings["backup"] == packaged["backup"] | {"folder": settings["backup"]["folder"]}
+    assert settings["audit"] == packaged["audit"]
+
+
 def test_only_the_init_container_gets_a_token_and_it_can_only_patch_the_record() -> None:
     objects = rendered("one")
     [role], [_, record], pod = of_kind(objects, "Role"), of_kind(objects, "ConfigMap"), template_of(objects)["spec"]

@@ -6,6 +6,7 @@ import shutil
 import time
 
 import pytest
+from botocore.exceptions import ClientError
 from copies import contents
 from journal_site import (
     Site,
@@ -238,7 +239,7 @@ def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_save
     backup = main.settings.pop("backup")
     main.configure()
     assert_remembers_fork(main)
-    main.settings["backup"] = backup | {"journal": "preferred", "folder": str(site.folder / "new")}
+    main.settings["backup"] = backup | {"journal": "required", "folder": str(site.folder / "new")}
     main.configure()
     assert_remembers_fork(main)
     main.settings["backup"] = backup
@@ -417,11 +418,12 @@ def test_a_file_copy_with_its_own_folder_leaves_the_original_target_alone(site: 
 def test_a_clone_that_looks_like_a_reboot_is_stopped_by_the_answer_of_its_original(site: Site) -> None:
     main = site.begin(site.single("a"))
     with main.paused():
-        copy = copy_of(site, main, journal="preferred")
+        copy = copy_of(site, main)
     (copy.data / "identity").unlink()
     (copy.data / "journal-last").touch()
     copy.start()
-    new_key(copy)
+    with pytest.raises(ClientError):
+        new_key(copy)
     assert "lead" in copy.status()["restrictions"]
     assert {new_key(main)} == keys(site.restored("b"))
 

@@ -59,19 +59,17 @@ def test_a_target_without_a_journal_passes_only_if_that_is_accepted_and_its_back
     assert_doubted(node, "only a backup was read")
 
 
-@pytest.mark.parametrize("change", ["key", "revocation"])
-def test_an_uncopied_change_of_a_held_server_is_a_doubt(site: Site, change: str) -> None:
-    main = site.begin(site.single("a", journal="preferred"))
+def test_an_uncopied_revocation_fails_a_check_only_of_the_live_target(site: Site) -> None:
+    main = site.begin(site.single("a"))
     key = new_key(main)
     main.stop()
+    copy = str(shutil.copytree(site.target, site.folder / "copy"))
     (main.data / "restore-hold").touch()
     main.start()
     assert_doubted(main, "is on hold")
-    if change == "key":
-        new_key(main)
-    else:
-        main.connect("kms").disable_key(KeyId=key)
-    assert_doubted(main, "secret values: 1;" if change == "key" else "revocations: 1")
+    main.connect("kms").disable_key(KeyId=key)
+    assert_doubted(main, "revocations: 1")
+    assert_noted(main, "revocations: 1", copy)
     main.command("resume", "--yes")
     wait_for_copy(main)
     assert not recovery(main, "--drill")["may_lack_keys"]

@@ -25,7 +25,7 @@ from journal_site import (
 )
 from nodes import Node
 from pages import block
-from snapshots import key_state, remedy, revert, take_snapshot
+from snapshots import add_unjournaled_key, key_state, remedy, revert, take_snapshot
 from system_files import replace_system_file
 
 # The server that goes on, and a step that ends it and brings the former store back.
@@ -107,13 +107,12 @@ def test_a_replaced_store_serves_nothing_until_its_printed_remedy(
 
 def forked_server(site: Site) -> tuple[Node, str]:
     """Returns a server that reports a fork, and the key that only its store has."""
-    main = site.begin(site.single("a", journal="preferred"))
+    main = site.begin(site.single("a"))
     take_snapshot(main)
     new_key(main)
     revert(main)
-    with site.outage():
-        main.start()
-        key = new_key(main)
+    key = add_unjournaled_key(main)
+    main.spawn()
     main.reports("store_forked")
     return main, key
 
@@ -280,7 +279,7 @@ def test_a_hold_keeps_a_fork(site: Site) -> None:
 
 
 def test_a_revocation_on_hold_is_reported_and_doubted(site: Site) -> None:
-    main = site.begin(site.single("a", journal="preferred"))
+    main = site.begin(site.single("a"))
     key = new_key(main)
     main.stop()
     main.spawn("--hold")

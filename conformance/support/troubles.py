@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator
 import alarms
 import health
 import nodes
+import pytest
+from botocore.exceptions import ClientError
 from deployment import eventually
 from nodes import Node
 from subscriptions import accepted, table
@@ -39,7 +41,9 @@ class Site:
         backups.rename(backups.with_name("away"))
         # A server would create a missing folder again.
         backups.touch()
-        leader.connect("kms").create_key()
+        # The refused key makes the server notice at once.
+        with pytest.raises(ClientError, match="backup journal"):
+            leader.connect("kms").create_key()
         eventually(lambda: health.gauges(leader.monitor("/metrics"))[BROKEN_FOLDER][1])
         return Trouble(BROKEN_FOLDER)
 

@@ -70,7 +70,8 @@ def small_disk(path: pathlib.Path, size: str) -> Iterator[None]:
 
 
 def schedule(node: Node, **settings: object) -> None:
-    node.settings["backup"] = settings
+    """The suite `restore` tests backups with a journal."""
+    node.settings["backup"] = {"journal": "off", **settings}
     node.configure()
 
 

@@ -16,6 +16,7 @@ import importing
 import pytest
 from alarms import Json, Webhook, topic
 from aws_cli import AWS
+from botocore.exceptions import ClientError
 from cluster import ZONES, Cluster
 from console_server import allow, policy
 from deployment import Deployment, client, eventually
@@ -98,16 +99,16 @@ def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(
 ) -> None:
     heartbeat = f'[heartbeat]\nurl = "{webhook.url}/alive"\ninterval_seconds = 1\n'
     configure(server, table(webhook, "operators"), table(webhook, "team", "conditions = true"), heartbeat)
-    server.settings["backup"] = {"folder": "backups", "journal": "preferred"}
+    server.settings["backup"] = {"folder": "backups"}
     server.configure()
     server.start()
     eventually(lambda: server.status().get("backup", {}).get("last") and accepted(webhook, "alive"))
-    assert "lacks_backups" not in server.status()
     backups, away = server.folder / "backups", server.folder / "away"
     backups.rename(away)
     # A start would create a missing folder again.
     backups.touch()
-    server.connect("kms").create_key()
+    with pytest.raises(ClientError, match="backup journal"):
+        server.connect("kms").create_key()
     began = wait_for(webhook, Name="journal_failing", State="began", Severity="critical")
     assert began["Causes"] and began["NextStep"] and began["Server"]
     # An account learns no file or host of the server.

@@ -122,9 +122,10 @@ def test_setup_asks_for_another_disk_and_its_server_notices_a_reverted_data_disk
         answers = {"no other": ["beside", str(disk)], "Shares to split": ["2"]}
         printed = converse(server.command(), answers, cwd=server.home)
         assert printed.count("is on the same disk as the data") == 2 and "backup_shares_disk" not in printed
-        settings = tomllib.loads(server.config.read_text())["backup"]
-        packaged = tomllib.loads((ROOT / "packaging/strongroom.toml").read_text())["backup"]
-        assert settings == packaged | {"folder": str(disk)} and settings["journal"] == "required"
+        settings = tomllib.loads(server.config.read_text())
+        packaged = tomllib.loads((ROOT / "packaging/strongroom.toml").read_text())
+        assert settings["backup"] == packaged["backup"] | {"folder": str(disk)}
+        assert settings["audit"] == packaged["audit"]
 
         process, shares = server.start(), shares_in(printed)
         server.unseal(shares)
@@ -151,10 +152,10 @@ def test_setup_asks_for_another_disk_and_its_server_notices_a_reverted_data_disk
         process.wait()
 
 
-def test_a_packaged_configuration_without_backups_is_replaced_too(server: NewServer) -> None:
+def test_the_configuration_of_an_earlier_package_is_replaced_too(server: NewServer) -> None:
     server.install_package()
-    server.config.write_text(re.sub(r"(?s)\n\[backup]\n.*?\n\n", "\n", server.config.read_text()))
-    assert "backup" not in tomllib.loads(server.config.read_text())
+    server.config.write_text(re.sub(r"(?s)\n\[(backup|audit)]\n.*?\n\n", "\n", server.config.read_text()))
+    assert set(tomllib.loads(server.config.read_text())) == {"data", "listen", "service"}
     assert "The packaged file is now" in server.setup(*SHARES)
 
 

@@ -4,7 +4,7 @@ import re
 
 import pytest
 from deployment import eventually
-from installed import CONFIG, DATA, ENCRYPT, READ_BACK, SETUP, TYPED, add_disk, reports, set_up
+from installed import AS_ADMINISTRATOR, CONFIG, DATA, ENCRYPT, READ_BACK, SETUP, TYPED, add_disk, reports, set_up
 from machines import Machine
 
 # systemd's default gives up after five starts.
@@ -35,11 +35,14 @@ def test_the_server_serves_without_its_backup_disk_and_uses_it_later(machine: Ma
     printed = machine.run(f"{SETUP} --secret-file - --auto-unseal --backup-folder {folder}", TYPED)
     for settings in re.findall(r"\[Service\]\n(?:.+\n)+", printed):
         machine.edit("strongroom", settings)
-    machine.run(f"umount {disk}\nsystemctl enable --now strongroom\n{ENCRYPT}\nsystemctl reload strongroom")
+    machine.run(f"umount {disk}\nsystemctl enable --now strongroom\nsystemctl reload strongroom")
+    machine.run(f"{AS_ADMINISTRATOR}strongroom key list")
+    assert "backup" in machine.attempt(f"{AS_ADMINISTRATOR}strongroom key create").stderr
     machine.wait(reports("backup_failed"))
     assert not machine.run(f"ls -A {disk}")
     process = machine.show("strongroom", "MainPID")
     machine.run(f"mount {disk}")
     machine.wait(f"strongroom backup verify {folder}/*.backup\n! {reports('backup_failed')}")
     machine.wait(f"ls {folder}/journal-*/*.journal\n! {reports('journal_failing')}")
+    machine.run(ENCRYPT)
     assert machine.show("strongroom", "MainPID") == process

@@ -44,9 +44,9 @@ def upgrade(machine: Machine, options: str = "", restart: str = "strongroom stro
     machine.run("systemctl restart strongroom\nsystemctl enable --now strongroom-s3")
     machine.wait(f"{aws} s3 ls")
     machine.run(f"{aws} s3 mb s3://orders\n{aws} s3 cp note s3://orders/")
-    process = machine.show("strongroom", "MainPID")
+    process, settings = machine.show("strongroom", "MainPID"), machine.path(CONFIG).read_text()
     assert "WARNING" not in machine.run(f"dpkg --install strongroom_*.deb\nsystemctl reload strongroom\n{read}")
-    assert machine.show("strongroom", "MainPID") == process
+    assert (machine.show("strongroom", "MainPID"), machine.path(CONFIG).read_text()) == (process, settings)
     machine.run(f"systemctl try-restart {restart}")
     machine.wait(read)
     machine.reboot()
@@ -59,7 +59,7 @@ def test_the_packaged_units_and_their_removal(old: Machine) -> None:
     # The gateway can restart while the old server still runs.
     upgrade(old, restart="strongroom-s3")
     check_isolation(old)
-    assert "keys are still in" in old.run(f"dpkg --purge strongroom\ntest -s {DATA}/hsm.seal")
+    assert "keys are still in" in old.run(f"dpkg --purge strongroom\ntest -s {DATA}/hsm.seal\ntest ! -e {CONFIG}")
     assert not old.run("systemctl list-units --no-legend --state active,activating 'strongroom*'")
 
 
