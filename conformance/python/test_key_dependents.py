@@ -92,7 +92,8 @@ def test_the_loss_of_a_needed_key_does_not_end_its_condition(tmp_path: Path) -> 
         key, secrets = account.key("lost"), account.client("secretsmanager")
         secrets.create_secret(Name="database", SecretString="a", KmsKeyId=key)
         add_bucket(account, "alias/lost")
-        account.kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)
+        # A development server keeps the date, and so must not promise to keep the key.
+        assert "The key will be deleted at" in key_command(account, "delete", key, "--days=7", "--yes")
         wait_for_causes(account, 1)
         assert "not reported" in key_command(account, "dismiss", key, status=1)
         server.control("POST", "clock", {"advance": "8d"})

@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import pytest
-from authorities import Authority
+from authorities import Authority, days
 from journal_site import Site, keys, new_key, wait
 from moved_clock import MovedClock
 from nodes import Node
@@ -37,9 +37,12 @@ def test_a_needed_key_outlasts_its_date_until_its_data_is_gone_or_its_loss_is_co
         secrets.create_secret(Name=name, SecretString="a", KmsKeyId=key)
     authority, unneeded = Authority.root(node.connect("acm-pca")), new_key(node)
     signing = kms.describe_key(KeyId=authority.id)["KeyMetadata"]["Arn"]
-    held = {key_of["emptied"], key_of["confirmed-late"], signing}
+    expiring = Authority.pending(authority.client, "Expiring")
+    expiring.install(expiring.issue(expiring.csr(), "RootCACertificate", Validity=days(2)))
+    renewable = kms.describe_key(KeyId=expiring.id)["KeyMetadata"]["Arn"]
+    held = {key_of["emptied"], key_of["confirmed-late"], signing, renewable}
     for key in (*held, unneeded):
-        delete(node, key, "--days=7")
+        assert ("stays pending" in delete(node, key, "--days=7")) == (key in held)
     delete(node, key_of["confirmed-early"], "--days=7", "--confirm-loss")
 
     clock.set_ahead(8 * DAY)
@@ -52,6 +55,7 @@ def test_a_needed_key_outlasts_its_date_until_its_data_is_gone_or_its_loss_is_co
     kms.enable_key(KeyId=signing)
     authority.issue()
     secrets.delete_secret(SecretId="emptied")
+    expiring.client.delete_certificate_authority(CertificateAuthorityArn=expiring.arn)
     assert "pass --confirm-loss" in delete(node, key_of["confirmed-late"], status=1)
     delete(node, key_of["confirmed-late"], "--confirm-loss")
     wait(node, lambda: held & keys(node) == {signing})

@@ -334,6 +334,7 @@ pub const TARGET_PREFIX: &str = "Strongroom";
 
 /// The operations that are served.
 pub const OPERATIONS: &[OperationModel] = &[
+    OperationModel::new::<ConfirmKeyLossRequest, ConfirmKeyLossResponse>("ConfirmKeyLoss"),
     OperationModel::new::<DescribeClusterStatusRequest, DescribeClusterStatusResponse>(
         "DescribeClusterStatus",
     ),

@@ -77,6 +77,14 @@ pub struct Dependents {
     pub gaps: BTreeSet<String>,
 }
 
+impl Dependents {
+    /// Returns whether one of them is live, and belongs to `account`.
+    pub fn is_live_in(&self, account: AccountId) -> bool {
+        let mut groups = self.groups.iter();
+        groups.any(|group| group.live_accounts.contains(&account))
+    }
+}
+
 /// The search for one kind of dependents.
 pub struct Search<'s> {
     /// The server.
@@ -120,10 +128,9 @@ pub(crate) async fn unneeded(
 ) -> Result<Vec<Arc<Key>>, Failure> {
     let found = find_in(kms, None, Some(account), &keys).await?;
     keys.retain(|key| {
-        found.get(&key.arn).is_some_and(|found| {
-            let is_live = |group: &Group| group.live_accounts.contains(&account);
-            found.gaps.is_empty() && !found.groups.iter().any(is_live)
-        })
+        found
+            .get(&key.arn)
+            .is_some_and(|found| found.gaps.is_empty() && !found.is_live_in(account))
     });
     Ok(keys)
 }

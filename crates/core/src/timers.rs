@@ -335,9 +335,7 @@ async fn look_at(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
 
 /// Expires the material of a key that outlasts its deletion date, which hides later timers.
 async fn expire_overdue(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
-    let materials = key.record.permanent_materials();
-    let present = materials.filter(|material| material.token.is_some());
-    match present.filter_map(|material| material.expires).min() {
+    match key.record.expiration().flatten() {
         Some(due) if UnixMillis::from(due) <= kms.deletion_time() => {
             imports::expire(kms, key, due).await
         }

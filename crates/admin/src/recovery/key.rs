@@ -219,6 +219,7 @@ impl SavedKey {
         let mut record = KeyRecord {
             deletion: None,
             pending_window_days: None,
+            loss_confirmed: None,
             materials: self.unexpired_materials(kms),
             ..self.record.clone()
         };

@@ -1,8 +1,9 @@
 //! The shapes of ListKeyDependents, RemoveKeyDependent and ConfirmKeyLoss.
 
 use super::{ResourceName, Text, TextList};
-use crate::{integer, list, structure};
+use crate::{boolean, integer, list, structure};
 
+boolean!(KeyHeld);
 integer!(DependentCount);
 list!(DependentGroupList of DependentGroup);
 list!(DependentResourceList of DependentResource);
@@ -21,6 +22,7 @@ structure! {
         dependents: DependentGroupList = "Dependents", required;
         incomplete_reasons: TextList = "IncompleteReasons", required;
         not_checked: Text = "NotChecked", required;
+        is_held: KeyHeld = "IsHeld", required;
     }
 }
 

@@ -147,7 +147,7 @@ async function pendingKeys() {
       empty,
     );
   if (!Truncated) return list(() => onePage(Keys.map((key) => key.KeyId)), allClear("No keys pending deletion"));
-  const scope = `This Region has more than ${KEYS_MAX} keys, so only those with a ScheduleKeyDeletion event in the last ${PENDING_WINDOW_DAYS_MAX} days are checked. That misses the keys of deleted CAs, and primary keys that waited longer for their replicas.`;
+  const scope = `This Region has more than ${KEYS_MAX} keys, so only those with a ScheduleKeyDeletion event in the last ${PENDING_WINDOW_DAYS_MAX} days are checked. That misses the keys of deleted CAs, keys that are kept past their date, and primary keys that waited longer for their replicas.`;
   return [
     notice("info", "This list may be incomplete", scope),
     list(scheduledKeys, note("None found in the event history.")),

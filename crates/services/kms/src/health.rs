@@ -19,6 +19,8 @@ const DELAY_MAX_MILLIS: i64 = 60 * 60 * 1000;
 const IMPORT_AGAIN: &str =
     "import the same material again, with a later expiry or none; or schedule the key's deletion";
 const FIND_DELAY: &str = "an operator must resolve the server's other conditions, or check its log";
+const FIND_DELETION_DELAY: &str = "if `needed_key_pending_deletion` names the key, follow its next \
+    step; otherwise an operator must resolve the server's other conditions, or check its log";
 
 /// Returns the conditions of keys and custom key stores.
 pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Finding>, Failure> {
@@ -35,16 +37,18 @@ pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Find
             findings.push(expiry(&key, due, now));
         }
     }
-    for (kind, condition, event) in [
+    for (kind, condition, event, next_step) in [
         (
             TimerKind::Rotation,
             Condition::KeyRotationOverdue,
             "rotation",
+            FIND_DELAY,
         ),
         (
             TimerKind::Deletion,
             Condition::KeyDeletionOverdue,
             "deletion",
+            FIND_DELETION_DELAY,
         ),
     ] {
         // The condition of the restriction stands for all of them.
@@ -53,7 +57,7 @@ pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Find
         }
         for (key, due) in first_due(kind, overdue) {
             let cause = format!("the {event} of {} was due at {}", key.arn(), iso8601(due));
-            findings.push(condition.found(cause, FIND_DELAY).in_account(key.account));
+            findings.push(condition.found(cause, next_step).in_account(key.account));
         }
     }
     findings.extend(key_stores::findings(kms)?);

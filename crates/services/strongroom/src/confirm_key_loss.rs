@@ -3,7 +3,7 @@
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{ConfirmKeyLossRequest, ConfirmKeyLossResponse};
 use strongroom_aws::text;
-use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::access::resolve::Naming;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::repository::Changes;
@@ -22,6 +22,11 @@ impl Operation for ConfirmKeyLoss {
             reference: input.key_id.as_str(),
             naming: Naming::Key,
         }]
+    }
+
+    /// A confirmation shortens no waiting period, so it passes a policy that demands a long one.
+    fn condition_keys<'i>(_: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        keys.one("kms:schedulekeydeletionpendingwindowindays", "30");
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {

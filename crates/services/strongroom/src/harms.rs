@@ -9,7 +9,11 @@ pub(crate) const GIVEN: Declaration = Declaration::routine(Reachable, team_chang
 pub(crate) const TAKEN: Declaration = Declaration::routine(Unusable, team_change);
 pub(crate) const LOSS_CONFIRMED: Declaration = Declaration::new(Destroyed, |subject| {
     Some(Description::new(
-        "A key that is pending deletion will be deleted even if data still needs it.",
+        format!(
+            "The key {} will be deleted even if data still needs it, and at once if its waiting \
+             period has ended.",
+            subject.arn()
+        ),
         subject.aws("kms cancel-key-deletion", &[("key-id", subject.arn())]),
     ))
 });

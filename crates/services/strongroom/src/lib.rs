@@ -17,6 +17,7 @@ use strongroom_service_notifications as notifications;
 mod access;
 mod check_policy;
 pub mod clients;
+mod confirm_key_loss;
 mod describe_cluster_status;
 mod describe_disk_listener;
 mod describe_health;
@@ -93,6 +94,7 @@ table! {
     "AddPrincipal" json::<team::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation => [harms::GIVEN];
     "AllowAccess" json::<team::change::AllowAccess>, Named(OWNED) ["strongroom:AllowAccess", "strongroom:ShareAccess"], Mutation => [harms::GIVEN];
     "CheckPolicy" json::<check_policy::CheckPolicy>, Nothing [], Read;
+    "ConfirmKeyLoss" json::<confirm_key_loss::ConfirmKeyLoss>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation => [harms::LOSS_CONFIRMED];
     "DescribeClusterStatus" json::<describe_cluster_status::DescribeClusterStatus>, Account ["strongroom:DescribeClusterStatus"], Read;
     "DescribeDiskListener" json::<describe_disk_listener::DescribeDiskListener>, Account ["strongroom:DescribeDiskListener"], Read;
     "DescribeHealth" json::<describe_health::DescribeHealth>, Account ["strongroom:DescribeHealth"], Read;
@@ -127,6 +129,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("AddPrincipal", OF_TEAMS),
     ("AllowAccess", OF_TEAMS),
     ("CheckPolicy", OF_TEAMS),
+    (
+        "ConfirmKeyLoss",
+        "AWS has no such operation. See [Delete a needed key](../../operations/key-inventory.md#delete-a-needed-key).",
+    ),
     (
         "DescribeClusterStatus",
         "AWS has no such operation. See [Web console](../../operations/console.md#check-the-server).",

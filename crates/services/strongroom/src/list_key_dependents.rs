@@ -3,7 +3,7 @@
 
 use strongroom_aws::strongroom::{
     DependentCount, DependentGroup, DependentGroupList, DependentResource, DependentResourceList,
-    ListKeyDependentsRequest, ListKeyDependentsResponse,
+    KeyHeld, ListKeyDependentsRequest, ListKeyDependentsResponse,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Requester, Target};
 use strongroom_core::access::resolve::Naming;
@@ -43,6 +43,8 @@ impl Operation for ListKeyDependents {
         let (requester, keys) = (Requester::of_call(call)?, std::slice::from_ref(key));
         let mut found = dependents::find(call.kms, Some(&requester), keys).await?;
         let found = found.remove(&key.arn).unwrap_or_default();
+        let is_held =
+            dependents::can_hold(call.kms, &key.record) && found.is_live_in(key.name.account);
         let mut groups: Vec<_> = found.groups.into_iter().map(describe).collect();
         let (mut gaps, mut not_checked) = (found.gaps, NOT_CHECKED);
         if key.name.account == call.caller.account {
@@ -57,6 +59,7 @@ impl Operation for ListKeyDependents {
             dependents: DependentGroupList(groups),
             incomplete_reasons: text_list(gaps),
             not_checked: not_checked.into(),
+            is_held: KeyHeld(is_held),
         })
     }
 }

@@ -279,10 +279,9 @@ fn live(key: &KeyRecord, dependents: &Dependents) -> NeededKeyRecord {
 /// Reports a key that is held past its date only because its dependents cannot be determined.
 fn undetermined(kms: &Kms, key: &KeyRecord, dependents: &Dependents) -> Option<Finding> {
     let gap = dependents.gaps.first()?;
-    let mut groups = dependents.groups.iter();
     let is_held = dependents::can_hold(kms, key)
         && key.deletion.is_some_and(|date| kms.is_window_over(date))
-        && !groups.any(|group| group.live_accounts.contains(&key.account));
+        && !dependents.is_live_in(key.account);
     is_held.then(|| {
         let arn = KeyName::of(key).arn();
         let cause =

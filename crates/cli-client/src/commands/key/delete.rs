@@ -93,19 +93,30 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
             customer.call(&Asked::about("ScheduleKeyDeletion", arn), &input)?
         }
     };
-    let time = deletion_time(&scheduled);
-    let condition = match confirm_loss {
-        true => {
-            send_confirmation(&mut customer, arn).map_err(|error| {
-                format!("the key is scheduled for deletion {time}, but its loss is not confirmed: {error}")
-            })?;
-            "even if data still needs it"
-        }
-        false => "unless a secret, bucket or other resource of this account still needs it",
+    let (time, shown_arn) = (deletion_time(&scheduled), printable(arn));
+    // AWS, a development server and earlier versions hold no key, so only the server can tell.
+    let is_held = found.is_ok_and(|found| found["IsHeld"] == true);
+    let outcome = if *confirm_loss {
+        send_confirmation(&mut customer, arn).map_err(|error| {
+            format!(
+                "the key is scheduled for deletion {time}, but its loss is not confirmed: {error}"
+            )
+        })?;
+        format!(
+            "The key will be deleted {time}, or now if that time has passed, even if data still \
+             needs it."
+        )
+    } else if is_held {
+        format!(
+            "The key is due for deletion {time}. It stays pending and unusable for as long as data \
+             of this account needs it, unless you run `strongroom key delete {shown_arn} \
+             --confirm-loss`."
+        )
+    } else {
+        format!("The key will be deleted {time}.")
     };
     output::note(&format!(
-        "The key will be deleted {time}, {condition}. To keep it: strongroom key cancel-deletion {}",
-        printable(arn)
+        "{outcome} To keep it: strongroom key cancel-deletion {shown_arn}"
     ));
     if target.json {
         json::print(&scheduled)?;

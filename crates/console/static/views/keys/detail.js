@@ -8,7 +8,7 @@ import { isOnlyShared, may, mayOn, permissionsOn, readAccessTo } from "../../app
 import { href } from "../../app/router.js";
 import { link, linkButton } from "../../ui/buttons.js";
 import { chips, copyable, lines, mono, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
-import { dateTime, relativeTime } from "../../ui/format.js";
+import { dateTime, nowSeconds, relativeTime } from "../../ui/format.js";
 import { lazy } from "../../ui/loading.js";
 import { problem } from "../../ui/problem.js";
 import { tabs } from "../../ui/tabs.js";
@@ -164,11 +164,14 @@ function undescribedKeyPage(id, error) {
 function stateNotice({ KeyId, KeyState, DeletionDate }) {
   switch (KeyState) {
     case "PendingDeletion":
-      if (DeletionDate !== undefined && DeletionDate * 1000 < Date.now()) {
-        return notice("danger", "This key is kept past its deletion date", [
+      if (DeletionDate !== undefined && DeletionDate < nowSeconds()) {
+        return notice("danger", "This key is past its deletion date", [
           "Its waiting period ended on ",
           dateTime(DeletionDate),
-          ". It is deleted as soon as no data of this account needs it. Until then, you can cancel the deletion.",
+          ". It is deleted as soon as no data of this account needs it, and until then you can cancel the deletion. ",
+          "To destroy that data with the key, run ",
+          mono(`strongroom key delete ${KeyId} --confirm-loss`),
+          ".",
         ]);
       }
       return notice(
@@ -177,7 +180,8 @@ function stateNotice({ KeyId, KeyState, DeletionDate }) {
         [
           "You can cancel the deletion until ",
           dateTime(DeletionDate),
-          ". After that, data encrypted under the key is unrecoverable.",
+          ". A production server keeps the key longer while a secret, bucket or other resource of this account needs it. ",
+          "Once the key is deleted, data encrypted under it is unrecoverable.",
         ],
       );
     case "PendingReplicaDeletion":

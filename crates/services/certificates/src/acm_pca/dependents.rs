@@ -33,7 +33,9 @@ fn visit(search: &mut Search<'_>, authority: AuthorityRecord) -> Result<(), Fail
         account: authority.name.account,
         name: name.to_owned(),
         arn: authority.arn(),
-        is_live: note.is_none(),
+        // An expired CA can get a new certificate for the same key, and a wrong clock must not
+        // release that key.
+        is_live: authority.restorable_until.is_none(),
         note,
     };
     search.add(&key_name(&authority).arn(), dependent);

@@ -180,8 +180,9 @@ async fn a_confirmation_needs_the_right_to_delete_and_covers_one_deletion() {
         Err("KMSInvalidStateException")
     );
     schedule(&bench, &key).await;
-    let statement =
-        |member| json!([{"Effect": "Allow", member: "kms:ScheduleKeyDeletion", "Resource": "*"}]);
+    let window =
+        json!({"NumericGreaterThan": {"kms:ScheduleKeyDeletionPendingWindowInDays": "20"}});
+    let statement = |member: &str| json!([{"Effect": "Allow", member: "kms:ScheduleKeyDeletion", "Resource": "*", "Condition": window}]);
     let other = bench.user_with("other", statement("NotAction")).await;
     assert_eq!(
         confirm(&bench, &other, &key).await,
@@ -193,6 +194,52 @@ async fn a_confirmation_needs_the_right_to_delete_and_covers_one_deletion() {
     restore(&bench, &key).await;
     schedule(&bench, &key).await;
     assert!(remains_after(&bench, 8, &key).await);
+}
+
+#[tokio::test]
+async fn another_account_cannot_confirm_a_loss() {
+    let bench = Bench::new().await;
+    let statement =
+        json!({"Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*"});
+    let input = json!({"Policy": json!({"Statement": statement}).to_string()});
+    let created = bench.call("CreateKey", &input).await.unwrap();
+    let key = created["KeyMetadata"]["Arn"].as_str().unwrap();
+    schedule(&bench, key).await;
+    let region = "us-east-1".parse().unwrap();
+    let stranger = Caller::root(STRANGER.parse().unwrap(), "test".to_owned(), &region);
+    assert_eq!(
+        confirm(&bench, &stranger, key).await,
+        Err("AccessDeniedException")
+    );
+    confirm(&bench, &bench.root(), key).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_needed_replica_holds_itself_and_its_primary() {
+    let bench = Bench::new().await;
+    let input = json!({"MultiRegion": true});
+    let created = bench.call_in("eu-west-1", "CreateKey", &input).await;
+    let primary = created.unwrap()["KeyMetadata"]["Arn"].clone();
+    let input = json!({"KeyId": primary, "ReplicaRegion": "us-east-1"});
+    let replicated = bench.call_in("eu-west-1", "ReplicateKey", &input).await;
+    let replicated = replicated.unwrap();
+    let replica = replicated["ReplicaKeyMetadata"]["Arn"].as_str().unwrap();
+    let input = json!({"Name": "database", "SecretString": "a", "KmsKeyId": replica});
+    bench.secrets("CreateSecret", input).await.unwrap();
+    let input = json!({"KeyId": primary, "PendingWindowInDays": 7});
+    let scheduled = bench.call_in("eu-west-1", "ScheduleKeyDeletion", &input);
+    scheduled.await.unwrap();
+    schedule(&bench, replica).await;
+    let input = json!({"KeyId": primary});
+    let state = async || {
+        let described = bench.call_in("eu-west-1", "DescribeKey", &input).await;
+        described.unwrap()["KeyMetadata"]["KeyState"].clone()
+    };
+    assert!(remains_after(&bench, 30, replica).await);
+    assert_eq!(state().await, "PendingReplicaDeletion");
+    confirm(&bench, &bench.root(), replica).await.unwrap();
+    assert!(!remains_after(&bench, 0, replica).await);
+    assert_eq!(state().await, "PendingDeletion");
 }
 
 #[tokio::test]
