@@ -76,7 +76,7 @@ impl ChangeMfa {
         let connection = session.logged_in()?;
         if let Some(password) = change_password {
             super::check_password(connection, &credentials::new_password(Some(password))?)?;
-            check_single_approval_suffices(connection, target)?;
+            check_single_approval_suffices(connection, target, approval)?;
         }
         match &key.token {
             Some(token) => {
