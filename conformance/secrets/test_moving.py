@@ -327,6 +327,9 @@ def test_a_path_without_a_readable_version_stops_no_program(me: Workstation, vau
     ours.secrets.kv.v2.delete_latest_version_of_secret("gone", "app")
     assert [secret["Name"] for secret in me.json("secret list")] == ["app/gone", "app/kept"]
     me.run("run --prefix app -- true")
+    assert "run `strongroom secret restore`" in me.refused("secret get app/gone")
+    me.run("secret restore app/gone")
+    assert me.run("secret get app/gone") == me.run("secret get app/kept")
 
 
 def test_the_limit_of_its_source_costs_an_import_no_version(me: Workstation, other: Workstation) -> None:

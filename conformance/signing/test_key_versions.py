@@ -1,9 +1,17 @@
 """The commands and the KMS slot, with a key that the Vault port has rotated."""
 
 import base64
+import contextlib
 import hashlib
+import http.client
+import http.server
+import json
+import threading
+from collections.abc import Iterator
 from pathlib import Path
 
+import hvac
+import pytest
 import vault_port
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, utils
@@ -14,6 +22,33 @@ from workstation import Workstation
 
 MESSAGE = b"a release"
 PUBLIC_KEY_INFO = 0x129
+
+
+@contextlib.contextmanager
+def older_signer(endpoint: str) -> Iterator[str]:
+    """Yields an endpoint whose responses to Sign and Verify name no version, like those of 0.7.0."""
+
+    class Forwarder(http.server.BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            request = self.rfile.read(int(self.headers["Content-Length"]))
+            with contextlib.closing(http.client.HTTPConnection(endpoint.removeprefix("http://"))) as server:
+                server.request("POST", self.path, request, dict(self.headers.items()))
+                response = server.getresponse()
+                output = json.load(response)
+            if self.headers["X-Amz-Target"].endswith((".Sign", ".Verify")):
+                del output["KeyVersion"]
+            body = json.dumps(output).encode()
+            self.send_response_only(response.status)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Forwarder) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{proxy.server_port}"
+        finally:
+            proxy.shutdown()
 
 
 def test_the_commands_use_the_current_version_and_accept_no_retired_one(tmp_path: Path) -> None:
@@ -70,3 +105,42 @@ def test_the_slot_finds_the_current_version_and_signs_with_no_retired_one(tmp_pa
         for key in handles[:2]:
             with fails(Rv.FUNCTION_REJECTED):
                 sign(key)
+
+
+def test_a_node_that_ignores_the_version_signs_and_verifies_nothing(tmp_path: Path) -> None:
+    with vault_port.running(tmp_path) as port, older_signer(port.endpoint) as older:
+        account, me = Account(tmp_path, port.endpoint), Workstation(tmp_path, port.endpoint)
+        me.account = account.id
+        transit = port.client(me, "kms:*").secrets.transit
+        transit.create_key("release", key_type="ecdsa-p256")
+        transit.rotate_key("release")
+        me.write("file", MESSAGE)
+        me.run("sign file --key release", **account.root)
+        variables = account.root | {"AWS_ENDPOINT_URL": older}
+        for command in ["sign file --key release --output other.sig", "verify file --key release"]:
+            assert "finish the upgrade" in me.refused(command, **variables)
+        assert not (tmp_path / "other.sig").exists()
+        program = Program(account, variables)
+        key = program.key("release")
+        with fails(Rv.DEVICE_ERROR):
+            program.session.run("Sign", mechanism(Mechanism.ECDSA), key, hashlib.sha256(MESSAGE).digest())
+        assert "finish the upgrade" in account.log.read_text()
+
+
+def test_the_right_to_tag_does_not_change_the_minimum(tmp_path: Path) -> None:
+    with vault_port.running(tmp_path) as port:
+        me = Workstation(tmp_path, port.endpoint)
+        owner, tagger, disabler, enabler = (
+            port.client(me, "kms:DescribeKey", "kms:TagResource", *more).secrets.transit
+            for more in [["kms:*"], [], ["kms:DisableKey"], ["kms:EnableKey"]]
+        )
+        owner.create_key("orders")
+        owner.rotate_key("orders")
+        for minimum, allowed, denied in [(2, disabler, enabler), (1, enabler, disabler)]:
+            for transit in [tagger, denied]:
+                with pytest.raises(hvac.exceptions.Forbidden):
+                    transit.update_key_configuration("orders", min_decryption_version=minimum)
+            allowed.update_key_configuration("orders", min_decryption_version=minimum)
+            assert owner.read_key("orders")["data"]["min_decryption_version"] == minimum
+            # Tools repeat the settings that they do not change.
+            tagger.update_key_configuration("orders", min_decryption_version=minimum)

@@ -1,6 +1,8 @@
 //! How the keys of Vault's transit engine are named and configured in KMS. The Vault listener and
 //! the import share these rules.
 
+pub mod versions;
+
 /// The mount whose keys have aliases without a prefix.
 pub const DEFAULT_MOUNT: &str = "transit";
 /// The tag of a key that needs a context, if its value is `true`.

@@ -18,6 +18,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::AssetType;
+use strongroom_aws::text::secretsmanager::ALL_VERSIONS_DELETED;
 use strongroom_base::{Env, Secret, hex};
 use strongroom_client::NotDone;
 
@@ -35,8 +36,7 @@ pub(crate) const CURRENT: &str = "AWSCURRENT";
 pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 pub(crate) const TOKENS: [&str; 2] = ["NextToken"; 2];
-/// The start of the server's message for a secret whose versions Vault clients have all deleted.
-const ALL_DELETED: &str = "All versions of the secret were deleted";
+const NOT_FOUND: &str = "ResourceNotFoundException";
 const LIST: (&str, &str) = ("ListSecrets", "SecretList");
 
 /// The value of one version.
@@ -134,13 +134,24 @@ impl Secrets {
         name: &str,
         input: Value,
     ) -> Result<Option<Value>, Failed> {
-        self.call_unless("ResourceNotFoundException", operation, name, input)
+        self.call_unless(NOT_FOUND, operation, name, input)
     }
 
     /// Calls an operation on the secret `name`. Returns `None` for the error `expected`.
     fn call_unless(
         &mut self,
         expected: &str,
+        operation: &str,
+        name: &str,
+        input: Value,
+    ) -> Result<Option<Value>, Failed> {
+        self.call_unless_refused(&|code, _| code == expected, operation, name, input)
+    }
+
+    /// As [`Self::call_unless`], with a test of the error's code and message.
+    fn call_unless_refused(
+        &mut self,
+        is_expected: &dyn Fn(&str, &str) -> bool,
         operation: &str,
         name: &str,
         mut input: Value,
@@ -156,7 +167,7 @@ impl Secrets {
         self.0.go_to_own_region(name)?;
         match self.0.try_call(operation, &input) {
             Ok(output) => Ok(Some(output)),
-            Err(NotDone::Refused { code, .. }) if code == expected => Ok(None),
+            Err(NotDone::Refused { code, message }) if is_expected(&code, &message) => Ok(None),
             Err(error) => Err(format!(
                 "{}: {}",
                 printable(name),
@@ -173,7 +184,10 @@ impl Secrets {
         name: &str,
         input: Value,
     ) -> Result<Value, Failed> {
-        self.find(operation, name, input)?.ok_or_else(|| {
+        let is_missing =
+            |code: &str, message: &str| code == NOT_FOUND && message != ALL_VERSIONS_DELETED;
+        let output = self.call_unless_refused(&is_missing, operation, name, input)?;
+        output.ok_or_else(|| {
             format!(
                 "{}: there is no such secret or version in {}\n  list the secrets: strongroom secret list",
                 printable(name), self.0.current_region()
@@ -256,7 +270,7 @@ impl Secrets {
         let read = self
             .0
             .try_call("GetSecretValue", &json!({ "SecretId": name }));
-        matches!(read, Err(NotDone::Refused { message, .. }) if message.starts_with(ALL_DELETED))
+        matches!(read, Err(NotDone::Refused { message, .. }) if message == ALL_VERSIONS_DELETED)
     }
 
     /// Returns the descriptions of all versions, oldest first.

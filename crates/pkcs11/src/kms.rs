@@ -8,7 +8,6 @@ mod api;
 mod certificates;
 mod key;
 mod listing;
-mod shapes;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -19,9 +18,8 @@ use cryptoki_sys::{
     CKR_DEVICE_ERROR, CKR_DEVICE_MEMORY, CKR_ENCRYPTED_DATA_LEN_RANGE, CKR_KEY_HANDLE_INVALID,
     CKR_OBJECT_HANDLE_INVALID,
 };
-use strongroom_aws::kms::{
-    CiphertextType, DecryptRequest, DecryptResponse, PlaintextType, SignResponse,
-};
+use strongroom_aws::kms::{CiphertextType, DecryptRequest, DecryptResponse, PlaintextType};
+use strongroom_aws::transit::versions::{SignRequest, SignResponse, VERSION_IGNORED};
 use strongroom_base::env::SystemClock;
 use strongroom_base::id::KeyId;
 use strongroom_base::{Clock as _, Instant, Secret};
@@ -34,7 +32,6 @@ pub(crate) use self::algorithms::{check_parameter, uses};
 use self::api::Api;
 use self::certificates::Certificates;
 use self::key::{Key, Kind, Object};
-use self::shapes::SignRequest;
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;
 use crate::sync::lock;
@@ -186,6 +183,13 @@ impl Token {
             .api
             .call(Service::KMS, "Sign", &request)
             .map_err(|failure| failure.report(format_args!("cannot sign with {}", key.label)))?;
+        if response.key_version != key.version {
+            log::write(format_args!(
+                "cannot sign with {}: {VERSION_IGNORED}",
+                key.label
+            ));
+            return Err(Rv(CKR_DEVICE_ERROR));
+        }
         let signature = response.signature.and_then(|signature| match key.kind {
             Kind::Ec(curve) => ec::fixed_of_der(curve, &signature.0).ok(),
             Kind::Rsa { .. } | Kind::Ed25519 => Some(signature.0),

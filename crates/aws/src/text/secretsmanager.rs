@@ -5,6 +5,8 @@ pub const NOT_FOUND: &str = "Secrets Manager can't find the specified secret.";
 /// CAP.
 pub const MARKED_FOR_DELETION: &str =
     "You can't perform this operation on the secret because it was marked for deletion.";
+/// OWN. Strongroom's commands tell such a secret from a missing one by this message.
+pub const ALL_VERSIONS_DELETED: &str = "All versions of the secret were deleted through the Vault API. Undelete one there, or run `strongroom secret restore`.";
 /// OBS.
 pub const NAME_SCHEDULED_FOR_DELETION: &str = "You can't create this secret because a secret with this name is already scheduled for deletion.";
 /// MEM.

@@ -19,6 +19,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
+use strongroom_aws::transit::versions::Version;
 
 use super::alias;
 use crate::Failed;
@@ -151,7 +152,7 @@ fn print_public_key(
     }: &Public,
 ) -> Result<(), Failed> {
     let mut out = destination.open()?;
-    let input = json!({ "KeyId": target.key, "KeyVersion": super::sign::CURRENT_VERSION });
+    let input = json!({ "KeyId": target.key, "KeyVersion": Version::CURRENT.0 });
     let public = target
         .open()?
         .call(&Asked::about("GetPublicKey", &target.key), &input)?;

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+use strongroom_aws::transit::versions::{VERSION_IGNORED, Version};
 use strongroom_base::{Env, FileFault};
 use strongroom_client::NotDone;
 
@@ -22,8 +23,6 @@ use crate::{Failed, input, output};
 use message::Message;
 use public_key::PublicKey;
 
-/// The KeyVersion that selects the current version of a key that the Vault port has rotated.
-pub(super) const CURRENT_VERSION: u32 = 0;
 const ENDING: &str = ".sig";
 /// KMS API, Verify: the longest Signature, with room for base64.
 const SIGNATURE_BYTES_MAX: usize = 2 * 6144;
@@ -106,6 +105,7 @@ pub(crate) fn sign(Sign { files, key, signer }: &Sign) -> Result<(), Failed> {
     let prepared = signer.prepare(&mut customer, key, input)?;
     files.check_not_emptied(prepared.bytes, target.as_deref())?;
     let signed = customer.call(&Asked::about("Sign", key), &prepared.request(None))?;
+    prepared.confirm_version(&signed)?;
     out.write_all(&blob(&signed, "Signature")?)?;
     out.finish()?;
     let name = target
@@ -193,7 +193,10 @@ impl Signer {
         for version in iter::once(current).chain(others.map(Some)) {
             prepared.version = version;
             match customer.try_call("Verify", &prepared.request(Some(signature))) {
-                Ok(response) => return Ok((prepared, member(&response, "SignatureValid") == true)),
+                Ok(response) => {
+                    prepared.confirm_version(&response)?;
+                    return Ok((prepared, member(&response, "SignatureValid") == true));
+                }
                 Err(NotDone::Refused { code, .. }) if code == "KMSInvalidSignatureException" => {}
                 Err(error) => return Err(customer.explained(&error, &Asked::about("Verify", key))),
             }
@@ -229,7 +232,7 @@ impl Signer {
         key: &str,
         input: Input,
     ) -> Result<Prepared, Failed> {
-        let request = json!({ "KeyId": key, "KeyVersion": CURRENT_VERSION });
+        let request = json!({ "KeyId": key, "KeyVersion": Version::CURRENT.0 });
         let key = customer.call(&Asked::about("GetPublicKey", key), &request)?;
         let others = items(&key, "OtherKeyVersions").iter();
         let offered: Vec<_> = items(&key, "SigningAlgorithms")
@@ -265,6 +268,14 @@ impl Prepared {
             "Message": STANDARD.encode(&self.message.bytes),
             "Signature": signature.map(|bytes| STANDARD.encode(bytes)),
         })
+    }
+
+    /// Fails unless the server has used the version of the request.
+    fn confirm_version(&self, response: &Value) -> Result<(), Failed> {
+        match member(response, "KeyVersion").as_u64() == self.version {
+            true => Ok(()),
+            false => Err(VERSION_IGNORED.into()),
+        }
     }
 
     fn text(&self) -> String {

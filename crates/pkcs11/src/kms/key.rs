@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cryptoki_sys::CKR_DEVICE_ERROR;
 use strongroom_aws::kms::{KeySpec, KeyUsageType};
+use strongroom_aws::transit::versions::{GetPublicKeyRequest, GetPublicKeyResponse, Version};
 use strongroom_base::id::KeyId;
 use strongroom_client::Service;
 use strongroom_crypto::digest::sha256;
@@ -14,7 +15,6 @@ use strongroom_hsm_api::mechanism::{self, uses};
 
 use super::algorithms;
 use super::api::Api;
-use super::shapes::{GetPublicKeyRequest, GetPublicKeyResponse, Version};
 use crate::error::{Result, Rv};
 use crate::log;
 

@@ -25,6 +25,7 @@ use strongroom_core::storage::records::{
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::COMMIT_WRITES_MAX;
 
+use super::versions::retirement;
 use super::{policies, tags};
 
 /// The most materials of a key that can be replicated: each needs a row in the same commit. Reached after
@@ -308,6 +309,7 @@ impl Operation for UpdatePrimaryRegion {
             return Ok(NoOutput);
         }
         replica.require_state(USABLE)?;
+        retirement::require_kept_by(replica, primary)?;
         let records = &request.kms().records;
         let regions = regions.clone().with_primary(&replica.name.region);
         let mut keys = related(records, primary)?;

@@ -1,43 +1,20 @@
 //! GetPublicKey.
 
 use strongroom_aws::error::KmsException;
-use strongroom_aws::kms::{
-    EchoedKeySpec, EncapsulationAlgorithmSpecList, EncryptionAlgorithmSpecList,
-    GetPublicKeyRequest, KeyAgreementAlgorithmSpecList, KeyIdType, KeySpec, KeyUsageType,
-    PublicKeyType, SigningAlgorithmSpecList,
-};
-use strongroom_aws::{integer, list, structure};
+use strongroom_aws::kms::{EchoedKeySpec, GetPublicKeyRequest, PublicKeyType};
+use strongroom_aws::transit::versions::{GetPublicKeyResponse, Version, Versions};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::access::key_versions;
 use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::storage::key::Key;
-use strongroom_core::storage::records::{KeyState, MaterialRecord};
+use strongroom_core::storage::records::KeyState;
 use strongroom_core::storage::spec::Family;
 use strongroom_hsm_api::command as hsm;
 
 use super::cryptography::{carried_out, key_arn, material_in_use};
 use super::key_stores::token_public_key;
+use super::transit::Settings;
 use super::versions::{self, retirement};
-
-integer!(Version);
-list!(Versions of Version);
-
-structure! {
-    GetPublicKeyResponse {
-        key_id: KeyIdType = "KeyId";
-        public_key: PublicKeyType = "PublicKey";
-        customer_master_key_spec: EchoedKeySpec = "CustomerMasterKeySpec";
-        key_spec: KeySpec = "KeySpec";
-        key_usage: KeyUsageType = "KeyUsage";
-        encryption_algorithms: EncryptionAlgorithmSpecList = "EncryptionAlgorithms";
-        signing_algorithms: SigningAlgorithmSpecList = "SigningAlgorithms";
-        key_agreement_algorithms: KeyAgreementAlgorithmSpecList = "KeyAgreementAlgorithms";
-        encapsulation_algorithms: EncapsulationAlgorithmSpecList = "EncapsulationAlgorithms";
-        // AWS lacks these two. They appear only if the call selects a version of a rotated key.
-        key_version: Version = "KeyVersion";
-        other_key_versions: Versions = "OtherKeyVersions";
-    }
-}
 
 /// KMS API, GetPublicKey. A disabled key's public half may be read: it is no secret, and others have it.
 pub(super) struct GetPublicKey;
@@ -68,9 +45,8 @@ impl Operation for GetPublicKey {
                 .await?
                 .der
         };
-        let selected = versions::selected(request.call(), key)?;
-        let selected = selected.filter(|_| versions::is_rotated(key));
-        let others = selected.map(|selected| other_versions(&request, key, selected));
+        let key_version = versions::reported(request.call(), key)?;
+        let others = key_version.map(|selected| other_versions(&request, key, selected));
         let algorithms = key.algorithms();
         Ok(GetPublicKeyResponse {
             key_id: Some(key_arn(key)),
@@ -82,8 +58,7 @@ impl Operation for GetPublicKey {
             signing_algorithms: algorithms.signing_algorithms,
             key_agreement_algorithms: algorithms.key_agreement_algorithms,
             encapsulation_algorithms: algorithms.encapsulation_algorithms,
-            key_version: selected
-                .and_then(|selected| wire(versions::number_of(key, &selected.id)?)),
+            key_version,
             other_key_versions: others.transpose()?,
         })
     }
@@ -93,16 +68,12 @@ impl Operation for GetPublicKey {
 fn other_versions(
     request: &Authorized<'_, GetPublicKey>,
     key: &Key,
-    selected: &MaterialRecord,
+    selected: Version,
 ) -> Result<Versions, Failure> {
     let minimum = retirement::minimum(&request.kms().records, key)?;
-    let numbered = (key_versions::first(key)..).zip(versions::versions(key));
-    let others = numbered.filter(|(number, other)| *number >= minimum && other.id != selected.id);
-    let mut others = Vec::from_iter(others.filter_map(|(number, _)| wire(number)));
-    others.reverse();
+    let oldest = key_versions::first(key).max(minimum);
+    let numbers = (oldest..=Settings::of(key).latest_version).rev();
+    let mut others = Vec::from_iter(numbers.map(versions::wire));
+    others.retain(|other| *other != selected);
     Ok(Versions(others))
-}
-
-fn wire(version: u32) -> Option<Version> {
-    i32::try_from(version).ok().map(Version)
 }

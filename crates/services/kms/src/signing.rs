@@ -2,10 +2,10 @@
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::{
-    BooleanType, CiphertextType, MessageType, SignRequest, SignResponse, SigningAlgorithmSpec,
-    VerifyRequest, VerifyResponse,
+    BooleanType, CiphertextType, MessageType, SignRequest, SigningAlgorithmSpec, VerifyRequest,
 };
 use strongroom_aws::text;
+use strongroom_aws::transit::versions::{SignResponse, VerifyResponse};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::key::Key;
@@ -18,7 +18,7 @@ use super::cryptography::{
     carried_out, key_arn, material_in_use, usable_key, would_have_succeeded,
 };
 use super::key_stores::TokenSigner;
-use super::turns;
+use super::{turns, versions};
 
 /// KMS API, Sign.
 pub(super) struct Sign;
@@ -65,6 +65,7 @@ impl Operation for Sign {
             key_id: Some(key_arn(signing.key)),
             signature: Some(CiphertextType(signature)),
             signing_algorithm: Some(input.signing_algorithm),
+            key_version: versions::reported(request.call(), signing.key)?,
         })
     }
 }
@@ -114,6 +115,7 @@ impl Operation for Verify {
             key_id: Some(key_arn(signing.key)),
             signature_valid: Some(BooleanType(true)),
             signing_algorithm: Some(input.signing_algorithm),
+            key_version: versions::reported(request.call(), signing.key)?,
         })
     }
 }

@@ -17,6 +17,7 @@ use strongroom_core::storage::repository::Changes;
 use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 use strongroom_store::Expect;
 
+use crate::versions::retirement;
 use crate::{paging, transit};
 
 /// KMS quotas: tags per key.
@@ -88,6 +89,7 @@ impl Operation for TagResource {
         tags::merge(&mut record.tags, added, KeyCase::Sensitive, TAGS_MAX)
             .map_err(|_| refuse_with(KmsException::Tag, text::TOO_MANY_TAGS))?;
         transit::require_settings_kept(key, &record.tags)?;
+        retirement::require_permission(request.call(), key, &record.tags)?;
         request
             .commit(Changes::default().put_key(Expect::At(key.version), &record))
             .await?;

@@ -102,7 +102,6 @@ pub(crate) fn require_settings_kept(key: &Key, tags: &[TagRecord]) -> Result<(),
             );
             Err(refuse_with(KmsException::Tag, message))
         }
-        // The right to tag a key must not be enough to stop it.
         (old, Some(new)) if old != Some(new) => {
             let latest = Settings::of(key).latest_version.max(1);
             if new.parse().is_ok_and(|minimum: u32| minimum <= latest) {

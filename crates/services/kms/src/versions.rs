@@ -7,6 +7,7 @@ use std::sync::Arc;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::transit::named_alias;
+use strongroom_aws::transit::versions::Version;
 use strongroom_core::access::key_versions;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -75,6 +76,20 @@ pub(crate) fn selected<'k>(
             format!("{KEY_VERSION} must be the number of a version, or 0 for the current one"),
         )),
     }
+}
+
+/// Returns the KeyVersion of a response: the version that `call` selects, if `key` has several.
+pub(crate) fn reported(call: &Call<'_>, key: &Key) -> Result<Option<Version>, Failure> {
+    if !is_rotated(key) {
+        return Ok(None);
+    }
+    let number = selected(call, key)?.and_then(|material| number_of(key, &material.id));
+    Ok(number.map(wire))
+}
+
+/// Returns the number of an existing version, as a response has it.
+pub(crate) fn wire(number: u32) -> Version {
+    Version(number.cast_signed())
 }
 
 /// Returns the alias and the key of a transit key, if `alias` makes `key` an earlier version of it.

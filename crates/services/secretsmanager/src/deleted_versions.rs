@@ -13,10 +13,6 @@ use super::rules::invalid_request;
 pub(super) const DELETED: &str =
     "The version was deleted through the Vault API. To use it, undelete it there.";
 
-/// The message for a read of a secret that has no version left. `strongroom run` knows its start.
-pub(super) const ALL_DELETED: &str = "All versions of the secret were deleted through the Vault API. \
-                                      To use it, undelete one there, or call RestoreSecret.";
-
 /// Returns the number of the version with AWSCURRENT, or the last number if it was destroyed.
 pub fn current_number(record: &SecretRecord) -> Option<u32> {
     match record.labelled(CURRENT) {

@@ -57,7 +57,7 @@ impl Operation for GetSecretValue {
         let (version, value) = match select(record, request.input()) {
             Ok((version, value)) if version.deleted.is_none() => (version, value),
             _ if deleted_versions::are_all_deleted(record) => {
-                return Err(not_found(deleted_versions::ALL_DELETED));
+                return Err(not_found(text::ALL_VERSIONS_DELETED));
             }
             Ok(_) => return Err(not_found(deleted_versions::DELETED)),
             Err(failure) => return Err(failure),

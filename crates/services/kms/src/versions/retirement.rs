@@ -3,11 +3,17 @@
 //! INVARIANT: every operation that selects a material calls [`require_unretired`], so a retired
 //! version works on no port, and for no service that keeps data under the key.
 
+use std::cmp::Ordering;
+
 use strongroom_aws::error::KmsException;
+use strongroom_aws::text::Where;
 use strongroom_aws::transit::MIN_DECRYPTION_VERSION_TAG;
+use strongroom_core::access::authorize::{Requester, Thing};
 use strongroom_core::access::key_versions;
+use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::storage::key::Key;
+use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_hsm_api::key::MaterialId;
@@ -60,9 +66,47 @@ pub(crate) fn minimum(records: &Repository, key: &Key) -> Result<u32, Failure> {
     Ok(minimum)
 }
 
-/// Returns the minimum in the tag of `key`. One that is no number allows no version.
+/// Requires the permission to disable `key` if `tags` retire versions, and to enable it if they
+/// bring some back. The right to tag, which billing tools have, is not enough. Errors:
+/// AccessDeniedException.
+pub(crate) fn require_permission(
+    call: &Call<'_>,
+    key: &Key,
+    tags: &[TagRecord],
+) -> Result<(), Failure> {
+    let action = match minimum_in(tags).cmp(&own_minimum(key)) {
+        Ordering::Greater => "kms:DisableKey",
+        Ordering::Less => "kms:EnableKey",
+        Ordering::Equal => return Ok(()),
+    };
+    let target = (&Thing::Key(key), Where::Resource(&key.arn));
+    Requester::of_call(call)?.require(call, action, target, &|_| {})
+}
+
+/// Refuses to make `replica` the primary key if that would bring back retired versions. Errors:
+/// KMSInvalidStateException.
+pub(crate) fn require_kept_by(replica: &Key, primary: &Key) -> Result<(), Failure> {
+    let minimum = own_minimum(primary);
+    if own_minimum(replica) >= minimum {
+        return Ok(());
+    }
+    let message = format!(
+        "The retired versions of the primary key would work again. First give {} the tag \
+         {MIN_DECRYPTION_VERSION_TAG} with the value {minimum}.",
+        replica.arn
+    );
+    Err(refuse_with(KmsException::KmsInvalidState, message))
+}
+
+/// Returns the minimum that `key` sets itself.
 pub(crate) fn own_minimum(key: &Key) -> u32 {
-    let mut tags = key.record.tags.iter();
-    let tag = tags.find(|tag| tag.key == MIN_DECRYPTION_VERSION_TAG);
+    minimum_in(&key.record.tags)
+}
+
+/// A minimum that is no number allows no version.
+fn minimum_in(tags: &[TagRecord]) -> u32 {
+    let tag = tags
+        .iter()
+        .find(|tag| tag.key == MIN_DECRYPTION_VERSION_TAG);
     tag.map_or(1, |tag| tag.value.parse().unwrap_or(u32::MAX).max(1))
 }

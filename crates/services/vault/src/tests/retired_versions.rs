@@ -66,6 +66,11 @@ async fn a_retired_version_neither_signs_nor_verifies() {
             call(make, &current).await.unwrap()[member].take(),
         );
         assert_ne!(new[member], old[member]);
+        if make == "Sign" {
+            for (operation, input) in [(make, &current), (check, &new)] {
+                assert_eq!(call(operation, input).await.unwrap()["KeyVersion"], 2);
+            }
+        }
         for (minimum, refusal) in [(2, RETIRED), (1, None)] {
             set_minimum(&client, minimum).await;
             for (operation, input, expected) in [
@@ -157,13 +162,20 @@ async fn a_replica_obeys_the_minimum_of_its_primary_key() {
     let replication = with(&key, "ReplicaRegion", "eu-west-1");
     bench.call("ReplicateKey", &replication).await.unwrap();
     bench.call("RotateKeyOnDemand", &key).await.unwrap();
-    for (minimum, refusal) in [("2", RETIRED), ("1", None)] {
+    let with_minimum = |minimum: &str| {
         let tags = json!([{"TagKey": MIN_DECRYPTION_VERSION_TAG, "TagValue": minimum}]);
-        bench
-            .call("TagResource", &with(&key, "Tags", tags))
-            .await
-            .unwrap();
+        with(&key, "Tags", tags)
+    };
+    for (minimum, refusal) in [("2", RETIRED), ("1", None), ("2", RETIRED)] {
+        let tagging = with_minimum(minimum);
+        bench.call("TagResource", &tagging).await.unwrap();
         let opened = bench.call_in("eu-west-1", "Decrypt", &old).await;
         assert_eq!(opened.err().map(|error| error.exception.name()), refusal);
     }
+    let (promotion, tagging) = (with(&key, "PrimaryRegion", "eu-west-1"), with_minimum("2"));
+    let refused = bench.call("UpdatePrimaryRegion", &promotion).await;
+    assert_eq!(refused.err(), Some("KMSInvalidStateException"));
+    let tagged = bench.call_in("eu-west-1", "TagResource", &tagging).await;
+    assert!(tagged.is_ok());
+    bench.call("UpdatePrimaryRegion", &promotion).await.unwrap();
 }
