@@ -27,7 +27,7 @@ const REDISCOVERY: Duration = Duration::from_secs(90);
 /// How long a finding can outlast the check that posted it.
 const LINGERING: Duration = Duration::from_millis(1500);
 const CAUSES_SHOWN_MAX: usize = 5;
-/// The most messages about one condition that wait. A further one displaces the oldest.
+/// The most messages about one alert that wait. A further one displaces the oldest.
 const WAITING_MAX: usize = 4;
 
 /// While one of these holds, the checks that need a lease or a leader do not run.
@@ -58,6 +58,11 @@ pub(super) struct Sighting {
 pub(super) struct Tracker {
     /// The conditions whose beginning was queued, by name.
     open: BTreeMap<String, Open>,
+    /// Those that began under another origin: before an upgrade, a renaming or a move to a cluster.
+    /// No other node would end these alerts, and another site can share one that has no origin. The
+    /// condition therefore begins again, and its end resolves both alerts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    former: Vec<(String, Open)>,
     queue: Vec<Change>,
     /// For those that ended lately: when, and after how many beginnings.
     #[serde(skip)]
@@ -68,7 +73,6 @@ pub(super) struct Tracker {
 struct Open {
     /// The causes that were queued, and still held when it was last seen.
     causes: BTreeSet<String>,
-    /// It lasts until the end, even if the node is renamed or moves to another cluster.
     #[serde(default)]
     origin: Origin,
     #[serde(skip)]
@@ -105,12 +109,13 @@ impl Tracker {
     pub(super) fn update(&mut self, env: &Env, view: &View, in_flight: Option<&str>) {
         let now = env.clock.monotonic();
         for (name, state, origin, causes, next_step) in self.decide(now, view) {
+            let is_of_alert = |change: &Change| change.name == name && change.origin == origin;
             let is_displaced =
-                |change: &Change| change.name == name && Some(change.id.as_str()) != in_flight;
+                |change: &Change| is_of_alert(change) && Some(change.id.as_str()) != in_flight;
             if self
                 .queue
                 .iter()
-                .filter(|change| change.name == name)
+                .filter(|change| is_of_alert(change))
                 .count()
                 >= WAITING_MAX
                 && let Some(oldest) = self.queue.iter().position(is_displaced)
@@ -149,6 +154,13 @@ impl Tracker {
         for sighting in &view.sightings {
             by_name.entry(&sighting.name).or_default().push(sighting);
         }
+        let has_moved = |name: &String, open: &mut Open| open.origin != view.origin.of(name);
+        self.former.extend(self.open.extract_if(.., has_moved));
+        for (name, open) in &mut self.former {
+            if by_name.contains_key(name.as_str()) {
+                open.seen = Some(now);
+            }
+        }
         let mut decisions = Vec::from_iter(
             by_name
                 .iter()
@@ -157,7 +169,10 @@ impl Tracker {
         let is_over = |name: &String, open: &mut Open| {
             !by_name.contains_key(name.as_str()) && open.has_ended(now, name, view.complete_since)
         };
-        for (name, open) in self.open.extract_if(.., is_over) {
+        let former = self
+            .former
+            .extract_if(.., |(name, open)| is_over(name, open));
+        for (name, open) in former.chain(self.open.extract_if(.., is_over)) {
             self.ended.insert(name.clone(), (now, open.beginnings));
             let causes = shown(open.causes.iter());
             decisions.push((name, State::Ended, open.origin, causes, None));

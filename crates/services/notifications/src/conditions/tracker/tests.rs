@@ -177,6 +177,31 @@ fn an_alert_ends_under_the_identity_of_its_beginning() {
 }
 
 #[test]
+fn an_alert_of_another_origin_gets_a_successor_and_ends_with_its_condition() {
+    let (former, present) = (Origin::default(), origin("main", "a").of("backup_failed"));
+    let released = r#"{"open":{"backup_failed":{"causes":["a"]}},"queue":[]}"#;
+    let began = vec![(Began, present.clone())];
+    let cases = [
+        (A, began, vec![(Ended, former.clone()), (Ended, present)]),
+        // The node that has taken the condition over does not know the former alert.
+        (&[("a", Foreign)], vec![], vec![(Ended, former)]),
+    ];
+    for (causes, beginnings, ends) in cases {
+        let mut tracker: Tracker = serde_json::from_str(released).unwrap();
+        let mut step = |second, causes| {
+            tracker = serde_json::from_str(&serde_json::to_string(&tracker).unwrap()).unwrap();
+            let decisions = tracker.decide(at(second), &view("backup_failed", Some(0), causes));
+            let told = decisions.into_iter();
+            Vec::from_iter(told.map(|(_, state, origin, ..)| (state, origin)))
+        };
+        assert_eq!(step(100, causes), beginnings);
+        assert_eq!(step(200, causes), []);
+        assert_eq!(step(300, &[]), ends);
+        assert_eq!(step(400, &[]), []);
+    }
+}
+
+#[test]
 fn a_flapping_condition_stays_open() {
     let steps: [Step; 8] = [
         (10, Some(0), A, Some(Began)),
