@@ -531,11 +531,12 @@ def test_unused_names_what_it_spares_for_an_owner_until_the_share_ends(
         me = Workstation(tmp_path, endpoint)
         for command in ("group add team", "user add dave --group team", "allow team --secret shop/* --write"):
             me.run(command)
-        me.run("allow dave --secret shop/* --share --for 1h")
+        me.run("allow dave --secret shop/* --share --for 90s")
         since = start_period()
         answer = me.json(f"access team --unused {since}")
         assert (answer["Findings"], "an owner shares from it" in str(answer["Undetermined"])) == ([], True)
-        clock.set_ahead(2 * 3600)
+        # The server would not believe a larger step.
+        clock.set_ahead(100)
         answer = me.json(f"access team --unused {since}")
         assert (len(answer["Findings"]), answer["Undetermined"]) == (1, [])
 

@@ -1,13 +1,17 @@
 """`access --unused` advises only on what its period can show, and each piece of advice is one change."""
 
 import re
+import time
 from collections.abc import Callable
 from pathlib import Path
 
+import dev_server
 import pytest
 from access_api import AccessApi
 from audited_server import ACCOUNT, AuditedServer, now
+from clients import refused
 from console_server import allow, policy
+from moved_clock import MovedClock
 from periods import start_period
 from workstation import Workstation
 
@@ -22,6 +26,11 @@ def me(tmp_path: Path) -> Workstation:
 def run(me: Workstation, *commands: str) -> None:
     for command in commands:
         me.run(command, b"a")
+
+
+def settings(me: Workstation) -> dict[str, str]:
+    """Returns the variables with which a command runs as the user `app`."""
+    return dict(re.findall(r"^export (\w+)=(.*)$", (me.folder / "app.env").read_text(), re.MULTILINE))
 
 
 def review(me: Workstation, since: str) -> tuple[set[str], dict[str, str]]:
@@ -64,11 +73,16 @@ def test_a_permission_that_only_became_usable_in_the_period_gets_no_advice(me: W
     run(me, "user add app", "group add team", "key create --alias orders")
     run(me, f"allow app --key {key} --secret later --parameter /later --future")
     run(me, "allow team --secret team --future", "allow batch --secret batch --future")
+    iam.create_user(UserName="bounded")
+    run(me, "allow bounded --secret bounded --future")
+    iam.put_user_permissions_boundary(UserName="bounded", PermissionsBoundary=managed)
     since = start_period()
-    assert len(review(me, since)[0]) == 5
+    assert len(review(me, since)[0]) == 6
 
     kms.update_alias(AliasName="alias/orders", TargetKeyId=key)
     run(me, "secret put later", "parameter put /later", "group join team app")
+    me.client("ssm").put_parameter(Name="/later", Value="b", Overwrite=True)
+    iam.delete_user_permissions_boundary(UserName="bounded")
     iam.update_assume_role_policy(RoleName="batch", PolicyDocument=trust)
     iam.attach_user_policy(UserName="app", PolicyArn=managed)
     iam.put_user_policy(UserName="app", PolicyName="inline", PolicyDocument=policy(allow("kms:Verify")))
@@ -78,12 +92,53 @@ def test_a_permission_that_only_became_usable_in_the_period_gets_no_advice(me: W
         "key alias/orders (use)": "alias/orders began to name this key",
         "secret later (read)": "the secret was created",
         "parameter /later (read)": "the parameter was created",
+        "secret bounded (read)": "a permissions boundary was changed",
         "secret team (read)": "a user joined the group",
         "secret batch (read)": "the role's trust policy was changed",
         "statement 1 of managed": "its policy was changed or attached",
         "statement 1 of inline": "its policy was changed or attached",
     }.items():
         assert withheld[permission].startswith(reason)
+
+
+def test_a_new_secret_keeps_a_prefix_unless_that_has_long_been_unused(me: Workstation) -> None:
+    run(me, "user add app", "secret put used/old", "secret put idle/old")
+    run(me, "allow app --secret used/* --secret idle/* --secret empty/* --future")
+    since = start_period()
+    me.run("secret get used/old", **settings(me))
+    assert len(review(me, since)[0]) == 3
+    run(me, "secret put used/new", "secret put idle/new", "secret put empty/new")
+    advised, withheld = review(me, since)
+    assert (advised, withheld.keys()) == ({"secret idle/* (read)"}, {"secret used/* (read)", "secret empty/* (read)"})
+    assert all(reason.startswith("a secret in it was created") for reason in withheld.values())
+
+
+@pytest.mark.parametrize("left", [[], ["encrypt-only"]])
+def test_advice_spares_the_key_to_which_an_alias_moves_before_it_runs(me: Workstation, left: list[str]) -> None:
+    run(me, "user add app", "key create --alias orders", "allow app --key orders")
+    since = start_period()
+    if left:
+        me.run("encrypt - --key orders", b"a", **settings(me))
+    [command] = re.findall("^strongroom (.*)$", me.run(f"access --unused {since}").decode(), re.MULTILINE)
+    key = me.client("kms").create_key()["KeyMetadata"]
+    me.run(f"allow app --key {key['KeyId']}")
+    me.client("kms").update_alias(AliasName="alias/orders", TargetKeyId=key["KeyId"])
+    me.run(command)
+    levels = [(held["Pattern"] == key["Arn"], held["Level"]) for held in me.json("user list")[0]["Permissions"]]
+    assert sorted(levels) == [*((False, level) for level in left), (True, "use")]
+
+
+def test_a_wrong_clock_makes_no_permission_old(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = MovedClock(tmp_path)
+    monkeypatch.setenv("STRONGROOM", clock.program)
+    with dev_server.running(tmp_path) as endpoint:
+        me = Workstation(tmp_path, endpoint)
+        run(me, "user add app", "allow app --secret new --future")
+        call, future = AccessApi(endpoint, me.account)._call, {"StartTime": time.time() + 240}
+        refused(call, "ValidationException", operation="ListUnusedAccess", request=future)
+        clock.set_ahead(100 * 24 * 3600)
+        assert review(me, "90d") == (set(), {"secret new (read)": INCOMPLETE})
+        assert "clock may be wrong" in me.run("access --unused 90d").decode()
 
 
 def prune(server: AuditedServer, before: str) -> None:
@@ -130,9 +185,8 @@ def connect(server: AuditedServer) -> Workstation:
 def test_a_piece_of_advice_writes_one_policy_once(me: Workstation) -> None:
     run(me, "user add app", "secret put shop/db", "secret put shop/token", "allow app --secret shop/* --write")
     since = start_period()
-    app = dict(re.findall(r"^export (\w+)=(.*)$", (me.folder / "app.env").read_text(), re.MULTILINE))
-    me.run("secret get shop/db", **app)
-    me.run("secret get shop/token", **app)
+    me.run("secret get shop/db", **settings(me))
+    me.run("secret get shop/token", **settings(me))
     [command] = re.findall("^strongroom (.*)$", me.run(f"access --unused {since}").decode(), re.MULTILINE)
     assert "is not a part of" in me.refused(f"{command} --narrow-to read:other/db")
     assert "needs one resource and its level" in me.refused("revoke app --secret shop/* --narrow-to read:shop/db")

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::records::{Millis, Stored};
 use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::threads::locks::LockClass;
 use strongroom_store::{Expect, Name, ServiceTable, Table};
@@ -43,6 +43,11 @@ pub type Found = Arc<Stored<ParameterRecord>>;
 /// Returns a parameter, usually from the cache.
 pub fn parameter(records: &Repository, name: &ParameterName) -> Result<Option<Found>, Failure> {
     records.member(GROUP, &member(name)?, || records.read(&row(name)))
+}
+
+/// Returns when the oldest version that `parameter` keeps was put. It has no date of creation.
+pub fn oldest_write(records: &Repository, parameter: &ParameterRecord) -> Result<Millis, Failure> {
+    Ok(version(records, parameter, *parameter.numbers().start())?.written)
 }
 
 /// Returns the version `number`, which must exist.

@@ -69,9 +69,8 @@ pub struct Version {
     /// Empty if it has none.
     #[n(5)]
     pub(crate) allowed_pattern: String,
-    /// When it was put.
     #[n(6)]
-    pub written: Millis,
+    pub(crate) written: Millis,
     /// The ARN of the caller.
     #[n(7)]
     pub(crate) writer: String,

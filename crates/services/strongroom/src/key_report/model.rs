@@ -395,3 +395,26 @@ pub(super) fn some_names(names: &[String], count: usize) -> String {
 pub(super) fn date_or_never(time: Option<UnixMillis>) -> String {
     time.map_or_else(|| "never".to_owned(), iso8601)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_is_called_unused_while_a_restore_may_have_lost_its_use() {
+        let day = |number: i64| UnixMillis(number * 24 * 60 * 60 * 1000);
+        for (restored, is_unused) in [(None, true), (Some(110), true), (Some(111), false)] {
+            let scope = Scope {
+                account: String::new(),
+                region: String::new(),
+                generated: String::new(),
+                author: String::new(),
+                unused_days: 90,
+                rotation_days: 365,
+                now: day(200),
+                restored: restored.map(day),
+            };
+            assert_eq!(scope.idleness(Some(day(1)), day(0)).is_some(), is_unused);
+        }
+    }
+}

@@ -5,6 +5,7 @@
 
 mod advice;
 mod age;
+mod beginnings;
 mod review;
 
 use std::sync::Mutex;

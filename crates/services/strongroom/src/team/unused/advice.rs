@@ -16,8 +16,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_aws::strongroom::{
-    HeldPermission, PermissionLevel, TextList, UnusedPermission, WrittenStatement, is_use,
-    kind_and_name,
+    AssetType, HeldPermission, PermissionLevel, TextList, UnusedPermission, WrittenStatement,
+    is_use, kind_and_name,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
@@ -139,6 +139,11 @@ impl Entry {
     /// Returns whether `allow` gave it without an end.
     pub(super) fn lasts(&self) -> bool {
         self.held().is_some_and(|held| held.expires.is_none())
+    }
+
+    /// Returns whether it was used, but on so few resources that advice can name each.
+    pub(super) fn has_few_uses(&self) -> bool {
+        (1..=NAMES_MAX).contains(&self.used.len())
     }
 
     /// Returns whether it can allow `action` on `arn`, or `on_key` of that secret or parameter.
@@ -316,9 +321,12 @@ impl Entry {
         (right, held): (&Right, &HeldPermission),
         narrower: &[Replacement<'_>],
     ) -> Option<String> {
+        // An alias can move before the command runs, which would then revoke another key.
+        let key_id = held.pattern.as_str().rsplit('/').next();
+        let key_id = key_id.filter(|_| right.kind == AssetType::Key);
         let (holder, name) = (
             shlex::try_quote(&self.holder).ok()?,
-            shlex::try_quote(held.name.as_str()).ok()?,
+            shlex::try_quote(key_id.unwrap_or(held.name.as_str())).ok()?,
         );
         let (kind, level) = (right.kind.as_str(), right.level.as_str());
         let separator = if name.starts_with('-') { '=' } else { ' ' };
@@ -326,7 +334,7 @@ impl Entry {
             "strongroom revoke {holder} --{kind}{separator}{name} --{level}"
         )];
         for (right, name) in narrower {
-            let part = format!("{}:{name}", right.level.as_str());
+            let part = format!("{}:{}", right.level.as_str(), key_id.unwrap_or(name));
             words.push(format!("--narrow-to {}", shlex::try_quote(&part).ok()?));
         }
         words.push(format!("--region {}", call.region));

@@ -6,22 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use strongroom_aws::strongroom::{AssetType, kind_and_name};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-use strongroom_core::access::needs::key_with_arn;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::repository::AliasName;
 use strongroom_core::threads::aside::aside;
-use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_cloudtrail::search::{IamChange, iam_changes};
 use strongroom_service_iam::ACCESS_POLICY;
-use strongroom_service_ssm::name::ParameterName;
-use strongroom_service_ssm::queries::parameter;
 
-use crate::explain::Resource;
-use crate::team::assets::Scope;
+use super::beginnings::Beginning;
 use crate::team::holder::Holder;
 use crate::team::policy::{AccessPolicy, Giver, Permission};
 
@@ -29,17 +22,21 @@ use crate::team::policy::{AccessPolicy, Giver, Permission};
 const PAGES_MAX: usize = 8;
 /// The operations that can give a permission or a holder's permissions to someone, and those that
 /// are needed to follow a policy back in time.
-const OPERATIONS: [&str; 15] = [
+const OPERATIONS: [&str; 19] = [
     "AddUserToGroup",
     "AttachGroupPolicy",
     "AttachRolePolicy",
     "AttachUserPolicy",
     "CreatePolicyVersion",
     "DeleteGroupPolicy",
+    "DeleteRolePermissionsBoundary",
     "DeleteRolePolicy",
+    "DeleteUserPermissionsBoundary",
     "DeleteUserPolicy",
     "PutGroupPolicy",
+    "PutRolePermissionsBoundary",
     "PutRolePolicy",
+    "PutUserPermissionsBoundary",
     "PutUserPolicy",
     "SetDefaultPolicyVersion",
     "UpdateAssumeRolePolicy",
@@ -94,20 +91,18 @@ impl Age {
         }
     }
 
-    /// Notes if its holder, its one resource or an alias of its key is younger than the period.
-    pub(super) fn check_store(
-        &mut self,
-        call: &Call<'_>,
-        start: UnixMillis,
-    ) -> Result<(), Failure> {
-        let mut events = vec![(format!("{} was created", self.holder), self.created)];
-        if let Some(permission) = &self.followed {
-            events.extend(beginnings(call, permission)?);
+    /// Returns the permission, if `allow` gave it.
+    pub(super) fn permission(&self) -> Option<&Permission> {
+        self.followed.as_ref()
+    }
+
+    /// Notes if its holder or the `beginning` of its resources is younger than the period.
+    pub(super) fn check_store(&mut self, beginning: Option<Beginning>, start: UnixMillis) {
+        let creation = (format!("{} was created", self.holder), self.created);
+        let mut events = [creation].into_iter().chain(beginning);
+        if let Some((event, time)) = events.find(|(_, time)| *time > start) {
+            self.note(&event, time);
         }
-        if let Some((event, time)) = events.iter().find(|(_, time)| *time > start) {
-            self.note(event, *time);
-        }
-        Ok(())
     }
 
     fn note(&mut self, event: &str, time: UnixMillis) {
@@ -151,10 +146,12 @@ impl Ages {
         self.all.push(age);
     }
 
-    /// Reads some changes, and returns whether it needs more.
+    /// Reads some changes, and returns whether it needs more. The log is continuous from `reach` on,
+    /// and an earlier gap may hide a revocation.
     pub(super) async fn read(
         &mut self,
         call: &Call<'_>,
+        reach: UnixMillis,
         start: UnixMillis,
     ) -> Result<bool, Failure> {
         for _ in 0..PAGES_MAX {
@@ -164,7 +161,7 @@ impl Ages {
                     !self.all.is_empty(),
                 ),
                 true => (
-                    UnixMillis(0)..=start,
+                    reach..=start,
                     self.all.iter().any(Age::needs_earlier_version),
                 ),
             };
@@ -173,7 +170,7 @@ impl Ages {
             }
             let page = iam_changes(call, &OPERATIONS, period, self.position.as_deref()).await?;
             if page.has_gap {
-                // An earlier gap may hide a revocation, so no version behind it proves an age.
+                // Before the period, it only keeps the versions behind it from proving an age.
                 for age in self.all.iter_mut().filter(|_| !self.is_before_period) {
                     age.doubt = Some("the audit log may not show when it was given".to_owned());
                 }
@@ -243,6 +240,7 @@ impl Ages {
                 ("UpdateGroup" | "UpdateUser", _) => continue,
                 ("AddUserToGroup", _) => "a user joined the group",
                 ("UpdateAssumeRolePolicy", _) => "the role's trust policy was changed",
+                _ if operation.ends_with("Boundary") => "a permissions boundary was changed",
                 (_, Some(name)) if name.eq_ignore_ascii_case(&age.policy) => {
                     "its policy was changed or attached"
                 }
@@ -257,64 +255,6 @@ impl Ages {
             }
         }
     }
-}
-
-/// Returns the events from which on programs could reach the one resource of `permission` by a name.
-fn beginnings(
-    call: &Call<'_>,
-    permission: &Permission,
-) -> Result<Vec<(String, UnixMillis)>, Failure> {
-    let (records, pattern) = (&call.kms.records, permission.pattern.as_str());
-    let mut events = Vec::new();
-    match permission.right.kind {
-        _ if pattern.ends_with('*') => {}
-        AssetType::Key => {
-            let Some(key) = key_with_arn(records, pattern)? else {
-                return Ok(events);
-            };
-            for alias in records
-                .list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?
-                .records
-            {
-                let name = AliasName {
-                    account: key.name.account,
-                    region: key.name.region.clone(),
-                    name: alias.name,
-                };
-                let event = format!("{} began to name this key", name.name);
-                events.extend(
-                    records
-                        .alias(&name)?
-                        .map(|alias| (event, alias.record.updated.into())),
-                );
-            }
-        }
-        AssetType::Secret => {
-            let name = kind_and_name(pattern).map_or("", |(_, name)| name);
-            let scope = Scope::if_valid(call, AssetType::Secret, name)?;
-            for asset in scope.iter().flat_map(|scope| &scope.assets) {
-                if let Resource::Secret(secret) = &asset.resource {
-                    events.push((
-                        "the secret was created".to_owned(),
-                        secret.record.created.into(),
-                    ));
-                }
-            }
-        }
-        AssetType::Parameter => {
-            // A parameter keeps the times of its versions, but not that of its creation.
-            if let Some(name) = ParameterName::of_arn(pattern)
-                && let Some(found) = parameter(records, &name)?
-                && found.record.latest.number == 1
-            {
-                events.push((
-                    "the parameter was created".to_owned(),
-                    found.record.latest.written.into(),
-                ));
-            }
-        }
-    }
-    Ok(events)
 }
 
 #[cfg(test)]

@@ -21,12 +21,13 @@ use strongroom_service_cloudtrail::search;
 
 use super::advice::{Entry, Verdict, withheld};
 use super::age::Ages;
+use super::beginnings::Beginnings;
 use crate::question::text_list;
 use crate::team::given::Given;
 use crate::team::holder::Holder;
 use crate::team::iam::Iam;
-use crate::team::orphans;
 use crate::team::rights::SHARE;
+use crate::team::{invalid, orphans};
 
 const NOT_REVIEWED: [&str; 4] = [
     "key policies, resource policies and grants",
@@ -36,11 +37,15 @@ const NOT_REVIEWED: [&str; 4] = [
 ];
 const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
 const INCOMPLETE: &str = "the audit log may lack its uses in this period";
+const WRONG_CLOCK: &str = "The server's clock may be wrong, so the length of the period is unknown. \
+    An operator can correct it, or run `strongroom domain confirm-clock` if it is right.";
 
 #[derive(Default)]
 pub(super) struct Review {
     /// In milliseconds since the epoch.
     start: i64,
+    /// The time from which the log is continuous, in the same unit.
+    reach: i64,
     search: SearchEventsRequest,
     /// The ID and label of the user that the review is about.
     member: Option<(String, String)>,
@@ -72,10 +77,20 @@ impl Review {
         input: &ListUnusedAccessRequest,
     ) -> Result<Self, Failure> {
         let (call, EventTime(start)) = (iam.call, input.start_time);
+        if start > call.kms.env.clock.now() {
+            return Err(invalid(
+                "The period starts in the future. Choose a longer one, or correct the clock of this machine or of the server.",
+            ));
+        }
         let mut review = Self {
             start: start.0,
             ..Self::default()
         };
+        // After a jump of the clock, every permission and use looks older than it is.
+        if call.kms.differing_clocks().is_some() {
+            review.is_incomplete = true;
+            review.warnings.insert(WRONG_CLOCK.to_owned());
+        }
         let caches = call
             .kms
             .catalog
@@ -140,7 +155,8 @@ impl Review {
         }
         match &mut self.verdicts {
             Some(verdicts) if !self.is_incomplete => {
-                verdicts.ages.read(call, UnixMillis(self.start)).await
+                let (reach, start) = (UnixMillis(self.reach), UnixMillis(self.start));
+                verdicts.ages.read(call, reach, start).await
             }
             _ => Ok(false),
         }
@@ -161,14 +177,15 @@ impl Review {
         self.warnings
             .extend(reasons.map(|reason| reason.as_str().to_owned()));
         // Only the first page covers the logs of all nodes.
-        if let (None, Some(EventTime(reach))) = (&self.search.marker, page.history_start)
-            && reach.0 > self.start
-        {
-            self.is_incomplete = true;
-            self.warnings.insert(format!(
-                "The audit log reaches back only to {}.",
-                iso8601(reach)
-            ));
+        if let (None, Some(EventTime(reach))) = (&self.search.marker, page.history_start) {
+            self.reach = reach.0;
+            if self.reach > self.start {
+                self.is_incomplete = true;
+                self.warnings.insert(format!(
+                    "The audit log reaches back only to {}. For advice, choose a period that starts later.",
+                    iso8601(reach)
+                ));
+            }
         }
         self.record_count = self
             .record_count
@@ -221,7 +238,7 @@ impl Review {
                     .for_each(|entry| entry.spare(&action, &cause));
             }
         }
-        let mut verdicts = Verdicts::default();
+        let (mut verdicts, mut beginnings) = (Verdicts::default(), Beginnings::default());
         let member = self.member.as_ref().map(|(_, label)| label.as_str());
         for entry in &self.entries {
             aside().await;
@@ -229,7 +246,11 @@ impl Review {
                 Verdict::Needed => {}
                 Verdict::Unused(row) => {
                     let mut age = entry.age.clone();
-                    age.check_store(call, UnixMillis(self.start))?;
+                    let beginning = match age.permission() {
+                        Some(held) => beginnings.of(call, held, entry.has_few_uses()).await?,
+                        None => None,
+                    };
+                    age.check_store(beginning, UnixMillis(self.start));
                     verdicts.ages.push(age);
                     verdicts.unused.push(row);
                 }

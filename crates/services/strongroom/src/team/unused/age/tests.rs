@@ -1,4 +1,5 @@
 use serde_json::{Value, json};
+use strongroom_aws::strongroom::AssetType;
 
 use super::*;
 use crate::team::rights::Right;
