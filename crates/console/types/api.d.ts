@@ -625,7 +625,7 @@ interface Responses {
   "kms:GetKeyPolicy": { Policy: string };
   "kms:GetKeyRotationStatus": RotationStatus;
   "kms:GetParametersForImport": { ImportToken: string; PublicKey: string; ParametersValidTo: number };
-  "kms:GetPublicKey": { PublicKey: string };
+  "kms:GetPublicKey": { PublicKey: string; KeyVersion?: number };
   "kms:ImportKeyMaterial": object;
   "kms:ListAliases": { Aliases: Alias[] };
   "kms:ListGrants": { Grants: Grant[] };
