@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use strongroom_core::domain::{self, DomainError, SEAL_BYTES_MAX, SEAL_FILE};
 use strongroom_core::key_process::{Client, KeyProcesses, Program};
-use strongroom_hsm_api::command::{GetStatus, LoadSeal, UnsealProgress};
+use strongroom_hsm_api::command::{GetStatus, GetStoreKeys, LoadSeal, StoreKeys, UnsealProgress};
 use strongroom_hsm_api::status::Status;
 use tokio::task::JoinHandle;
 
@@ -59,6 +59,12 @@ impl Trial {
         let boxed = boxed.map_err(StartError::Domain)?;
         let progress = domain::unseal(&self.client, &boxed).await;
         progress.map_err(StartError::Domain)
+    }
+
+    /// Returns the keys of the store, once a secret has opened the seal.
+    pub async fn store_keys(&self) -> Result<StoreKeys, StartError> {
+        let keys = self.client.call(&GetStoreKeys {}).await;
+        keys.map_err(|error| StartError::Domain(error.into()))
     }
 }
 

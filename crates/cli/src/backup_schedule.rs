@@ -40,6 +40,7 @@ pub(crate) struct Configured {
     keep: Option<Scalar>,
     #[serde(default)]
     include_audit_log: bool,
+    include_objects: Option<bool>,
     journal: Option<Scalar>,
     pub(crate) folder: Option<PathBuf>,
     bucket: Option<String>,
@@ -93,6 +94,11 @@ impl Configured {
             },
             target: self.target(data, env)?,
         })
+    }
+
+    /// Returns whether the objects in an S3 gateway's folder are copied too.
+    pub(crate) fn includes_objects(&self) -> bool {
+        self.include_objects.unwrap_or(true)
     }
 
     /// Returns the journal, unless it is off.

@@ -5,6 +5,7 @@
 //! Every function may block.
 
 mod format;
+mod key;
 mod pruning;
 mod reading;
 mod reserve;
@@ -16,9 +17,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_base::{Env, hex};
-use strongroom_core::restriction::Activity;
+use strongroom_core::failure::Failure;
+use strongroom_core::restriction::{Activity, Restriction};
+use strongroom_hsm_api::command::GetStoreKeys;
 
 pub use format::CopyName;
+pub use key::CopyKey;
 pub use reading::{FileEntry, StoredCopy, Verified};
 pub use writing::Draft;
 
@@ -28,6 +32,7 @@ use crate::Backups;
 use crate::detached::detach;
 use crate::disk;
 use crate::history::own_history;
+use crate::identity::Provenance;
 use crate::making::read_domain;
 use format::COPIES;
 
@@ -59,9 +64,22 @@ pub struct Plan {
     env: Env,
 }
 
+/// What a server may do to the copies at present.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Permit {
+    /// It is sealed or on hold, or the copies may be those of another server.
+    Nothing,
+    /// It may add copies, but has not confirmed that it is the live server.
+    Add,
+    /// It may also remove old copies.
+    AddAndRemove,
+}
+
 /// Why a copy was not made.
 #[derive(Debug)]
 pub enum NotCopied {
+    /// The server may no longer write to the target.
+    Interrupted,
     /// The gateway's folder cannot be read.
     Source(io::Error),
     /// The target cannot be listed or written.
@@ -73,12 +91,36 @@ pub enum NotCopied {
 }
 
 impl Backups {
+    /// Returns what this server may do to the copies. Any node may make them, because a folder's
+    /// gateway need not run on the leader.
+    pub fn object_permit(&self) -> Permit {
+        let Some(kms) = self.kms().filter(|kms| kms.is_current()) else {
+            return Permit::Nothing;
+        };
+        // A clone of a machine has its own series of backups, but its folder has the original's ID.
+        let may_be_clone = kms.records.is(Restriction::OtherHistory)
+            || (kms.records.writes_journal() && self.provenance() >= Provenance::Moved);
+        if may_be_clone || !kms.may(Activity::RunSchedules) {
+            Permit::Nothing
+        } else if kms.may(Activity::Destroy) {
+            Permit::AddAndRemove
+        } else {
+            Permit::Add
+        }
+    }
+
+    /// Returns the key of the copies. Keep it only for one attempt, so that it ends with a sealing.
+    pub async fn copy_key(&self) -> Result<CopyKey, Failure> {
+        let keys = self.site.key_process.call(&GetStoreKeys {}).await?;
+        Ok(CopyKey::new(&keys))
+    }
+
     /// Returns the last scheduled backup, unless this server must not change the target now. It
-    /// does not block. Any node has one, because a folder's gateway need not run on the leader.
+    /// does not use the target.
     pub fn object_plan(&self) -> Option<Plan> {
         let schedule = self.schedule.as_ref()?;
         let kms = self.kms()?;
-        if !(kms.is_current() && kms.may(Activity::RunSchedules)) {
+        if self.object_permit() == Permit::Nothing {
             return None;
         }
         Some(Plan {

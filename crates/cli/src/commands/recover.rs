@@ -25,7 +25,7 @@ use crate::confirmation::Confirmation;
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::owner::Owner;
-use crate::{Failed, config, data_folder, files, ownership, server, terminal};
+use crate::{Failed, config, data_folder, files, object_backup, ownership, server, terminal};
 use process::Process;
 use source::Source;
 use verdict::Verdict;
@@ -101,12 +101,12 @@ fn recover(out: &mut Findings, arguments: &Arguments) -> Result<(), Failed> {
         return Err("a recovery cannot read its backup from standard input\n  name a file".into());
     }
     if arguments.drill {
-        let verdict = drill(
-            out,
-            arguments.find_source()?,
-            secret_file,
-            arguments.accept_risk,
-        )?;
+        let source = arguments.find_source()?;
+        let target = source.target();
+        let verdict = drill(out, source, secret_file, arguments.accept_risk)?;
+        if let Some(target) = target {
+            object_backup::copies::verify(out, &target)?;
+        }
         report::list_omissions(out, server)?;
         verdict.show_limits(out)?;
         verdict.check(out)?;

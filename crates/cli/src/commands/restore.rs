@@ -1,6 +1,7 @@
 //! `strongroom restore`: makes a data folder of a backup.
 
 mod journal;
+mod objects;
 
 use std::io::{BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -21,18 +22,26 @@ pub(crate) use journal::{
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The backup, or - for standard input. With --until, the folder of the scheduled backups
-    /// [default: the configuration's backup target]
-    #[arg(required_unless_present_any = ["until", "standby"])]
+    /// The backup, or - for standard input. With --until or --objects, the folder of the
+    /// scheduled backups [default: the configuration's backup target]
+    #[arg(required_unless_present_any = ["until", "standby", "objects"])]
     file: Option<PathBuf>,
     #[command(flatten)]
     point: JournalPoint,
     /// Create a standby, which keeps following the journal in the configuration's backup target
     #[arg(long, conflicts_with_all = ["file", "until"])]
     standby: bool,
-    /// Restore the S3 objects of a backup made with --objects into this new folder
+    /// Restore S3 objects into this new folder: from scheduled backups only the objects, and from a
+    /// backup made with --objects the server too
     #[arg(long, value_name = "DIR", conflicts_with_all = ["until", "journal", "standby"])]
     objects: Option<PathBuf>,
+    /// The scheduled copy of the objects, as `strongroom backup list` names it [default: the newest]
+    #[arg(long, value_name = "NAME", requires = "objects")]
+    copy: Option<String>,
+    /// Read the passphrase or shares for a scheduled copy of the objects from this file (- for
+    /// standard input) instead of prompting
+    #[arg(long, value_name = "FILE", requires = "objects")]
+    secret_file: Option<PathBuf>,
     #[command(flatten)]
     server: Server,
 }
@@ -45,6 +54,19 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         point,
         ..
     } = arguments;
+    let is_target = |path: &Path| path.is_dir() && !object_backup::has_parts(path);
+    if let Some(folder) = objects
+        && source.as_deref().is_none_or(is_target)
+    {
+        return objects::restore(arguments, folder);
+    }
+    if arguments.copy.is_some() || arguments.secret_file.is_some() {
+        return Err(
+            "--copy and --secret-file are for the objects of scheduled backups\n  omit them, or \
+             name the folder of those backups"
+                .into(),
+        );
+    }
     if server.option() != server.as_given().option() {
         output::note(&format!(
             "strongroom: warning: this does not restore the packaged server; for that, add {}",

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
 
+use strongroom_aws::s3;
 use strongroom_base::Env;
 use strongroom_core::audit::log::AuditOptions;
 use strongroom_core::threads::workers::Threads;
@@ -28,7 +29,8 @@ use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
 use crate::supervision::reload_requests;
 use crate::{
-    Failed, config, data_folder, operator, output, ownership, package, ports, server, webhooks,
+    Failed, config, data_folder, object_backup, operator, output, ownership, package, ports,
+    server, webhooks,
 };
 use strongroom_core::state::hold;
 use strongroom_store::FolderDraft;
@@ -117,6 +119,14 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
     options.settings.webhooks.set_site(&sender.site);
     let (subscriptions, heartbeat) = (loaded.subscriptions, loaded.heartbeat);
     mounts::watch(&config)?;
+    let copies_objects = config
+        .service
+        .iter()
+        .any(|it| it.principal == s3::PRINCIPAL)
+        && config
+            .backup
+            .as_ref()
+            .is_some_and(|table| table.includes_objects());
     if let Some(folder) = loaded.trail_folder {
         // A disk that hangs must delay neither the start nor the stop.
         std::thread::Builder::new().spawn(move || folder.prepare())?;
@@ -131,6 +141,9 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
         strongroom_workers::spawn(renewal::keep_up(renewals, notices, Some(asked)));
         strongroom_workers::spawn(auto_unseal::watch(Arc::clone(service), check_sources));
         notifications::start(service, sender, &subscriptions, heartbeat);
+        if copies_objects {
+            object_backup::scheduled::start(service);
+        }
         let scheme = match certificate {
             Some(_) => "https",
             None => "http",

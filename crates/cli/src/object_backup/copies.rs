@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use strongroom_aws::time::iso8601;
 use strongroom_backup::schedule::Target;
-use strongroom_backup::schedule::objects::{Archive, CopyName, Verified};
+use strongroom_backup::schedule::objects::{Archive, CopyKey, CopyName, Verified};
 use strongroom_s3::store::folder::Import;
 use strongroom_store::folder_of;
 
@@ -14,6 +14,7 @@ use super::{
     OBJECTS, at, create_directory, create_file, is_relative, require_room, sync_file_system,
 };
 use crate::Failed;
+use crate::findings::Findings;
 use crate::table::size;
 
 /// A copy in a target.
@@ -24,7 +25,10 @@ pub(crate) struct Found {
 
 impl Found {
     /// Returns the copies of `domain` or else of any server, by folder and then the oldest first.
-    pub(crate) fn list(target: &Arc<dyn Target>, domain: Option<[u8; 16]>) -> Result<Vec<Self>, Failed> {
+    pub(crate) fn list(
+        target: &Arc<dyn Target>,
+        domain: Option<[u8; 16]>,
+    ) -> Result<Vec<Self>, Failed> {
         let explain = |error: io::Error| format!("{target}: {error}\n  {}", target.remedy(&error));
         let mut found = Vec::new();
         for archive in Archive::list(target, domain).map_err(explain)? {
@@ -37,9 +41,14 @@ impl Found {
         Ok(found)
     }
 
-    /// Returns the copy called `name`, or else the newest, unless there are those of several folders.
-    pub(crate) fn choose(target: &Arc<dyn Target>, domain: Option<[u8; 16]>, name: Option<&str>) -> Result<Self, Failed> {
-        let mut copies = Self::list(target, domain.filter(|_| name.is_none()))?;
+    /// Returns the copy of `domain` called `name`, or else the newest, unless there are those of
+    /// several folders.
+    pub(crate) fn choose(
+        target: &Arc<dyn Target>,
+        domain: [u8; 16],
+        name: Option<&str>,
+    ) -> Result<Self, Failed> {
+        let mut copies = Self::list(target, Some(domain))?;
         copies.retain(|copy| name.is_none_or(|name| copy.name() == name.trim()));
         copies.reverse();
         copies.dedup_by(|older, newer| older.archive.name() == newer.archive.name());
@@ -52,14 +61,10 @@ impl Found {
             .into());
         }
         copies.pop().ok_or_else(|| {
-            let which = match (name, domain) {
-                (Some(_), _) => " with that name",
-                (None, Some(_)) => " of this server",
-                (None, None) => "",
-            };
+            let which = name.map_or("", |_| " with that name");
             format!(
-                "{target} has no copy of S3 objects{which}\n  `strongroom backup list` shows what \
-                 it has"
+                "{target} has no copy of this server's S3 objects{which}\n  `strongroom backup \
+                 list` shows what it has"
             )
             .into()
         })
@@ -75,8 +80,9 @@ impl Found {
 
     /// Writes the objects into the empty `folder`. The index appears last: a gateway refuses files
     /// without one.
-    pub(crate) fn restore(&self, folder: &Path) -> io::Result<()> {
+    pub(crate) fn restore(&self, key: &CopyKey, folder: &Path) -> io::Result<()> {
         let copy = self.archive.open(self.copy)?;
+        copy.authenticate(key)?;
         create_directory(&folder.join(OBJECTS))?;
         copy.for_each_file(|file| {
             let name = Path::new(&file.path);
@@ -89,33 +95,32 @@ impl Found {
             copy.write_file(file, &mut create_file(&path)?)
         })?;
         let mut index = Import::begin(folder).map_err(at(folder))?;
-        copy.for_each_row(|row| index.add(row))?;
+        copy.for_each_row(key, |row| index.add(row))?;
         sync_file_system(folder)?;
         index.finish().map_err(at(folder))
     }
 }
 
 /// Reads every byte of the copies in `target`, and describes the newest of each folder.
-pub(crate) fn verify(target: &Arc<dyn Target>) -> Result<Vec<String>, Failed> {
-    let (copies, mut lines) = (Found::list(target, None)?, Vec::new());
+pub(crate) fn verify(out: &mut Findings, target: &Arc<dyn Target>) -> Result<(), Failed> {
+    let copies = Found::list(target, None)?;
     for copies in copies.chunk_by(|one, other| one.archive.name() == other.archive.name()) {
         let mut verified = Verified::default();
         for (newer, found) in copies.iter().rev().enumerate() {
             let Found { archive, copy } = found;
             match archive.open(*copy).and_then(|it| it.verify(&mut verified)) {
-                Ok(()) if newer == 0 => lines.push(format!(
-                    "copy of {}, {}, {}",
-                    found.time(),
-                    size(verified.bytes),
-                    found.name()
-                )),
+                Ok(()) if newer == 0 => {
+                    let (time, name, size) = (found.time(), found.name(), size(verified.bytes));
+                    out.add("S3 objects", format_args!("copy of {time}, {size}, {name}"))?;
+                }
                 Ok(()) => {}
                 // The running server has removed it meanwhile.
                 Err(_) if archive.copies().is_ok_and(|left| !left.contains(copy)) => {}
                 Err(error) => {
                     return Err(format!(
                         "the S3 objects of {} cannot be restored: {error}\n  put a good copy of \
-                         that file back, or delete it, so that the next backup stores it again",
+                         that file back, or delete it: the next backup stores it again if the \
+                         gateway still has its objects, and otherwise this copy expires in its turn",
                         found.time()
                     )
                     .into());
@@ -123,5 +128,5 @@ pub(crate) fn verify(target: &Arc<dyn Target>) -> Result<Vec<String>, Failed> {
             }
         }
     }
-    Ok(lines)
+    Ok(())
 }

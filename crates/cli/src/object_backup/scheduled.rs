@@ -10,7 +10,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strongroom_backup::schedule::objects::{Archive, Draft, NotCopied, Plan};
+use strongroom_backup::schedule::objects::{Archive, CopyKey, Draft, NotCopied, Permit, Plan};
 use strongroom_core::runner::{self, Next, Worker};
 use strongroom_health::{Condition, Finding};
 use strongroom_s3::store::folder::Export;
@@ -21,8 +21,9 @@ use tokio::time::timeout;
 use crate::table::printable;
 
 const TICK: Duration = Duration::from_secs(1);
-/// The longest pause after a failure, unless the interval is shorter. Each attempt reads the whole
+/// The first pause after a failure, unless the interval is shorter. Each attempt reads the whole
 /// index, and may upload filler.
+const PAUSE_MIN: Duration = Duration::from_mins(1);
 const PAUSE_MAX: Duration = Duration::from_mins(15);
 /// A copy is overdue when it takes longer than both the interval and this.
 const COPY_TIME_MIN: Duration = Duration::from_mins(1);
@@ -79,7 +80,7 @@ impl Worker for Copier {
         match self.progress.findings.is_empty() {
             true => Next::After(TICK),
             false => Next::Retry {
-                min: TICK,
+                min: pause_max.min(PAUSE_MIN),
                 max: pause_max,
             },
         }
@@ -104,6 +105,11 @@ impl Copier {
     }
 
     async fn attempt(&mut self, plan: Plan, stores: Vec<StoreLocation>) {
+        let key = match self.server.backups.copy_key().await {
+            Ok(key) => key,
+            // The key process has a condition of its own, and the next round tries again.
+            Err(failure) => return tracing::debug!(%failure, "no key for copying the S3 objects"),
+        };
         if self.progress.backup != plan.backup {
             self.progress.done.clear();
         }
@@ -111,7 +117,7 @@ impl Copier {
         let (mut progress, backups) = (self.progress.clone(), Arc::clone(&self.server.backups));
         let (patience, target) = (plan.interval.max(COPY_TIME_MIN), plan.target.to_string());
         let mut copying = pin!(plan.run(move |plan| {
-            progress.advance(plan, &|| backups.object_plan().is_some());
+            progress.advance(plan, &key, &|| backups.object_permit());
             progress
         }));
         let outcome = match timeout(patience, &mut copying).await {
@@ -157,29 +163,31 @@ impl Copier {
 
 impl Progress {
     /// Copies the folders that are not done. Blocks.
-    fn advance(&mut self, plan: &Plan, may_remove: &dyn Fn() -> bool) {
+    fn advance(&mut self, plan: &Plan, key: &CopyKey, permit: &dyn Fn() -> Permit) {
         self.findings.clear();
         // Copies would fill the disk that the server needs. That target has a condition of its own.
         if plan.shares_data_disk() {
             return;
         }
         let mut in_use = Vec::new();
-        for store in &self.stores {
+        for store in &self.stores.clone() {
             let StoreLocation::Folder { id, path } = store else {
                 continue;
             };
             let Some(archive) = plan.archive(id) else {
                 let damaged = NotCopied::Source(io::Error::other("its ID is malformed"));
-                self.findings.push(explain(plan, path, &damaged));
+                self.findings.extend(explain(plan, path, &damaged));
                 continue;
             };
             in_use.push(archive.name().to_owned());
             if plan.shares_disk(path) {
                 self.findings.push(on_same_disk(plan, path));
             } else if !self.done.contains(id) {
-                match copy(plan, &archive, path, id, may_remove) {
+                match copy(plan, &archive, path, id, key, permit) {
                     Ok(()) => self.done.extend([id.clone()]),
-                    Err(error) => self.findings.push(explain(plan, path, &error)),
+                    // This makes another attempt due as soon as the server may copy again.
+                    Err(NotCopied::Interrupted) => return self.stores.clear(),
+                    Err(error) => self.findings.extend(explain(plan, path, &error)),
                 }
             }
         }
@@ -199,7 +207,8 @@ fn copy(
     archive: &Archive,
     folder: &Path,
     id: &str,
-    may_remove: &dyn Fn() -> bool,
+    key: &CopyKey,
+    permit: &dyn Fn() -> Permit,
 ) -> Result<(), NotCopied> {
     let is_empty = Export::begin(folder, id).and_then(|export| export.is_empty());
     // A gateway that has lost its folder starts with an empty one. A restore must not have to choose.
@@ -211,7 +220,7 @@ fn copy(
         export.for_each_row(|row| draft.add_row(row))?;
         export.for_each_file(|path, file, length| draft.add_file(path, file, length))
     };
-    archive.add(plan, fill, may_remove)?;
+    archive.add(plan, key, permit, fill)?;
     tracing::info!(
         backup = plan.backup,
         archive = archive.name(),
@@ -220,9 +229,10 @@ fn copy(
     Ok(())
 }
 
-fn explain(plan: &Plan, folder: &Path, error: &NotCopied) -> Finding {
+fn explain(plan: &Plan, folder: &Path, error: &NotCopied) -> Option<Finding> {
     let (target, folder) = (&plan.target, printable(&folder.to_string_lossy()));
-    match error {
+    Some(match error {
+        NotCopied::Interrupted => return None,
         NotCopied::Source(error) => {
             let error = printable(&error.to_string().replace("\n  ", "; "));
             found(
@@ -248,7 +258,7 @@ fn explain(plan: &Plan, folder: &Path, error: &NotCopied) -> Finding {
             format!("old copies of the S3 objects cannot be removed from {target}: {error}"),
             target.remedy(error),
         ),
-    }
+    })
 }
 
 fn on_same_disk(plan: &Plan, folder: &Path) -> Finding {

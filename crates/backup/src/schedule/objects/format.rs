@@ -31,17 +31,31 @@ pub struct CopyName {
 }
 
 /// The content of a copy.
-#[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Root {
     /// The scheduled backup that it follows.
     #[n(0)]
     pub(super) backup: String,
-    /// The pieces with the rows of the gateway's index.
+    /// The encrypted pieces with the rows of the gateway's index.
     #[n(1)]
     pub(super) rows: Vec<Id>,
     /// The pieces with the entries of the gateway's files.
     #[n(2)]
     pub(super) entries: Vec<Id>,
+    /// Authenticates the other fields and the copy's name.
+    #[n(3)]
+    pub(super) tag: ByteArray<32>,
+}
+
+impl Root {
+    pub(super) fn new(backup: String) -> Self {
+        Self {
+            backup,
+            rows: Vec::new(),
+            entries: Vec::new(),
+            tag: ByteArray::from([0; 32]),
+        }
+    }
 }
 
 impl CopyName {
@@ -101,7 +115,15 @@ impl Archive {
 }
 
 pub(super) fn id_of(parts: &[&[u8]]) -> Id {
-    let digest = sha256(parts);
+    truncate(&sha256(parts))
+}
+
+/// Returns the ID of a piece of file entries.
+pub(super) fn entries_id(content: &[u8]) -> Id {
+    id_of(&[b"list", content])
+}
+
+pub(super) fn truncate(digest: &[u8; 32]) -> Id {
     digest
         .first_chunk::<16>()
         .copied()

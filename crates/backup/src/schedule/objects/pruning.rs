@@ -3,8 +3,7 @@
 use std::collections::HashSet;
 use std::io;
 
-use super::format::{Id, decode, parse_piece_file, piece_file};
-use super::reading::FileEntry;
+use super::format::{Id, parse_piece_file, piece_file};
 use super::reserve::FILLER_PREFIX;
 use super::{Archive, Plan, check_count};
 use crate::schedule::folder::PARTIAL;
@@ -56,8 +55,7 @@ impl Archive {
                 if !needed.insert(list) {
                     continue;
                 }
-                for entry in self.records(list)? {
-                    let entry: FileEntry = decode(entry.as_slice())?;
+                for entry in self.entries(list)? {
                     entry.pieces().try_for_each(|(piece, ..)| {
                         needed.insert(piece);
                         check_count(needed.len())

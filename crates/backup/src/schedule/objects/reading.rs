@@ -6,19 +6,22 @@ use std::io::{self, Write};
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 
-use super::Archive;
-use super::format::{CopyName, Id, PIECE_BYTES, Root, damaged, decode, id_of, piece_file};
+use super::format::{
+    CopyName, Id, PIECE_BYTES, Root, damaged, decode, entries_id, id_of, piece_file,
+};
+use super::{Archive, CopyKey};
 
 /// A copy of a gateway's folder.
 pub struct StoredCopy<'a> {
     archive: &'a Archive,
+    name: CopyName,
     pub(super) root: Root,
 }
 
 /// A file of the gateway.
 #[derive(Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FileEntry {
-    /// Its path in the folder. Nothing authenticates it.
+    /// Its path in the folder. The gateway has chosen it.
     #[n(0)]
     pub path: String,
     /// Its length in bytes.
@@ -41,13 +44,19 @@ impl Archive {
     pub fn open(&self, name: CopyName) -> io::Result<StoredCopy<'_>> {
         Ok(StoredCopy {
             archive: self,
+            name,
             root: decode(&self.load(&name.file())?)?,
         })
     }
 
-    /// Returns the records in a piece.
-    pub(super) fn records(&self, piece: Id) -> io::Result<Vec<ByteVec>> {
-        decode(&self.load(&piece_file(piece))?)
+    /// Returns the file entries in a piece.
+    pub(super) fn entries(&self, piece: Id) -> io::Result<Vec<FileEntry>> {
+        let content = self.load(&piece_file(piece))?;
+        if entries_id(&content) != piece {
+            return Err(damaged());
+        }
+        let records: Vec<ByteVec> = decode(&content)?;
+        records.iter().map(|it| decode(it.as_slice())).collect()
     }
 }
 
@@ -57,10 +66,20 @@ impl StoredCopy<'_> {
         &self.root.backup
     }
 
+    /// Fails unless a server with `key` has made this copy, with these rows and file entries.
+    pub fn authenticate(&self, key: &CopyKey) -> io::Result<()> {
+        key.verify(&self.archive.path(&self.name.file()), &self.root)
+    }
+
     /// Calls `visit` with each row of the gateway's index, in order.
-    pub fn for_each_row(&self, mut visit: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
+    pub fn for_each_row(
+        &self,
+        key: &CopyKey,
+        mut visit: impl FnMut(&[u8]) -> io::Result<()>,
+    ) -> io::Result<()> {
         for piece in &self.root.rows {
-            for row in self.archive.records(*piece)? {
+            let content = key.open(*piece, &self.archive.load(&piece_file(*piece))?)?;
+            for row in decode::<Vec<ByteVec>>(content.expose())? {
                 visit(row.as_slice())?;
             }
         }
@@ -73,8 +92,8 @@ impl StoredCopy<'_> {
         mut visit: impl FnMut(&FileEntry) -> io::Result<()>,
     ) -> io::Result<()> {
         for piece in &self.root.entries {
-            for entry in self.archive.records(*piece)? {
-                visit(&decode(entry.as_slice())?)?;
+            for entry in self.archive.entries(*piece)? {
+                visit(&entry)?;
             }
         }
         Ok(())

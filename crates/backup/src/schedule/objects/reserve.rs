@@ -57,11 +57,12 @@ impl<'a> Reserve<'a> {
     }
 
     /// Removes the filler.
-    pub(super) fn release(self) -> io::Result<()> {
-        let files = self.archive.files()?;
-        self.filler
-            .iter()
-            .try_for_each(|path| files.remove_file(path))
+    pub(super) fn release(&mut self) -> io::Result<()> {
+        while let Some(path) = self.filler.last() {
+            self.archive.files()?.remove_file(path)?;
+            self.filler.pop();
+        }
+        Ok(())
     }
 
     fn fill(&mut self, first_bytes: u64) -> Result<(), NotCopied> {

@@ -1,12 +1,14 @@
 //! Copies in a folder whose writes are counted, and can be limited as by a quota.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs;
 use std::io::{Read, Write};
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
-use strongroom_base::UnixMillis;
+use strongroom_base::{Secret, UnixMillis};
+use strongroom_hsm_api::command::StoreKeys;
 use tempfile::TempDir;
 
 use super::format::{PIECE_BYTES, Root, encode, id_of, piece_file};
@@ -33,6 +35,7 @@ struct Limited {
     quota: AtomicU64,
     /// Without the filler.
     written: AtomicU64,
+    is_unreadable: AtomicBool,
 }
 
 struct Site {
@@ -40,6 +43,15 @@ struct Site {
     plan: Plan,
     archive: Archive,
     _data: TempDir,
+}
+
+fn key(byte: u8) -> CopyKey {
+    let secret = || Secret::new([byte; 32]);
+    CopyKey::new(&StoreKeys {
+        seal: secret(),
+        name: secret(),
+        anchor: secret(),
+    })
 }
 
 impl Objects {
@@ -66,6 +78,7 @@ impl Site {
             folder,
             quota: AtomicU64::new(u64::MAX),
             written: AtomicU64::new(0),
+            is_unreadable: AtomicBool::new(false),
         });
         let plan = Plan {
             target: target.clone(),
@@ -90,15 +103,20 @@ impl Site {
     /// Adds `objects` to a new backup, and returns how much that has written.
     fn back_up(&mut self, objects: &Objects) -> Result<u64, NotCopied> {
         self.plan.backup.push('+');
-        self.archive
-            .add(&self.plan, |draft| objects.fill(draft), &|| true)?;
+        self.add(|draft| objects.fill(draft))?;
         Ok(self.target.written.swap(0, SeqCst))
+    }
+
+    fn add(&self, fill: impl FnOnce(&mut Draft<'_>) -> io::Result<()>) -> Result<(), NotCopied> {
+        self.archive
+            .add(&self.plan, &key(1), &|| Permit::AddAndRemove, fill)
     }
 
     fn restore_all(&self) -> io::Result<Vec<Objects>> {
         let restore = |name| -> io::Result<Objects> {
             let (copy, mut objects) = (self.archive.open(name)?, Objects::default());
-            copy.for_each_row(|row| {
+            copy.authenticate(&key(1))?;
+            copy.for_each_row(&key(1), |row| {
                 objects.rows.push(row.to_vec());
                 Ok(())
             })?;
@@ -194,7 +212,10 @@ impl Files for Limited {
     }
 
     fn open_file(&self, path: &str) -> io::Result<Box<dyn Read>> {
-        self.inner.open_file(path)
+        match self.is_unreadable.load(SeqCst) {
+            true => Err(ErrorKind::TimedOut.into()),
+            false => self.inner.open_file(path),
+        }
     }
 
     fn remove_file(&self, path: &str) -> io::Result<()> {
@@ -229,9 +250,7 @@ fn a_deleted_object_leaves_with_the_last_copy_that_has_it() {
     site.back_up(&before).unwrap();
     site.back_up(&after).unwrap();
     // A restart does not count as another backup.
-    site.archive
-        .add(&site.plan, |draft| after.fill(draft), &|| true)
-        .unwrap();
+    site.add(|draft| after.fill(draft)).unwrap();
     assert!(site.restore_all().unwrap() == [before, after.clone()]);
     site.back_up(&after).unwrap();
     assert!(site.restore_all().unwrap() == [after.clone(), after]);
@@ -239,18 +258,19 @@ fn a_deleted_object_leaves_with_the_last_copy_that_has_it() {
 }
 
 #[test]
-fn an_unreadable_folder_another_folder_and_a_hold_remove_nothing() {
+fn an_unreadable_folder_another_folder_and_an_unconfirmed_server_remove_nothing() {
     let mut site = Site::new(1);
     let objects = Objects::default().with("file", 1, 100);
     site.back_up(&objects).unwrap();
     (site.plan.backup, site.plan.interval) = ("next".into(), Duration::ZERO);
-    let failed = site
-        .archive
-        .add(&site.plan, |_| Err(ErrorKind::NotFound.into()), &|| true);
+    let failed = site.add(|_| Err(ErrorKind::NotFound.into()));
     assert!(matches!(failed, Err(NotCopied::Source(_))));
     let other = site.plan.archive(&"f".repeat(32)).unwrap();
-    other.add(&site.plan, |_| Ok(()), &|| true).unwrap();
-    site.archive.add(&site.plan, |_| Ok(()), &|| false).unwrap();
+    for (archive, permit) in [(&other, Permit::AddAndRemove), (&site.archive, Permit::Add)] {
+        archive
+            .add(&site.plan, &key(1), &|| permit, |_| Ok(()))
+            .unwrap();
+    }
     assert!(site.restore_all().unwrap() == [objects, Objects::default()]);
     assert_eq!(site.plan.archives().unwrap().len(), 2);
     assert!(site.plan.archive("../journal").is_none());
@@ -316,16 +336,114 @@ fn damaged_and_missing_pieces_fail_verification_and_are_replaced() {
 }
 
 #[test]
+fn the_target_can_neither_read_nor_alter_the_index() {
+    let mut site = Site::new(2);
+    let objects = Objects {
+        rows: vec![b"salaries.csv".to_vec()],
+        ..Objects::default()
+    };
+    site.back_up(&objects).unwrap();
+    let path = site.piece_paths().pop().unwrap();
+    assert!(!String::from_utf8_lossy(&fs::read(path).unwrap()).contains("salaries"));
+    let name = site.archive.copies().unwrap().pop().unwrap();
+    let copy = site.archive.open(name).unwrap();
+    assert!(copy.authenticate(&key(2)).is_err());
+    assert!(copy.for_each_row(&key(2), |_| Ok(())).is_err());
+    // These files have valid digests: a copy under a later name, and one without its rows.
+    let (mut root, later) = (copy.root, CopyName::new(9, name.time));
+    for name in [later, name] {
+        let content = encode(&root).unwrap();
+        site.archive.store(&name.file(), &content).unwrap();
+        let forged = site.archive.open(name).unwrap();
+        assert!(forged.authenticate(&key(1)).is_err());
+        root.rows.clear();
+    }
+}
+
+#[test]
+fn a_failing_target_loses_no_piece_of_an_earlier_copy() {
+    let mut site = Site::new(1);
+    let objects = (0..200_u8).fold(Objects::default(), |objects, byte| {
+        objects.with(&byte.to_string(), byte, 1)
+    });
+    site.back_up(&objects).unwrap();
+    site.target.is_unreadable.store(true, SeqCst);
+    site.back_up(&objects).unwrap_err();
+    site.target.is_unreadable.store(false, SeqCst);
+    assert!(site.restore_all().unwrap() == [objects]);
+}
+
+#[test]
+fn the_filler_is_removed_as_soon_as_the_target_is_full() {
+    let (site, quota) = (Site::new(1), 17 << 20);
+    site.target.quota.store(quota, SeqCst);
+    let failed = site.add(|draft| {
+        Objects::default().with("large", 1, 2 * MIB).fill(draft)?;
+        assert!(quota - site.target.used() >= 16 << 20);
+        Ok(())
+    });
+    assert!(matches!(failed, Err(NotCopied::Target(_))));
+}
+
+#[test]
+fn an_interrupted_copy_is_not_listed_and_the_next_one_continues_it() {
+    let (mut site, permit) = (Site::new(1), Cell::new(Permit::AddAndRemove));
+    let first = Objects::default().with("a", 1, MIB);
+    let both = first.clone().with("b", 2, 100);
+    let stopped = site
+        .archive
+        .add(&site.plan, &key(1), &|| permit.get(), |draft| {
+            first.fill(draft)?;
+            permit.set(Permit::Nothing);
+            both.fill(draft)
+        });
+    assert!(matches!(stopped, Err(NotCopied::Interrupted)));
+    assert!(site.archive.copies().unwrap().is_empty());
+    assert_eq!(site.piece_paths().len(), 1);
+    // A kill would also leave these.
+    for file in ["reserve-99", "pieces/draft.partial"] {
+        site.archive.store(file, &[0; 5000]).unwrap();
+    }
+    site.target.written.store(0, SeqCst);
+    assert!(site.back_up(&both).unwrap() < 1000);
+    assert!(site.target.used() < MIB as u64 + 1000);
+    assert!(site.restore_all().unwrap() == [both]);
+}
+
+#[test]
+fn a_copy_whose_pieces_are_removed_meanwhile_is_not_stored() {
+    let site = Site::new(1);
+    let failed = site.add(|draft| {
+        Objects::default().with("a", 1, 100).fill(draft)?;
+        site.piece_paths().iter().try_for_each(fs::remove_file)
+    });
+    assert!(matches!(failed, Err(NotCopied::Target(_))));
+    assert!(site.archive.copies().unwrap().is_empty());
+}
+
+#[test]
 fn stored_bytes_and_names_do_not_change() {
     let name = CopyName::new(12, UnixMillis(1_800_000_000_500));
     assert_eq!(name.file(), "copies/00000012-20270115T080000Z");
     assert_eq!(CopyName::parse(&name.to_string()), Some(name));
     let root = Root {
-        backup: "b".into(),
         rows: vec![[1; 16].into()],
-        entries: Vec::new(),
+        ..Root::new("b".into())
     };
-    let expected = format!("8361628150{}80", "01".repeat(16));
+    let expected = format!("8461628150{}805820{}", "01".repeat(16), "00".repeat(32));
+    let (key, piece) = (key(1), key(1).id_of(b"c"));
+    assert_eq!(
+        hex::encode(piece.as_slice()),
+        "994fa296abf7eb6f0aab3acf7d10513c"
+    );
+    assert_eq!(
+        hex::encode(&key.seal(piece, b"c")),
+        "18531fd9d4409cc48e35f47ac43936ff14"
+    );
+    assert_eq!(
+        hex::encode(key.sign("p", &root).unwrap().as_slice()),
+        "d79648f9f2e8f0b0da428e2b6e80a14f7341da0ba516b064eb5353601565042c"
+    );
     assert_eq!(hex::encode(&encode(&root).unwrap()), expected);
     let entry = FileEntry {
         path: "p".into(),

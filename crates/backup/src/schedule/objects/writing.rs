@@ -3,17 +3,17 @@
 
 use std::collections::HashSet;
 use std::fs::File;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::mem;
 use std::os::unix::fs::FileExt;
 
 use minicbor::bytes::ByteVec;
 use strongroom_crypto::digest::sha256;
 
-use super::format::{CopyName, Id, PIECE_BYTES, Root, encode, id_of, piece_file};
+use super::format::{CopyName, Id, PIECE_BYTES, Root, encode, entries_id, id_of, piece_file};
 use super::reading::FileEntry;
 use super::reserve::Reserve;
-use super::{Archive, NotCopied, Plan, check_count};
+use super::{Archive, CopyKey, NotCopied, Permit, Plan, check_count};
 
 /// A file of the gateway never changes, and begins with a random salt. So this much identifies it,
 /// even if a restored folder has reused its name.
@@ -23,9 +23,12 @@ const RECORDS_BYTES: u32 = 256 << 10;
 /// Each copy reads back one in so many of the unchanged pieces, and replaces damaged ones.
 pub(super) const CHECK_PERIOD: u64 = 32;
 
-/// A copy that is being made. Its methods fail only if the gateway's folder is at fault.
+/// A copy that is being made. Its methods fail only if the gateway's folder is at fault, or if the
+/// server may no longer write to the target.
 pub struct Draft<'a> {
     archive: &'a Archive,
+    key: &'a CopyKey,
+    permit: &'a dyn Fn() -> Permit,
     name: CopyName,
     reserve: Reserve<'a>,
     /// The pieces that the archive had before.
@@ -34,6 +37,7 @@ pub struct Draft<'a> {
     /// After a failure of the target, the draft only collects the pieces that it needs. All others
     /// can then be removed, which may make room for the next attempt.
     failure: Option<NotCopied>,
+    is_interrupted: bool,
     root: Root,
     rows: Records,
     entries: Records,
@@ -48,13 +52,17 @@ struct Records {
 
 impl Archive {
     /// Adds the copy that `fill` describes, unless the plan's backup has one, and then removes the
-    /// older copies that the plan does not keep. Once `may_remove` is false, nothing is removed.
+    /// older copies that the plan does not keep. It asks `permit` again as it goes.
     pub fn add(
         &self,
         plan: &Plan,
+        key: &CopyKey,
+        permit: &dyn Fn() -> Permit,
         fill: impl FnOnce(&mut Draft<'_>) -> io::Result<()>,
-        may_remove: &dyn Fn() -> bool,
     ) -> Result<(), NotCopied> {
+        if permit() == Permit::Nothing {
+            return Err(NotCopied::Interrupted);
+        }
         let stored = self.take_stock().map_err(NotCopied::Target)?;
         let newest = self.copies().map_err(NotCopied::Target)?.pop();
         let is_current = |name| self.open(name).is_ok_and(|it| it.backup() == plan.backup);
@@ -64,22 +72,23 @@ impl Archive {
                 let number = newest.map_or(0, |name| name.number).saturating_add(1);
                 let draft = Draft {
                     archive: self,
+                    key,
+                    permit,
                     name: CopyName::new(number, plan.env.clock.now()),
                     reserve: Reserve::new(self, plan).map_err(NotCopied::Target)?,
                     stored,
                     needed: HashSet::new(),
                     failure: None,
-                    root: Root {
-                        backup: plan.backup.clone(),
-                        ..Root::default()
-                    },
+                    is_interrupted: false,
+                    root: Root::new(plan.backup.clone()),
                     rows: Records::default(),
                     entries: Records::default(),
                 };
                 draft.complete(fill)?
             }
         };
-        let pruned = self.prune(plan, failure.is_none(), needed, may_remove);
+        let may_remove = || permit() == Permit::AddAndRemove;
+        let pruned = self.prune(plan, failure.is_none(), needed, &may_remove);
         failure.map_or(pruned.map_err(NotCopied::Removal), Err)
     }
 }
@@ -119,38 +128,44 @@ impl Draft<'_> {
             .and_then(|()| self.end_rows())
             .and_then(|()| self.end_entries());
         let released = self.reserve.release();
+        if self.is_interrupted || (self.permit)() == Permit::Nothing {
+            return Err(NotCopied::Interrupted);
+        }
         // The oldest copy may be the only one with a file that the folder has lost.
         filled.map_err(NotCopied::Source)?;
-        let failure = self.failure.or_else(|| {
-            let stored = released.and_then(|()| encode(&self.root));
-            let stored = stored.and_then(|root| self.archive.store(&self.name.file(), &root));
-            stored.err().map(NotCopied::Target)
-        });
-        Ok((self.needed, failure))
+        if self.failure.is_none() {
+            let stored = released.and_then(|()| self.store_root());
+            self.failure = stored.err().map(NotCopied::Target);
+        }
+        Ok((self.needed, self.failure))
+    }
+
+    fn store_root(&mut self) -> io::Result<()> {
+        // A large copy takes hours, in which an operator or another server may remove pieces.
+        if !self.needed.is_subset(&self.archive.take_stock()?) {
+            return Err(io::Error::other("files of the copy were removed meanwhile"));
+        }
+        let file = self.name.file();
+        self.root.tag = self.key.sign(&self.archive.path(&file), &self.root)?;
+        self.archive.store(&file, &encode(&self.root)?)
     }
 
     fn end_rows(&mut self) -> io::Result<()> {
-        let rows = mem::take(&mut self.rows);
-        let piece = self.add_records(&rows)?;
-        self.root.rows.extend(piece);
-        Ok(())
+        let Some(content) = self.rows.take()? else {
+            return Ok(());
+        };
+        let (key, piece) = (self.key, self.key.id_of(&content));
+        self.root.rows.push(piece);
+        self.add_piece(piece, || Ok(key.seal(piece, &content)))
     }
 
     fn end_entries(&mut self) -> io::Result<()> {
-        let entries = mem::take(&mut self.entries);
-        let piece = self.add_records(&entries)?;
-        self.root.entries.extend(piece);
-        Ok(())
-    }
-
-    fn add_records(&mut self, records: &Records) -> io::Result<Option<Id>> {
-        if records.records.is_empty() {
-            return Ok(None);
-        }
-        let content = encode(&records.records)?;
-        let piece = id_of(&[b"list", &content]);
-        self.add_piece(piece, || Ok(content))?;
-        Ok(Some(piece))
+        let Some(content) = self.entries.take()? else {
+            return Ok(());
+        };
+        let piece = entries_id(&content);
+        self.root.entries.push(piece);
+        self.add_piece(piece, || Ok(content))
     }
 
     fn add_piece(
@@ -159,19 +174,28 @@ impl Draft<'_> {
         read: impl FnOnce() -> io::Result<Vec<u8>>,
     ) -> io::Result<()> {
         check_count(self.needed.len())?;
+        if (self.permit)() == Permit::Nothing {
+            self.is_interrupted = true;
+            return Err(ErrorKind::Interrupted.into());
+        }
         if !self.needed.insert(piece) || self.failure.is_some() || self.has(piece) {
             return Ok(());
         }
         let content = read()?;
         let stored = self.reserve.admit(content.len() as u64).and_then(|()| {
             let stored = self.archive.store(&piece_file(piece), &content);
-            // The next attempt must not count on a piece that failed verification.
-            stored.map_err(|error| {
+            // The next attempt must not count on a piece that failed verification. But an earlier
+            // piece may be sound, if the target has only failed to deliver it, and copies need it.
+            if stored.is_err() && !self.stored.contains(&piece) {
                 let _repeated = self.archive.remove(&piece_file(piece));
-                NotCopied::Target(error)
-            })
+            }
+            stored.map_err(NotCopied::Target)
         });
         self.failure = stored.err();
+        if self.failure.is_some() {
+            // The target may be full, so the journal needs that space now.
+            let _repeated = self.reserve.release();
+        }
         Ok(())
     }
 
@@ -199,6 +223,12 @@ impl Records {
         let [a, b, c, d, ..] = sha256(&[record]);
         let lot = u32::from_be_bytes([a, b, c, d]) % RECORDS_BYTES;
         u64::from(lot) < record.len() as u64 || self.bytes >= PIECE_BYTES
+    }
+
+    /// Ends the piece, and returns its content unless it is empty.
+    fn take(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let records = mem::take(self).records;
+        (!records.is_empty()).then(|| encode(&records)).transpose()
     }
 }
 

@@ -43,12 +43,18 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let contents = Contents::of(&target, Scope::Journal)?;
     let copies = Found::list(&target, None)?;
     if arguments.json {
-        let objects = copies.iter().map(|it| json!({"name": it.name(), "time": it.time()}));
+        let objects = copies
+            .iter()
+            .map(|it| json!({"name": it.name(), "time": it.time()}));
         let listing = Listing {
             contents,
             objects: objects.collect(),
         };
-        return Ok(writeln!(Standard, "{}", serde_json::to_string_pretty(&listing)?)?);
+        return Ok(writeln!(
+            Standard,
+            "{}",
+            serde_json::to_string_pretty(&listing)?
+        )?);
     }
     show(&contents)?;
     for copy in &copies {

@@ -110,6 +110,7 @@ fn verify_target(
         None => vec![Doubt::NoJournal],
     };
     let verdict = Subject::find(server, folder).judge(&doubts, Some(start.since(reach)));
+    object_backup::copies::verify(out, &target)?;
     verdict.show_limits(out)?;
     verdict.check(out)
 }

@@ -7,14 +7,14 @@ use serde_json::json;
 use crate::findings::Findings;
 use crate::operator::Server;
 
-/// Lists the data that no scheduled backup has, each with its way back.
+/// Lists the data that a recovery does not restore, each with its way back.
 pub(super) fn list_omissions(out: &mut Findings, server: &Server) -> io::Result<()> {
     let omissions = [
         (
             "S3 objects",
-            "if you have a gateway and lost its store, copy that back, or the folder `objects` of a \
-             manual backup, and check its buckets",
-            server.command("s3 buckets --folder DIR"),
+            "if you have a gateway and lost its store, restore a remote store with its own tools, \
+             and a folder from the backup target",
+            server.command("restore --objects DIR"),
         ),
         (
             "audit events that no trail or backup has",

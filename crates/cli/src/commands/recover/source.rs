@@ -71,6 +71,14 @@ impl<'s> Source<'s> {
         })
     }
 
+    /// Returns the target, unless the source is a single backup.
+    pub(super) fn target(&self) -> Option<Arc<dyn Target>> {
+        match &self.place {
+            Place::Target(target, _) => Some(Arc::clone(target)),
+            Place::Backup(..) | Place::Scheduled(_) => None,
+        }
+    }
+
     /// Also returns why the state may lack keys.
     pub(super) fn fill(
         self,

@@ -1,32 +1,51 @@
-//! Restores the S3 objects of scheduled backups. They need no secret, and leave the server as it is.
+//! Restores the S3 objects of scheduled backups. The server stays as it is, and may be running.
 
-use std::io::Write;
+use std::fs::{self, DirBuilder};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, lchown};
 use std::path::Path;
 
 use strongroom_backup::read_domain;
+use strongroom_backup::schedule::objects::CopyKey;
 use strongroom_base::Env;
+use strongroom_store::folder_of;
 
+use super::Arguments;
 use super::journal::target;
+use crate::commands::backup::keys;
 use crate::object_backup::copies::Found;
-use crate::operator::{Server, quoted};
+use crate::operator::quoted;
 use crate::output::Standard;
 use crate::owner::Owner;
-use crate::{Failed, object_backup};
+use crate::{Failed, object_backup, terminal};
 
-/// Restores `copy`, or else the newest, from the backups in `source` or in the server's target.
-pub(super) fn restore(
-    server: &Server,
-    source: Option<&Path>,
-    copy: Option<&str>,
-    folder: &Path,
-) -> Result<(), Failed> {
+/// Restores the named copy, or else the newest, into `folder`.
+pub(super) fn restore(arguments: &Arguments, folder: &Path) -> Result<(), Failed> {
+    let (server, secret_file) = (&arguments.server, arguments.secret_file.as_deref());
+    crate::server::forbid_dumps()?;
+    terminal::check_secret_file(secret_file)?;
     object_backup::require_empty(folder)?;
-    let target = target(server, source, &Env::system())?;
+    let target = target(server, arguments.file.as_deref(), &Env::system())?;
+    let data = server.data()?;
     // Several servers can share a target.
-    let domain = server.data().ok().and_then(|data| read_domain(&data).ok());
-    let found = Found::choose(&target, domain, copy)?;
-    Owner::of_new(folder).run(|| {
-        found.restore(folder).map_err(|error| {
+    let domain = read_domain(&data).map_err(|error| {
+        format!(
+            "the objects need the server's data folder {}: {error}\n  if the server is lost, run \
+             `strongroom recover` first; otherwise pass --config, and run this command as its user",
+            data.display()
+        )
+    })?;
+    let found = Found::choose(&target, domain, arguments.copy.as_deref())?;
+    let key = crate::server::block_on(async {
+        let remedy = "use the passphrase or shares that unseal the server";
+        let (trial, _) = keys::open(&data, secret_file, remedy).await?;
+        Ok(CopyKey::new(&trial.store_keys().await?))
+    })?;
+    // The gateway runs as the server's user, who alone can connect to its socket.
+    let owner = Owner::of_new(&data);
+    create_for(owner, folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    owner.run(|| {
+        found.restore(&key, folder).map_err(|error| {
             format!(
                 "{error}\n  the restore is incomplete: empty {}, and repeat it; --copy takes an \
                  earlier copy from `strongroom backup list`",
@@ -43,4 +62,14 @@ pub(super) fn restore(
         folder.display(),
         server.command(&format!("s3 buckets --folder {}", quoted(folder)))
     )?)
+}
+
+/// Creates `folder` unless it exists. Its owner may not be allowed to do that.
+fn create_for(owner: Owner, folder: &Path) -> io::Result<()> {
+    fs::create_dir_all(folder_of(folder))?;
+    match DirBuilder::new().mode(0o700).create(folder) {
+        Ok(()) => lchown(folder, owner.uid(), owner.gid()),
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+        Err(error) => Err(error),
+    }
 }
