@@ -96,11 +96,13 @@ def test_a_user_s_deletion_is_refused_as_a_whole_or_says_what_was_done(console: 
 
 
 def test_the_permissions_of_iam_are_enough_to_delete_a_user(console: Console, account: Account) -> None:
-    list_keys = account.client("kms", account.user("bob", allow("kms:*"))).list_keys
+    bob, role = account.user("bob", allow("kms:*", "sts:*")), account.role("deploy", allow("kms:*"))
+    session = account.client("sts", bob).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"]
+    list_keys = account.client("kms", session).list_keys
     attach_everything(account.iam, "bob")
     console.sign_in(account.user("alice", allow("iam:*")), "users/bob")
     console.click("Delete user")
-    expect(console.dialog).to_contain_text("Sessions of roles that it has assumed continue")
+    expect(console.dialog).to_contain_text("Key policies and grants that name it")
     list_keys()
     confirm(console, "Delete user", "bob")
     expect(console.flash).to_have_text("Deleted bob.")
@@ -117,7 +119,7 @@ def test_a_user_without_policies_is_deleted_without_actions_on_policies(
     account.user("bob")
     console.sign_in(account.user("alice", allow("*"), deny(action)), "users/bob")
     console.click("Delete user")
-    expect(console.dialog).to_contain_text("Sessions of roles that it has assumed continue")
+    expect(console.dialog).to_contain_text("Key policies and grants that name it")
     confirm(console, "Delete user", "bob")
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
 

@@ -146,16 +146,21 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnd
             false => "no provider has this issuer; see `strongroom provider list`".to_owned(),
         }));
     };
-    let mut changes = Changes::default().delete(name, version);
-    let can_end = ended_sessions::is_possible(&kms.records)?;
-    if can_end {
-        for source in [Source::Provider(host_of(issuer)), Source::UnnamedProvider] {
-            changes = End::all(source).stage(kms, changes)?;
-        }
+    let (changes, details) = (
+        Changes::default().delete(name, version),
+        [("issuer", issuer)],
+    );
+    if !ended_sessions::is_possible(&kms.records)? {
+        commit(kms, changes, "RemoveIdentityProvider", &details).await?;
+        return Ok(None);
     }
-    let details = [("issuer", issuer)];
+    // The removal cannot be repeated, so it must not be committed without the end of the sessions.
+    let ends = [Source::Provider(host_of(issuer)), Source::UnnamedProvider].map(End::all);
+    let changes = ended_sessions::stage(kms, changes, &ends)?;
     commit(kms, changes, "RemoveIdentityProvider", &details).await?;
-    Ok(can_end.then(|| SessionsEnded {
+    // This ends those that began during that commit.
+    ended_sessions::end(kms, &ends).await?;
+    Ok(Some(SessionsEnded {
         standbys: kms.sessions_on_standbys(),
     }))
 }

@@ -373,4 +373,6 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<GroupMemberRequest, GroupMemberResponse>("RemoveGroupMember"),
     OperationModel::new::<RemovePrincipalRequest, RemovePrincipalResponse>("RemovePrincipal"),
     OperationModel::new::<RevokeAccessRequest, ChangeAccessResponse>("RevokeAccess"),
+    OperationModel::new::<RevokeAccessKeyRequest, RevokeAccessKeyResponse>("RevokeAccessKey"),
+    OperationModel::new::<RevokeSessionsRequest, RevokeSessionsResponse>("RevokeSessions"),
 ];

@@ -727,6 +727,8 @@ interface Responses {
   };
   "strongroom:RemovePrincipal": { Holdings: string[]; Orphaned?: HeldPermission[]; Notes: string[] };
   "strongroom:RevokeAccess": AccessChange;
+  "strongroom:RevokeAccessKey": { Notes: string[] };
+  "strongroom:RevokeSessions": { Notes: string[] };
   "strongroom:SearchEvents": {
     Uses?: ResourceUse[];
     Events: AuditEvent[];

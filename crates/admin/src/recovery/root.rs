@@ -81,6 +81,7 @@ fn notes(kms: &Kms, account: &AccountId, old_ids: &[&str]) -> Result<Vec<String>
     let mut notes = vec![format!(
         "The new credentials are in effect, and all sessions of the root of {account} have ended."
     )];
+    notes.extend(kms.sessions_on_standbys());
     notes.extend(old_ids.iter().map(|id| format!("Deleted access key {id}.")));
     notes.push(
         "Users and their access keys, roles, grants, policies and ACME credentials are unchanged, \

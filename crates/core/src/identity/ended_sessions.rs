@@ -1,9 +1,9 @@
 //! Ends sessions, which are not stored, by their sources (docs/design/authorization.md, "Sessions
 //! and revocation").
 //!
-//! A token names each [`Source`] of its session, with the mark that the source had then. Ending a
-//! source gives it a new mark, and a session is valid only while none of its marks has changed.
-//! Unlike a cut-off time, that holds whatever the clocks of the nodes say.
+//! A token names each [`Source`] of its session. Every end of a source gets a *mark* that is higher
+//! than all before it, and a token carries the highest mark at its start. A session has ended if one
+//! of its sources has a higher mark. Unlike a cut-off time, that holds whatever the clocks say.
 
 pub mod earlier;
 mod sources;
@@ -17,11 +17,13 @@ use strongroom_base::UnixMillis;
 use strongroom_store::{Cursor, Expect, Name, StoreVersion, Table};
 
 use crate::failure::Failure;
+use crate::kms::Kms;
 use crate::state::State;
 use crate::storage::records::{Millis, SessionRecord, records};
 use crate::storage::repository::{Changes, Repository};
 use crate::storage::scan;
-use crate::storage::session_source::SessionSource;
+use crate::storage::session_source::{SessionSource, SessionSources};
+use crate::threads::locks::LockClass;
 use earlier::EndedSessionsRecord;
 pub use sources::{FEDERATION, OWN_SESSION, Source, sources_for};
 
@@ -39,6 +41,20 @@ const COMMIT_ATTEMPTS: usize = 8;
 const REVISION_GROUP: &str = "ended sources";
 /// Sets these records apart from the others in their table.
 const NAME_PREFIX: &[u8] = b"sources";
+/// Serializes this node's changes of the [`MarksRecord`]. No other lock is taken under it.
+const LOCK: LockClass = LockClass("ended sessions");
+
+/// The range of the marks of all sources.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct MarksRecord {
+    /// The mark of the last end.
+    #[n(0)]
+    latest: Millis,
+    /// The highest mark whose record was deleted. A session that began before that end should have
+    /// expired, and is refused in case a wrong clock or a stale standby has given it more time.
+    #[n(1)]
+    forgotten: Millis,
+}
 
 /// The last end of a source's sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -46,23 +62,54 @@ pub(crate) struct EndedSourceRecord {
     /// See [`SessionSource::name`].
     #[n(0)]
     name: String,
-    /// When all sessions that it ends have expired. It grows with each end, and is the source's mark.
+    /// It is derived from the time, so that marks keep growing after a backup is restored.
     #[n(1)]
     mark: Millis,
     /// The system time of the end. No decision on a request depends on it.
     #[n(2)]
     ended: Millis,
-    /// The rights whose sessions go on, each with the earliest mark that these may have.
+    /// When all sessions that it ends have expired.
     #[n(3)]
+    expires: Millis,
+    /// The rights whose sessions go on, each with the earliest mark that these may have.
+    #[n(4)]
     kept: BTreeMap<String, Millis>,
 }
 
-records!(EndedSessionsRecord, EndedSourceRecord);
+records!(EndedSessionsRecord, EndedSourceRecord, MarksRecord);
+
+impl MarksRecord {
+    const INITIAL: Self = Self {
+        latest: NO_MARK,
+        forgotten: NO_MARK,
+    };
+
+    fn name() -> Name {
+        Name::new(Table::EndedSessions, &[b"marks".as_slice()])
+    }
+
+    fn read(records: &Repository) -> Result<Self, Failure> {
+        let stored = records.read::<Self>(&Self::name())?;
+        Ok(stored.map_or(Self::INITIAL, |stored| stored.record))
+    }
+
+    /// Reads it for a change, which also repairs it if it is damaged.
+    fn read_for_change(records: &Repository) -> Result<(Expect, Self), Failure> {
+        let (expect, marks) = records.read_replaceable::<Self>(&Self::name())?;
+        Ok((expect, marks.unwrap_or(Self::INITIAL)))
+    }
+
+    fn stage(&self, changes: Changes, expect: Expect) -> Changes {
+        changes
+            .put(Self::name(), expect, self)
+            .revising(REVISION_GROUP, b"")
+    }
+}
 
 impl EndedSourceRecord {
-    fn admits(&self, source: &SessionSource) -> bool {
+    fn admits(&self, source: &SessionSource, mark: Millis) -> bool {
         let earliest = source.right.as_ref().and_then(|right| self.kept.get(right));
-        source.mark == self.mark || earliest.is_some_and(|earliest| source.mark >= *earliest)
+        mark >= *earliest.unwrap_or(&self.mark)
     }
 }
 
@@ -84,15 +131,9 @@ impl End {
         Self { name, kept }
     }
 
-    /// Adds it to `changes`. The store must be [able](is_possible) to hold it.
-    pub fn stage(&self, state: &State, changes: Changes) -> Result<Changes, Failure> {
+    fn stage(&self, state: &State, changes: Changes, mark: Millis) -> Result<Changes, Failure> {
         let name = store_name(&self.name);
         let (expect, before) = state.records.read_replaceable::<EndedSourceRecord>(&name)?;
-        let expiry = Millis::from(state.access_time().plus(SESSION_MAX + CLOCK_MARGIN));
-        let mark = match &before {
-            Some(before) => expiry.max(Millis(before.mark.0.saturating_add(1))),
-            None => expiry,
-        };
         // INVARIANT: a right that returns revives no session. A damaged record may have ended any.
         let earliest = |right: &String| match &before {
             Some(before) => before.kept.get(right).copied().unwrap_or(before.mark),
@@ -104,12 +145,26 @@ impl End {
             name: self.name.clone(),
             mark,
             ended: state.env.clock.now().into(),
+            expires: state.access_time().plus(SESSION_MAX + CLOCK_MARGIN).into(),
             kept: kept.map(|right| (right.clone(), earliest(right))).collect(),
         };
-        Ok(changes
-            .put(name, expect, &record)
-            .revising(REVISION_GROUP, b""))
+        Ok(changes.put(name, expect, &record))
     }
+}
+
+/// Adds `ends` to `changes`, at most once. The store must be [able](is_possible) to hold them.
+///
+/// A session that starts during that commit can get the new mark while a cache still has its right.
+/// The caller must prevent that, or else call [`end`] afterwards.
+pub fn stage(state: &State, changes: Changes, ends: &[End]) -> Result<Changes, Failure> {
+    let (expect, mut marks) = MarksRecord::read_for_change(&state.records)?;
+    let next = Millis(marks.latest.0.saturating_add(1));
+    marks.latest = next.max(state.access_time().into());
+    let mut changes = marks.stage(changes, expect);
+    for end in ends {
+        changes = end.stage(state, changes, marks.latest)?;
+    }
+    Ok(changes)
 }
 
 /// Returns whether sessions can be ended by their sources. Version 0.7.0 would ignore that.
@@ -119,16 +174,14 @@ pub fn is_possible(records: &Repository) -> Result<bool, Failure> {
 
 /// Ends sessions on all nodes. Call it after the change that prevents new ones, if it [is
 /// possible](is_possible).
-pub async fn end(state: &State, ends: &[End]) -> Result<(), Failure> {
+pub async fn end(kms: &Kms, ends: &[End]) -> Result<(), Failure> {
     let rights = ends.iter().map(|end| end.kept.len()).max().unwrap_or(0);
     let count = (KEPT_RIGHTS_MAX / rights.max(1)).clamp(1, RECORDS_PER_COMMIT);
     for chunk in ends.chunks(count) {
+        let _guard = kms.locks.write(LOCK, &()).await;
         for attempt in 1..=COMMIT_ATTEMPTS {
-            let mut changes = Changes::default().using_reserve();
-            for end in chunk {
-                changes = end.stage(state, changes)?;
-            }
-            match state.records.commit(changes).await {
+            let changes = stage(kms, Changes::default().using_reserve(), chunk)?;
+            match kms.records.commit(changes).await {
                 Ok(()) => break,
                 Err(Failure::Conflict) if attempt < COMMIT_ATTEMPTS => {}
                 Err(failure) => return Err(failure),
@@ -151,26 +204,37 @@ pub fn was_ended(
     }))
 }
 
+/// Returns whether a token from before stored version 5 can still be valid.
+pub fn may_have_earlier_tokens(records: &Repository) -> Result<bool, Failure> {
+    Ok(MarksRecord::read(records)?.forgotten == NO_MARK)
+}
+
 /// Deletes the records whose sessions have all expired.
-pub async fn forget_expired(state: &State) -> Result<(), Failure> {
-    let Some(_lead) = state.lead() else {
+pub async fn forget_expired(kms: &Kms) -> Result<(), Failure> {
+    let Some(_lead) = kms.lead() else {
         return Ok(());
     };
-    let (records, now) = (&state.records, Millis::from(state.deletion_time()));
+    // A development server advances the time of deletions, but not that of sessions.
+    let now = Millis::from(kms.deletion_time().min(kms.access_time()));
+    let records = &kms.records;
     let list = |after: Option<&Cursor>, limit| {
         let table = Table::EndedSessions;
         let page = records.list_readable::<EndedSourceRecord>(table, &[NAME_PREFIX], after, limit);
         let mut page = page?.with_versions();
-        page.records.retain(|stored| stored.record.mark < now);
+        page.records.retain(|stored| stored.record.expires < now);
         Ok(page)
     };
     for chunk in scan::all(list).await?.chunks(RECORDS_PER_COMMIT) {
+        let _guard = kms.locks.write(LOCK, &()).await;
+        let (expect, mut marks) = MarksRecord::read_for_change(records)?;
         let mut changes = Changes::default().using_reserve();
         for stored in chunk {
+            marks.forgotten = marks.forgotten.max(stored.record.mark);
             changes = changes.delete(store_name(&stored.record.name), stored.version);
         }
-        match records.commit(changes).await {
-            // A source was ended again. The next round deletes the others.
+        marks.latest = marks.latest.max(marks.forgotten);
+        match records.commit(marks.stage(changes, expect)).await {
+            // A source was ended meanwhile. The next round deletes the others.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(failure) => return Err(failure),
         }
@@ -197,14 +261,27 @@ impl Validity {
         if self.0.load(Ordering::Relaxed) == revision {
             return Ok(false);
         }
-        for source in sources::of(session).iter() {
-            if read(records, &source.name)?.is_some_and(|record| !record.admits(source)) {
-                return Ok(true);
-            }
+        if have_ended(records, &sources::of(session))? {
+            return Ok(true);
         }
         self.0.store(revision, Ordering::Relaxed);
         Ok(false)
     }
+}
+
+/// Returns whether the session that has these sources has ended. It uses no cache.
+fn have_ended(records: &Repository, sources: &SessionSources) -> Result<bool, Failure> {
+    if sources.list.is_empty() {
+        return Ok(false);
+    }
+    for source in &sources.list {
+        let record = read(records, &source.name)?;
+        if record.is_some_and(|record| !record.admits(source, sources.mark)) {
+            return Ok(true);
+        }
+    }
+    // INVARIANT: read last, so that it covers a record that was deleted meanwhile.
+    Ok(sources.mark < MarksRecord::read(records)?.forgotten)
 }
 
 fn read(records: &Repository, name: &str) -> Result<Option<EndedSourceRecord>, Failure> {

@@ -4,6 +4,25 @@ use minicbor::{Decode, Encode};
 
 use super::records::Millis;
 
+/// The sources of a session, through its whole chain of roles.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct SessionSources {
+    /// The mark of the last end of any source before the session began, or zero.
+    #[n(0)]
+    pub mark: Millis,
+    /// The sources, in the order of the chain.
+    #[n(1)]
+    pub list: Vec<SessionSource>,
+}
+
+impl SessionSources {
+    /// The sources of a session that has no token, and that therefore nothing ends.
+    pub const NONE: Self = Self {
+        mark: Millis(0),
+        list: Vec::new(),
+    };
+}
+
 /// An access key, principal or identity provider on the way to a session.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SessionSource {
@@ -13,7 +32,4 @@ pub struct SessionSource {
     /// The right that it used to start the next session, such as the ID of the role that it assumed.
     #[n(1)]
     pub right: Option<String>,
-    /// The mark that it had when the session began, or zero.
-    #[n(2)]
-    pub mark: Millis,
 }

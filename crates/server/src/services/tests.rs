@@ -58,6 +58,8 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::OwnKey, ["kms:ScheduleKeyDeletion"]) => {}
             // ListIdentityProviders adds the issuers that every account trusts to that list.
             (ResourceKind::Account, ["iam:ListOpenIDConnectProviders"]) => {}
+            // Whoever can delete an access key or deny a role everything can end its sessions.
+            (ResourceKind::Named(_), ["iam:DeleteAccessKey", _]) => {}
             // ListObjects names the spaces too.
             (ResourceKind::Account, ["kmip:ListObjects"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}

@@ -31,7 +31,7 @@ pub async fn reset_root(
     }
     let changes = changes.put_access_key(Expect::Absent, new);
     let changes = match ended_sessions::is_possible(&kms.records)? {
-        true => End::all(Source::Root(new.account)).stage(kms, changes)?,
+        true => ended_sessions::stage(kms, changes, &[End::all(Source::Root(new.account))])?,
         false => count_reset(kms, changes, new)?,
     };
     kms.records.commit(changes).await

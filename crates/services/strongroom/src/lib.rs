@@ -115,6 +115,8 @@ table! {
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation => [];
     "RemovePrincipal" json::<team::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation => [harms::TAKEN];
     "RevokeAccess" json::<team::change::RevokeAccess>, Named(OWNED) ["strongroom:RevokeAccess", "strongroom:ShareAccess"], Mutation => [harms::TAKEN];
+    "RevokeAccessKey" json::<team::sessions::revocation::RevokeAccessKey>, Named("the user") ["iam:DeleteAccessKey", "iam:UpdateAccessKey"], Mutation => [harms::TAKEN];
+    "RevokeSessions" json::<team::sessions::revocation::RevokeSessions>, Named("the user; the role") ["iam:DeleteAccessKey", "iam:PutRolePolicy"], Mutation => [harms::TAKEN];
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
 }
@@ -177,6 +179,8 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     ("RemovePrincipal", OF_TEAMS),
     ("RevokeAccess", OF_TEAMS),
+    ("RevokeAccessKey", OF_TEAMS),
+    ("RevokeSessions", OF_TEAMS),
     (
         "SearchEvents",
         "AWS has no such operation. See [Search the log](../../operations/audit.md#search-the-log).",

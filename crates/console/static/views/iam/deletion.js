@@ -23,23 +23,16 @@ import { isOwnRole, roleLastUsed } from "./sessions.js";
 /** @typedef {import("./attachments.js").AttachmentList} AttachmentList */
 /** @typedef {{ type: string, name: Child, state: HTMLElement, changes: Change[] }} Row */
 
-const SESSIONS_REMEDY =
-  "They last until they expire, or until you revoke them on each role's page. Ending them here needs a finalized " +
-  "upgrade, strongroom:RemovePrincipal, iam:GetUserPolicy and iam:PutUserPermissionsBoundary.";
-
-/** Unlike `deleteUser`, this leaves the person's role sessions valid. @param {User} user */
+/** Unlike `deleteUser`, this needs only the permissions of IAM. @param {User} user */
 export function deleteIamUser(user) {
   if (user.Arn === session().arn) refuseOwn("user");
-  else confirmDeletion("User", user.UserName, userAttachments, clientWarning(user));
+  else confirmDeletion("User", user.UserName, user.UserId, userAttachments, clientWarning(user));
 }
 
 /** @param {Role} role */
 export function deleteRole(role) {
   if (isOwnRole(role)) refuseOwn("role");
-  else {
-    const endChained = () => endSessions({ Type: "role", Name: role.RoleName, DeletedId: role.RoleId });
-    confirmDeletion("Role", role.RoleName, roleAttachments, properties(["Last used", roleLastUsed(role)]), endChained);
-  }
+  else confirmDeletion("Role", role.RoleName, role.RoleId, roleAttachments, properties(["Last used", roleLastUsed(role)]));
 }
 
 /** @param {string} noun */
@@ -51,11 +44,11 @@ function refuseOwn(noun) {
 /**
  * @param {"User" | "Role"} kind
  * @param {string} name
+ * @param {string} id
  * @param {(name: string) => AttachmentList[]} attachments
  * @param {Child | Promise<Child>} summary
- * @param {() => Promise<string>} [finish] Runs after the deletion, and can return a warning.
  */
-function confirmDeletion(kind, name, attachments, summary, finish) {
+function confirmDeletion(kind, name, id, attachments, summary) {
   const label = `Delete ${kind.toLowerCase()}`;
   /** @type {Change} */
   const deletion = { operation: `iam:Delete${kind}`, input: { [`${kind}Name`]: name } };
@@ -78,7 +71,8 @@ function confirmDeletion(kind, name, attachments, summary, finish) {
         );
       }
     }
-    const warning = await finish?.();
+    // IAM leaves the sessions of the roles that it has assumed.
+    const warning = await endSessions({ Type: kind.toLowerCase(), Name: name, DeletedId: id });
     dialog.removeEventListener("close", reload);
     dialog.close();
     navigate(href([SECTIONS[kind]]));
@@ -97,7 +91,6 @@ function confirmDeletion(kind, name, attachments, summary, finish) {
           note(`This deletes ${name} and ends its sessions. You cannot undo a deletion.`),
           rows.length > 0 && attachmentTable(rows),
           note("Key policies and grants that name it do not apply to a new one with the same name."),
-          kind === "User" && notice("warning", "Sessions of roles that it has assumed continue", SESSIONS_REMEDY),
           confirmationField("Confirm the name", name),
           commandPreview(() => [...rows.flatMap((row) => row.changes), deletion]),
         ],

@@ -10,7 +10,7 @@ use strongroom_audit::cloudtrail::session_name;
 use strongroom_base::id::AccountId;
 use strongroom_store::{Expect, Name, Table};
 
-use super::{FEDERATION, NO_MARK, OWN_SESSION, Source};
+use super::{FEDERATION, OWN_SESSION, Source};
 use crate::failure::Failure;
 use crate::identity::accounts::TEMPORARY_PREFIX;
 use crate::storage::records::{SessionOf, SessionRecord};
@@ -112,7 +112,6 @@ pub(super) fn sources_of(session: &SessionRecord) -> Vec<SessionSource> {
             let person = SessionSource {
                 name: person.to_owned(),
                 right: None,
-                mark: NO_MARK,
             };
             let is_chained = session.provider.is_none();
             let provider = is_chained.then(|| Source::UnnamedProvider.using(None));

@@ -6,13 +6,13 @@ use strongroom_audit::cloudtrail::session_name;
 use strongroom_aws::error::QueryException;
 use strongroom_base::id::AccountId;
 
-use super::{NO_MARK, earlier, is_possible, read};
-use crate::failure::{Failure, refuse_with};
+use super::{MarksRecord, NO_MARK, earlier, have_ended, is_possible};
+use crate::failure::{Failure, refuse, refuse_with};
 use crate::identity::oidc::WebIdentity;
 use crate::identity::{Caller, Identity};
 use crate::storage::records::{Entity, SessionOf, SessionRecord};
 use crate::storage::repository::Repository;
-use crate::storage::session_source::SessionSource;
+use crate::storage::session_source::{SessionSource, SessionSources};
 
 /// The right to start the session of a federated user.
 pub const FEDERATION: &str = "federation";
@@ -65,14 +65,16 @@ impl Source<'_> {
     /// Returns whether the session of `caller` derives from it.
     pub fn is_behind(self, caller: &Caller) -> bool {
         let (name, session) = (self.name(), caller.session.as_ref());
-        session.is_some_and(|session| of(&session.record).iter().any(|own| own.name == name))
+        session.is_some_and(|session| {
+            let sources = of(&session.record);
+            sources.list.iter().any(|own| own.name == name)
+        })
     }
 
     pub(super) fn using(self, right: Option<&str>) -> SessionSource {
         SessionSource {
             name: self.name(),
             right: right.map(str::to_owned),
-            mark: NO_MARK,
         }
     }
 }
@@ -88,7 +90,7 @@ pub fn sources_for(
     web_identity: Option<&WebIdentity>,
     session: &SessionOf,
     role: Option<&Entity>,
-) -> Result<Option<Vec<SessionSource>>, Failure> {
+) -> Result<Option<SessionSources>, Failure> {
     if !is_possible(records)? {
         return Ok(None);
     }
@@ -97,16 +99,22 @@ pub fn sources_for(
         SessionOf::FederatedByRoot(_) | SessionOf::FederatedByUser(_) => FEDERATION,
         SessionOf::Root(_) | SessionOf::User(_) => OWN_SESSION,
     };
-    let mut added = Vec::new();
-    // INVARIANT: a chain inherits its marks. A newer one could be that of the end of its parent.
-    let mut sources = Vec::new();
+    let mark = MarksRecord::read(records)?.latest;
+    let (mut list, mut added) = (Vec::new(), Vec::new());
     if let Some(who) = web_identity {
         let person = role.zip(who.person());
         added.extend(person.map(|(role, name)| Source::Person(role.account, name).using(None)));
         added.push(Source::Provider(who.host()).using(None));
     } else {
         match &caller.session {
-            Some(parent) => sources = of(&parent.record).into_owned(),
+            Some(parent) => {
+                // INVARIANT: `mark` is not that of the parent's end, which the caches may still lack.
+                let inherited = of(&parent.record);
+                if have_ended(records, &inherited)? {
+                    return Err(refuse(QueryException::AccessDenied));
+                }
+                list = inherited.into_owned().list;
+            }
             None => added.push(Source::AccessKey(&caller.access_key_id).using(None)),
         }
         let starter = match &caller.identity {
@@ -117,25 +125,25 @@ pub fn sources_for(
         added.push(starter.using(Some(right)));
     }
     added.extend(role.map(|role| Source::Role(role.account, &role.id).using(Some(OWN_SESSION))));
-    for mut source in added {
-        let is_same =
-            |known: &SessionSource| known.name == source.name && known.right == source.right;
-        if !sources.iter().any(is_same) {
-            source.mark = read(records, &source.name)?.map_or(NO_MARK, |record| record.mark);
-            sources.push(source);
+    for source in added {
+        if !list.contains(&source) {
+            list.push(source);
         }
     }
-    if sources.len() > SOURCES_MAX {
+    if list.len() > SOURCES_MAX {
         let message = "The chain of roles is too long. Assume this role by a shorter one.";
         return Err(refuse_with(QueryException::Validation, message));
     }
-    Ok(Some(sources))
+    Ok(Some(SessionSources { mark, list }))
 }
 
 /// Returns the sources that a token names, or else those that follow from its other fields.
-pub(super) fn of(session: &SessionRecord) -> Cow<'_, [SessionSource]> {
+pub(super) fn of(session: &SessionRecord) -> Cow<'_, SessionSources> {
     match &session.sources {
         Some(sources) => Cow::Borrowed(sources),
-        None => Cow::Owned(earlier::sources_of(session)),
+        None => Cow::Owned(SessionSources {
+            mark: NO_MARK,
+            list: earlier::sources_of(session),
+        }),
     }
 }

@@ -1,6 +1,6 @@
 use strongroom_base::hex;
 
-use super::{EndedSessionsRecord, EndedSourceRecord, Source, sources};
+use super::{EndedSessionsRecord, EndedSourceRecord, MarksRecord, Source, sources};
 use crate::storage::records::{Entity, Millis, Record, SessionOf, SessionRecord};
 
 #[test]
@@ -19,13 +19,24 @@ fn an_ended_source_has_fixed_bytes() {
         name: "n".into(),
         mark: Millis(3),
         ended: Millis(2),
+        expires: Millis(4),
         kept: [("r".into(), Millis(1))].into(),
     };
-    assert_eq!(hex::encode(&record.to_bytes()), "0184616e0302a1617201");
+    assert_eq!(hex::encode(&record.to_bytes()), "0185616e030204a1617201");
     assert_eq!(
         EndedSourceRecord::from_bytes(&record.to_bytes()),
         Ok(record)
     );
+}
+
+#[test]
+fn the_range_of_marks_has_fixed_bytes() {
+    let record = MarksRecord {
+        latest: Millis(3),
+        forgotten: Millis(2),
+    };
+    assert_eq!(hex::encode(&record.to_bytes()), "01820302");
+    assert_eq!(MarksRecord::from_bytes(&record.to_bytes()), Ok(record));
 }
 
 #[test]
@@ -68,7 +79,7 @@ fn a_role_session_of_an_earlier_version_has_every_source_that_it_may_have() {
             Source::EarlierSession("ASIA1"),
         ];
         assert_eq!(
-            Vec::from_iter(sources::of(&session).iter().map(|it| it.name.clone())),
+            Vec::from_iter(sources::of(&session).list.iter().map(|it| it.name.clone())),
             Vec::from_iter(expected.iter().chain(&own).map(|it| it.name()))
         );
     }

@@ -5,7 +5,7 @@ use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
 
 use super::{Millis, TagRecord, text};
-use crate::storage::session_source::SessionSource;
+use crate::storage::session_source::SessionSources;
 
 /// What users, groups, roles and managed policies have in common.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -301,7 +301,7 @@ pub struct SessionRecord {
     pub person: Option<String>,
     /// What it derives from, through its whole chain. Absent before stored version 5.
     #[n(21)]
-    pub sources: Option<Vec<SessionSource>>,
+    pub sources: Option<SessionSources>,
 }
 
 impl SessionRecord {
@@ -329,7 +329,7 @@ impl SessionRecord {
             root_resets: None,
             started_by: None,
             person: None,
-            sources: Some(Vec::new()),
+            sources: Some(SessionSources::NONE),
         }
     }
 }

@@ -5,8 +5,11 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_base::Clock;
-use strongroom_core::identity::Caller;
+use strongroom_core::identity::ended_sessions::{self, End, Source};
+use strongroom_core::identity::{Caller, Session};
+use strongroom_core::storage::records::SessionRecord;
 use strongroom_service_iam::{self as iam, sts};
+use strongroom_store::{Marker, StoreVersion};
 use strongroom_workbench::meeting::Crossing;
 
 use crate::workbench::Bench;
@@ -57,17 +60,16 @@ async fn manage(bench: &Bench, (operation, parameters): (&str, Parameters)) {
     answer.await.unwrap();
 }
 
-/// When the session began that `caller` gets, if it gets one.
+/// Returns the session that `caller` gets, if it gets one.
 async fn begin(
     bench: &Bench,
     caller: &Caller,
     (operation, parameters): (&str, Parameters),
-) -> Option<i64> {
+) -> Option<SessionRecord> {
     let answer = bench.query_with(caller, &sts::SERVICE, operation, parameters);
     let answer = answer.await.ok()?;
     let token = STANDARD.decode(answer.one("SessionToken")).unwrap();
-    let session = bench.kms.records.open_session(&token).unwrap();
-    Some(session.issued.0)
+    Some(bench.kms.records.open_session(&token).unwrap())
 }
 
 /// Revoking sessions by aws:TokenIssueTime reaches every one that somebody got by a right that has ended (IAM User Guide,
@@ -94,12 +96,56 @@ async fn no_session_begins_after_the_right_to_it_ended() {
             };
             let met = crossing.meet(step, begin(&bench, &user, session), ending);
             let met = met.await;
-            if let Some(begun) = met.host {
-                let ended = met.guest;
+            if let Some(record) = met.host {
+                let (begun, ended) = (record.issued.0, met.guest);
                 let is_early = !met.in_time || begun < ended;
                 assert!(is_early, "{session:?} {end:?} {step}: {begun} {ended}");
             }
             for one in UNMAKE.iter().filter(|one| **one != end) {
+                manage(&bench, *one).await;
+            }
+            if !met.in_time {
+                assert!(step > 0, "they never met");
+                break;
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_session_that_begins_while_its_source_ends_is_not_valid() {
+    let crossing = Arc::new(Crossing::default());
+    let bench = Arc::new(Bench::on(Arc::clone(&crossing) as _).await);
+    let records = &bench.kms.records;
+    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
+    records.commit(finalized.unwrap()).await.unwrap();
+    // A user loses its right, or else keeps it, and only the parent session ends.
+    for is_chained in [false, true] {
+        for step in 0.. {
+            for one in MAKE {
+                manage(&bench, *one).await;
+            }
+            let mut caller = bench.user("u");
+            let (guest, id) = (Arc::clone(&bench), caller.user_id.clone());
+            if is_chained {
+                let parent = begin(&bench, &caller, ("GetSessionToken", &[])).await;
+                caller = bench.caller_of(parent.unwrap());
+            }
+            let ending = async move {
+                if !is_chained {
+                    manage(&guest, FORBID).await;
+                }
+                let ends = [End::all(Source::User(&id))];
+                ended_sessions::end(&guest.kms, &ends).await.unwrap();
+            };
+            let met = crossing.meet(step, begin(&bench, &caller, ASSUME), ending);
+            let met = met.await;
+            if let Some(record) = met.host {
+                let session = Arc::new(Session::new(record).unwrap());
+                let found = Caller::of_session(records, session, &"us-east-1".parse().unwrap());
+                assert!(found.unwrap().is_none(), "{is_chained} {step}");
+            }
+            for one in UNMAKE.iter().filter(|one| is_chained || **one != FORBID) {
                 manage(&bench, *one).await;
             }
             if !met.in_time {

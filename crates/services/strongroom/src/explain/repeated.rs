@@ -13,6 +13,7 @@ use strongroom_core::identity::{Caller, Session};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::decisions::{DecisionRecord, RequestRecord, ResourceType};
 use strongroom_core::storage::secrets::DEFAULT_KEY;
+use strongroom_core::storage::session_source::SessionSources;
 use strongroom_policy::{Arn, Decision, applicable};
 
 use super::asked::{Finding, Posed, Resource, caller_with_id, entity, region};
@@ -231,7 +232,7 @@ fn caller(
     if let Some(session) = &request.session {
         let mut session = session.clone();
         // The principal outlasts the sources of its session.
-        session.sources = Some(Vec::new());
+        session.sources = Some(SessionSources::NONE);
         let session = Arc::new(Session::new(session)?);
         return Caller::of_session(&kms.records, session, region);
     }

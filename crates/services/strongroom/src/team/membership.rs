@@ -25,11 +25,11 @@ impl Operation for AddGroupMember {
         let iam = Iam::new(request.call())?;
         let _guard = iam.lock().await;
         let (group, user) = find(&iam, request.input()).await?;
-        iam.run(&group.step("AddUserToGroup", &[("UserName", &user.entity().name)]))
-            .await?;
+        let step = group.step("AddUserToGroup", &[("UserName", &user.entity().name)]);
+        let notes = sessions::end_denied_by(iam.call, &user, iam.run(&step)).await?;
         Ok(GroupMemberResponse {
             orphaned: None,
-            notes: None,
+            notes: (!notes.is_empty()).then(|| text_list(notes)),
         })
     }
 }

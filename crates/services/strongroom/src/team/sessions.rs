@@ -26,6 +26,7 @@ use super::iam::with_remark;
 use super::probe::Actor;
 use crate::access::directory::can_assume;
 
+const FEDERATE: &str = "sts:GetFederationToken";
 const REMEDY: &str = "revoke the sessions of each role that the user could assume";
 const UNFINALIZED: &str = "because the server's upgrade is not finalized. To end them earlier, ask \
                            the operator to run `strongroom upgrade finalize`";
@@ -67,6 +68,12 @@ pub(super) async fn end_all(
              {UNFINALIZED}, and run `strongroom role end-sessions` for those roles."
         )]);
     }
+    if is_possible {
+        ended_sessions::end(call.kms, &[End::all(source)]).await?;
+        if !ended_sessions::may_have_earlier_tokens(records)? {
+            return Ok(Vec::from_iter(call.kms.sessions_on_standbys()));
+        }
+    }
     // Only the audit log ties an earlier version's tokens to every link of their chains. An
     // unreadable log must not keep a person from being removed.
     let Sessions {
@@ -81,8 +88,7 @@ pub(super) async fn end_all(
     });
     if is_possible {
         let found = access_key_ids.iter().map(|id| Source::EarlierSession(id));
-        let ends = Vec::from_iter([source].into_iter().chain(found).map(End::all));
-        ended_sessions::end(call.kms, &ends).await?;
+        ended_sessions::end(call.kms, &Vec::from_iter(found.map(End::all))).await?;
     } else {
         access_key_ids.insert(id.to_owned());
         earlier::end(records, &access_key_ids).await?;
@@ -158,24 +164,52 @@ async fn narrow(call: &Call<'_>, members: &[Holder]) -> Result<Vec<String>, Fail
     }
     let mut ends = Vec::new();
     for member in members {
-        let actor = Actor::with_id(call, &member.entity().id)?;
-        let (Some(source), Some(Actor { subject, .. })) = (source(member), actor) else {
-            continue;
-        };
-        let mut kept = BTreeSet::from([OWN_SESSION.to_owned()]);
-        if subject.could_have("sts:GetFederationToken") {
-            kept.insert(FEDERATION.to_owned());
+        if let Some(source) = source(member) {
+            ends.push(End::except(source, rights(call, member, &roles).await?));
         }
-        for role in &roles {
-            aside().await;
-            if kept.len() < KEPT_RIGHTS_MAX && can_assume(call, &subject, role)? {
-                kept.insert(role.record.entity.id.clone());
-            }
-        }
-        ends.push(End::except(source, kept));
     }
     ended_sessions::end(call.kms, &ends).await?;
     Ok(Vec::from_iter(call.kms.sessions_on_standbys()))
+}
+
+/// Makes a `change` that gives `member` more policies. If one of them denies it a session that it
+/// could start before, it then acts like [`end_disallowed`].
+pub(super) async fn end_denied_by(
+    call: &Call<'_>,
+    member: &Holder,
+    change: impl Future<Output = Result<(), Failure>>,
+) -> Result<Vec<String>, Failure> {
+    let members = std::slice::from_ref(member);
+    let roles = roles_within_reach(call, members).await?;
+    let before = rights(call, member, &roles).await?;
+    change.await?;
+    match rights(call, member, &roles).await {
+        Ok(after) if before.is_subset(&after) => Ok(Vec::new()),
+        _ => end_disallowed(call, members).await,
+    }
+}
+
+/// Returns the rights with which `member` can start a session now, given the `roles` in question.
+async fn rights(
+    call: &Call<'_>,
+    member: &Holder,
+    roles: &[Arc<Role>],
+) -> Result<BTreeSet<String>, Failure> {
+    let mut rights = BTreeSet::new();
+    let Some(Actor { subject, .. }) = Actor::with_id(call, &member.entity().id)? else {
+        return Ok(rights);
+    };
+    rights.insert(OWN_SESSION.to_owned());
+    if subject.could_have(FEDERATE) && !subject.is_barred_from(FEDERATE) {
+        rights.insert(FEDERATION.to_owned());
+    }
+    for role in roles {
+        aside().await;
+        if rights.len() < KEPT_RIGHTS_MAX && can_assume(call, &subject, role)? {
+            rights.insert(role.record.entity.id.clone());
+        }
+    }
+    Ok(rights)
 }
 
 /// Returns the roles of the caller's account, and then those of others that may trust `members`.

@@ -2,7 +2,7 @@ use strongroom_base::hex;
 
 use super::{Entity, SessionOf, SessionRecord};
 use crate::storage::records::{AccountRecord, Millis, Record};
-use crate::storage::session_source::SessionSource;
+use crate::storage::session_source::{SessionSource, SessionSources};
 
 fn session() -> SessionRecord {
     SessionRecord {
@@ -105,14 +105,16 @@ fn the_origin_keeps_its_encoding() {
 #[test]
 fn the_sources_keep_their_encoding() {
     let record = SessionRecord {
-        sources: Some(vec![SessionSource {
-            name: "s".into(),
-            right: Some("r".into()),
+        sources: Some(SessionSources {
             mark: Millis(3),
-        }]),
+            list: vec![SessionSource {
+                name: "s".into(),
+                right: Some("r".into()),
+            }],
+        }),
         ..session()
     };
-    let golden = "0196616141018203816175616e0102f4f6808080f6f6f6f6f6f6f6f6f6f681836173617203";
+    let golden = "0196616141018203816175616e0102f4f6808080f6f6f6f6f6f6f6f6f6f68203818261736172";
     assert_eq!(hex::encode(&record.to_bytes()), golden);
     assert_eq!(SessionRecord::from_bytes(&record.to_bytes()), Ok(record));
 }

@@ -91,7 +91,7 @@ pub(in crate::team) async fn notes(
                 format!(" of role/{name}"),
                 format!("role end-sessions {name}"),
             ),
-            None => (String::new(), "user end-sessions".to_owned()),
+            None => (String::new(), "user end-sessions NAME".to_owned()),
         };
         format!(
             "Sessions{whose} may remain until {}: {cause}. `strongroom {command}` ends them.",

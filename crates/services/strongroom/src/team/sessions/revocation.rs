@@ -7,6 +7,7 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::ended_sessions::{self, End, SESSION_MAX, Source};
 use strongroom_core::identity::iam_arn;
@@ -37,13 +38,14 @@ impl Operation for RevokeSessions {
         let deleted = input.deleted_id.as_ref().map(|id| id.as_str());
         let action = match (kind, is_selective, deleted) {
             (HolderType::Role, false, Some(_)) => "iam:DeleteRole",
+            (HolderType::User, false, Some(_)) => "iam:DeleteUser",
             (HolderType::User, false, None) => "iam:DeleteAccessKey",
             (HolderType::User, true, None) => "iam:PutUserPolicy",
             (HolderType::Group, true, None) => "iam:PutGroupPolicy",
             (HolderType::Role, _, None) => "iam:PutRolePolicy",
             _ => {
                 return Err(invalid(
-                    "A group needs DisallowedOnly, and DeletedId is only for all sessions of a role.",
+                    "A group needs DisallowedOnly, and DeletedId is only for all sessions of a user or role.",
                 ));
             }
         };
@@ -64,20 +66,33 @@ impl Operation for RevokeSessions {
                 Some(source) => end_all(call, source, &holder.entity().id).await?,
                 None => end_disallowed(call, &holder.members(call).await?).await?,
             },
-            (None, Some(id)) => {
-                let (account, role) = (call.caller.account, records.role_with_id(id)?);
-                if !id.starts_with("AROA")
-                    || role.is_some_and(|role| role.record.entity.account == account)
-                {
-                    return Err(invalid("DeletedId is not the ID of a deleted role."));
-                }
-                end_all(call, Source::Role(account, id), id).await?
-            }
+            (None, Some(id)) => end_all(call, deleted_source(call, kind, id)?, id).await?,
             (None, None) => return Err(not_found(kind.as_str(), name, None, "")),
         };
         Ok(RevokeSessionsResponse {
             notes: text_list(notes),
         })
+    }
+}
+
+/// Returns the user or role that had the unique ID `id`, and refuses one that still exists.
+fn deleted_source<'s>(
+    call: &Call<'_>,
+    kind: HolderType,
+    id: &'s str,
+) -> Result<Source<'s>, Failure> {
+    let records = &call.kms.records;
+    match kind {
+        HolderType::User if id.starts_with("AIDA") && records.user_with_id(id)?.is_none() => {
+            Ok(Source::User(id))
+        }
+        HolderType::Role if id.starts_with("AROA") && records.role_with_id(id)?.is_none() => {
+            Ok(Source::Role(call.caller.account, id))
+        }
+        _ => Err(invalid(format!(
+            "DeletedId is not the ID of a deleted {}.",
+            kind.as_str()
+        ))),
     }
 }
 

@@ -34,7 +34,11 @@ fn trusting(principal: &str) -> String {
 }
 
 fn role_arn(name: &str) -> String {
-    let account = if name == "far" { OTHER_ACCOUNT } else { ACCOUNT };
+    let account = if name == "far" {
+        OTHER_ACCOUNT
+    } else {
+        ACCOUNT
+    };
     format!("arn:aws:iam::{account}:role/{name}")
 }
 
@@ -56,8 +60,11 @@ impl Team {
             {"Effect": "Allow", "Action": "sts:GetFederationToken", "Resource": "*"},
         ]));
         let (group, name) = (("GroupName", "shop"), ("PolicyName", "sts"));
-        team.iam("PutGroupPolicy", &[group, name, ("PolicyDocument", &document)])
-            .await;
+        team.iam(
+            "PutGroupPolicy",
+            &[group, name, ("PolicyDocument", &document)],
+        )
+        .await;
         for (name, trusted) in [("first", ACCOUNT), ("second", &role_arn("first"))] {
             let trust = trusting(trusted);
             let parameters = [("RoleName", name), ("AssumeRolePolicyDocument", &trust)];
@@ -176,7 +183,12 @@ fn endings(key: &str) -> Vec<(&'static str, Value, &'static str, &'static str)> 
         ("RevokeAccessKey", of_key("AllSessions"), "-----", "+++++"),
         ("RevokeAccessKey", of_key("Deactivate"), "-----", "+++++"),
         ("RevokeSessions", sessions("user", "dave"), "-----", "+++++"),
-        ("RevokeSessions", sessions("role", "first"), "++--+", "++--+"),
+        (
+            "RevokeSessions",
+            sessions("role", "first"),
+            "++--+",
+            "++--+",
+        ),
         ("RemovePrincipal", named("dave"), "-----", "+++++"),
         ("RemovePrincipal", named("first"), "++--+", "++--+"),
         ("RemovePrincipal", named("shop"), "+----", "+----"),
@@ -363,7 +375,8 @@ async fn records_expire_with_the_longest_session() {
     let count = || {
         let keys = kms.records.journal_keys();
         let page = keys.scan(Table::EndedSessions, &[], None, 500);
-        page.unwrap().records.len()
+        // One record has the range of all marks.
+        page.unwrap().records.len() - 1
     };
     let all = json!({"Type": "user", "Name": "dave"});
     team.root("RevokeSessions", all.clone()).await;
@@ -373,13 +386,62 @@ async fn records_expire_with_the_longest_session() {
     team.bench.run(SESSION_MAX).await;
     ended_sessions::forget_expired(kms).await.unwrap();
     assert_eq!(count(), 201);
-    // It has a mark that outlasts its record.
     let later = [team.start(&key, "own").await];
     team.bench.run(Duration::from_secs(6 * 60)).await;
     ended_sessions::forget_expired(kms).await.unwrap();
     assert_eq!((count(), team.validity(&later).await.as_str()), (0, "+"));
     team.root("RevokeSessions", all).await;
     assert_eq!(team.validity(&later).await, "-");
+}
+
+#[tokio::test]
+async fn a_session_from_a_wrong_clock_does_not_outlast_the_record_of_its_end() {
+    const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+    let mut team = Team::with_roles(StoreVersion::V5).await;
+    let key = team.new_key(Some("dave")).await;
+    team.bench.clock.jump(YEAR);
+    let mut sessions = vec![team.start(&key, "own").await];
+    team.bench.clock.jump_back(YEAR);
+    assert_eq!(team.validity(&sessions).await, "+");
+    team.root("RevokeSessions", json!({"Type": "user", "Name": "dave"}))
+        .await;
+    team.bench.run(SESSION_MAX).await;
+    sessions.push(team.start(&key, "own").await);
+    team.bench.run(Duration::from_secs(6 * 60)).await;
+    let kms = &team.bench.kms;
+    ended_sessions::forget_expired(kms).await.unwrap();
+    assert!(!ended_sessions::may_have_earlier_tokens(&kms.records).unwrap());
+    assert_eq!(team.validity(&sessions).await, "-+");
+    team.bench.restart().await;
+    assert_eq!(team.validity(&sessions).await, "-+");
+}
+
+#[tokio::test]
+async fn joining_a_group_ends_only_the_sessions_that_it_denies() {
+    let sent = json!({"Null": {"sts:ExternalId": "false"}});
+    for (effect, action, condition, expected) in [
+        ("Allow", "kms:*", None, "+++++"),
+        ("Deny", "sts:AssumeRole", Some(sent), "+++++"),
+        ("Deny", "sts:AssumeRole", None, "++---"),
+        ("Deny", "sts:GetFederationToken", None, "+-+++"),
+    ] {
+        let team = Team::with_roles(StoreVersion::V5).await;
+        let (_, sessions) = team.start_all("dave").await;
+        let mut statement = json!({"Effect": effect, "Action": action, "Resource": "*"});
+        if let Some(condition) = condition {
+            statement["Condition"] = condition;
+        }
+        let (group, document) = (("GroupName", "new"), policy(statement));
+        team.iam("CreateGroup", &[group]).await;
+        let parameters = [group, ("PolicyName", "p"), ("PolicyDocument", &document)];
+        team.iam("PutGroupPolicy", &parameters).await;
+        team.root("AddGroupMember", json!({"Group": "new", "User": "dave"}))
+            .await;
+        assert_eq!(team.validity(&sessions).await, expected, "{document}");
+        // An unrelated revocation spares the others.
+        team.root("RevokeAccess", change("secret", "shop/db")).await;
+        assert_eq!(team.validity(&sessions).await, expected, "{document}");
+    }
 }
 
 #[tokio::test]
@@ -401,7 +463,10 @@ async fn access_names_the_sessions_that_iam_has_left() {
     assert_eq!(team.validity(&sessions).await, "+++++");
     let notes = team.notes_on_sessions(of_secret.clone()).await;
     assert_eq!(notes.len(), 1, "{notes:?}");
-    check(&notes[0], "role/second may remain until 2027-01-15T09:00:00Z: user/dave started them");
+    check(
+        &notes[0],
+        "role/second may remain until 2027-01-15T09:00:00Z: user/dave started them",
+    );
     let notes = team.notes_on_sessions(of_dave.clone()).await.join("\n");
     check(&notes, "Sessions may remain until 2027-01-16T20:00:00Z");
     check(&notes, "role/first");
@@ -432,7 +497,10 @@ async fn ending_sessions_needs_the_permissions_of_iam() {
         check(&refused.unwrap_err(), "AccessDenied");
     }
     let root = team.bench.root();
-    for (caller, user, error) in [(&stranger, "dave", "AccessDenied"), (&root, "erin", "NoSuchEntity")] {
+    for (caller, user, error) in [
+        (&stranger, "dave", "AccessDenied"),
+        (&root, "erin", "NoSuchEntity"),
+    ] {
         let input = json!({"User": user, "AccessKeyId": key.id});
         let refused = team.call(caller, "RevokeAccessKey", input).await;
         check(&refused.unwrap_err(), error);
@@ -444,4 +512,17 @@ async fn ending_sessions_needs_the_permissions_of_iam() {
     assert_eq!(team.validity(&sessions).await, "++-++");
     team.root("RevokeSessions", deleted).await;
     assert_eq!(team.validity(&sessions).await, "++--+");
+
+    let id = team.bench.user("dave").user_id;
+    let deleted = json!({"Type": "user", "Name": "dave", "DeletedId": id});
+    let refused = team.call(&root, "RevokeSessions", deleted.clone()).await;
+    check(&refused.unwrap_err(), "not the ID of a deleted user");
+    team.bench.delete_user(ACCOUNT, "dave").await;
+    let refused = team
+        .call(&stranger, "RevokeSessions", deleted.clone())
+        .await;
+    check(&refused.unwrap_err(), "AccessDenied");
+    assert_eq!(team.validity(&sessions).await, "----+");
+    team.root("RevokeSessions", deleted).await;
+    assert_eq!(team.validity(&sessions).await, "-----");
 }
