@@ -76,7 +76,7 @@ conditions! {
     AuditDamaged "audit_damaged" Critical "A segment of the audit log is damaged.";
     AuditRecordsLost "audit_records_lost" Critical "Damaged records cannot be moved to the audit log.";
     AuditCopyLagging "audit_copy_lagging" Warning "Another node lacks audit records that this node has.";
-    AuditGap "audit_gap" Warning "Audit records may have been lost with a node.";
+    AuditGap "audit_gap" Warning "Audit records may have been lost with a segment or a node.";
     TrailDeliveryFailing "trail_delivery_failing" Warning "The files of a trail cannot be delivered.";
     SyslogDeliveryFailing "syslog_delivery_failing" Warning "Audit events cannot be sent to syslog.";
     WebhookDeliveryFailing "webhook_delivery_failing" Warning "Notifications cannot be delivered to a webhook.";

@@ -2,7 +2,7 @@
 //! tell of, synced at most 10 ms later, chained, and signed for by the key process. A record that cannot be
 //! written fails its call; a failed sync ends the process. Nothing here waits for the key process.
 
-mod continuity;
+pub mod continuity;
 mod ending;
 mod keeper;
 mod known;
@@ -14,12 +14,11 @@ mod status;
 mod witness;
 mod writer;
 
-pub use continuity::last_break;
 pub use reserve::ReserveState;
 pub use segments::{LogPosition, segments};
 pub use signing::{CheckpointSigner, Signature, SignatureAnswer, ToSign};
 pub use status::{AuditStatus, LastCheckpoint};
-pub use witness::lost_end;
+pub use witness::{END_FILE, lost_end};
 
 use std::collections::HashSet;
 use std::fs::Metadata;
@@ -29,7 +28,6 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak, mpsc};
 use std::thread::JoinHandle;
 
 use arc_swap::ArcSwapOption;
-use strongroom_audit::Header;
 use strongroom_audit::log::{Chain, PAYLOAD_BYTES_MAX, PayloadKind, SegmentLimits};
 use strongroom_base::Env;
 use strongroom_store::make_folder;
@@ -103,8 +101,8 @@ pub struct AuditLog {
     /// Changes only while the writer is locked.
     origin: Mutex<Origin>,
     damaged: Vec<(PathBuf, Metadata)>,
-    /// The segment up to which breaks in the chain are accepted. Locked while the witness is written.
-    accepted: Mutex<u64>,
+    /// Held while the witness is written, so that an older end never replaces a newer one.
+    noting: Mutex<()>,
     messages: Option<Arc<mpsc::SyncSender<Message>>>,
     signing: Arc<Signing>,
     shared: Arc<Shared>,
@@ -150,7 +148,7 @@ impl AuditLog {
         replacement::finish(folder)?;
         let mut reserve = Reserve::take(folder, options.reserve_bytes)?;
         let mut ending = Ending::read(folder)?;
-        let mut witness = Witness::read(folder)?.filter(|it| !it.end.is_replaced(folder));
+        let mut witness = Witness::read(folder)?.filter(|witness| !witness.end.is_replaced(folder));
         if let Some(witness) = &mut witness
             && witness.end.is_missing(folder)?
         {
@@ -159,7 +157,9 @@ impl AuditLog {
             ending.last_number = ending.last_number.max(end.position.segment);
             witness.lost.get_or_insert(end);
             // Otherwise the next start could take the new segment for the rest of a pruned log.
-            witness.write(folder)?;
+            if let Err(error) = witness.write(folder) {
+                tracing::warn!(%error, "cannot note that the audit log has lost its end");
+            }
         }
         let mut chain = match ending.chain {
             Some(chain) => chain,
@@ -197,7 +197,7 @@ impl AuditLog {
                 segment: number,
             }),
             damaged: ending.damaged,
-            accepted: Mutex::new(witness.map_or(0, |witness| witness.accepted)),
+            noting: Mutex::default(),
             messages: Some(sender),
             signing,
             shared,
@@ -360,13 +360,12 @@ impl AuditLog {
     /// # Errors
     /// If that file cannot be written.
     pub fn note_end(&self) -> io::Result<()> {
-        let accepted = locked(&self.accepted);
+        let _noting = locked(&self.noting);
         let witness = {
             let writer = self.shared.writer();
             Witness {
                 end: writer.durable,
                 lost: writer.lost(),
-                accepted: *accepted,
             }
         };
         witness.write(&self.folder)
@@ -388,28 +387,12 @@ impl AuditLog {
         }))
     }
 
-    /// Stops reporting a lost end, on a server that cannot replace its log.
-    pub fn accept_lost_end(&self) {
-        self.shared.writer().set_lost(None);
-    }
-
-    /// Returns the [last break](last_break) in the chain, unless it is accepted. It blocks.
-    ///
-    /// # Errors
-    /// If the folder or a segment cannot be read.
-    pub fn unaccepted_break(&self) -> io::Result<Option<Header>> {
-        let found = last_break(&segments(&self.folder)?)?;
-        Ok(found.filter(|header| header.segment > *locked(&self.accepted)))
-    }
-
-    /// Accepts the breaks in the chain up to the header of `segment`. It blocks.
+    /// Stops reporting a lost end, on a server that cannot replace its log. It blocks.
     ///
     /// # Errors
     /// As of [`AuditLog::note_end`].
-    pub fn accept_breaks(&self, segment: u64) -> io::Result<()> {
-        let mut accepted = locked(&self.accepted);
-        *accepted = segment.max(*accepted);
-        drop(accepted);
+    pub fn accept_lost_end(&self) -> io::Result<()> {
+        self.shared.writer().set_lost(None);
         self.note_end()
     }
 

@@ -134,7 +134,7 @@ impl Server {
             tracing::warn!(%error, "cannot reserve space for pruning the audit log on a full disk");
         }
         strongroom_workers::spawn(keep_pruning(self.itself.clone()));
-        strongroom_workers::spawn(gaps::watch(self.itself.clone()));
+        strongroom_workers::spawn(gaps::watch_open_segment(self.itself.clone()));
         strongroom_workers::spawn(watch_disk(self.itself.clone()));
     }
 }
@@ -146,13 +146,14 @@ async fn keep_pruning(server: Weak<Server>) {
     }
 }
 
-/// Applies the retention once, and returns the pause before the next round.
+/// Checks the closed segments and applies the retention once. Returns the pause before the next round.
 async fn run_round(server: Arc<Server>) -> Duration {
     let mut pruner = server.retention.pruner.lock().await;
     let started = server.env.clock.monotonic();
     let log = server.audit.folder().to_owned();
     // The start has reported a lasting failure.
     let _ = files::blocking(move || reserve::top_up(&log)).await;
+    server.check_closed_segments(&mut pruner).await;
     let mut pruned = Pruned::default();
     let obstacle = pruner.apply_retention(&server, &mut pruned).await.err();
     let obstacle = obstacle.or(pruner.apply_to_copies(&server).await.err());

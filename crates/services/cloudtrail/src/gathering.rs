@@ -289,6 +289,8 @@ pub(crate) async fn events(
             log.id == kms.audit.id() || present.contains(&cursor_key(kms, &registry, log));
         !is_asked && log.first != EXPIRED && log.ended.is_none_or(|ended| ended >= read.start)
     });
+    let expired = registry.logs.iter().filter(|log| log.first == EXPIRED);
+    let mut lost_before = expired.filter_map(|log| log.ended).max();
     for mut source in sources::locate(kms, logs).await {
         let key = cursor_key(kms, &registry, &source.log);
         if source.extent.is_some()
@@ -302,6 +304,7 @@ pub(crate) async fn events(
             pages.insert(key, copy.run_at_best(kms, &mut source).await?);
         }
         is_incomplete |= source.log.may_hide_events(source.extent, read.end);
+        lost_before = lost_before.max(source.log.lost_before(source.extent));
     }
     is_incomplete |= pages.values().any(|page| page.damaged.is_some());
     absent.retain(|key, cursor| cursor.is_some() || missing.contains(key));
@@ -309,7 +312,7 @@ pub(crate) async fn events(
     let follows_sessions = pages.values().all(|page| page.follows_sessions);
     let has_outdated_node = pages.values().any(|page| page.pruned_before.is_none());
     let pruned_before = pages.values().filter_map(|page| page.pruned_before).max();
-    let pruned_before = pruned_before.max(sources::last_gap(kms, &registry).await);
+    let pruned_before = pruned_before.max(lost_before);
     let mut uses = Vec::new();
     if query
         .filter

@@ -18,10 +18,11 @@ pub(super) fn run(server: &Server, standby: Option<String>) -> Result<(), Failed
         writeln!(Standard, "There is no gap to accept.")?;
     }
     for (node, cause) in gaps {
-        writeln!(
-            Standard,
-            "Accepted the gap in the log of node {node}: {cause}."
-        )?;
+        let owner = match node.is_empty() {
+            true => "this server".to_owned(),
+            false => format!("node {node}"),
+        };
+        writeln!(Standard, "Accepted the gap in the log of {owner}: {cause}.")?;
     }
     Ok(())
 }

@@ -116,10 +116,7 @@ pub(super) fn search(
                 None => segments.is_empty(),
                 Some(ended) => {
                     let extent = copies::extent(&segments)?;
-                    // Accepting a gap does not make the history continuous.
-                    if log.accepted.is_some() || log.shortfall(extent).is_some() {
-                        lost_before = lost_before.max(Some(ended));
-                    }
+                    lost_before = lost_before.max(log.lost_before(extent).map(UnixMillis::from));
                     ended >= *period.start() && log.may_hide_events(extent, (*period.end()).into())
                 }
             };

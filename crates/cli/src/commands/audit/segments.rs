@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::audit_folder;
-use strongroom_core::audit::log::{self, LogPosition, last_break, segments};
+use strongroom_core::audit::log::continuity::continuous_since;
+use strongroom_core::audit::log::{self, LogPosition, segments};
 use strongroom_service_cloudtrail::history;
 
 use crate::Failed;
@@ -52,9 +53,7 @@ pub(crate) fn missing_before(data: &Path) -> Result<Option<UnixMillis>, Failed> 
 
 /// Returns when the log with these segments resumes after the last one that is missing or shortened.
 pub(super) fn broken_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMillis>, Failed> {
-    let found =
-        last_break(listed).map_err(|error| format!("cannot read the audit log: {error}"))?;
-    Ok(found.map(|header| UnixMillis(header.time)))
+    Ok(continuous_since(listed)?)
 }
 
 /// Returns a position up to which the server wrote the log of a data folder, if the log lacks it.

@@ -130,7 +130,7 @@ fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, Failed> {
             }
             out.pass(match (lacks_predecessor, copied.has_accepted_gap) {
                 (true, _) => "intact, but the replaced log is absent",
-                (false, true) => "verified, except for the accepted gaps",
+                (false, true) => "intact, except for the accepted gaps",
                 (false, false) => "intact",
             })?;
             Ok(Verdict::Intact)

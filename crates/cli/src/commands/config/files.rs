@@ -7,6 +7,7 @@ use rustix::fs::Access;
 use strongroom_admin::socket::socket_path;
 use strongroom_base::access;
 use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::END_FILE;
 use strongroom_core::domain::{DomainError, SEAL_FILE};
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
 use strongroom_store::{Folder, Kind, folder_of};
@@ -16,9 +17,10 @@ use crate::secret_source::Sources;
 use crate::{Failed, data_folder, ownership};
 
 /// Any other unreadable file, such as a copy that root has made, only causes a warning.
-const OPENED_AT_START: [&str; 6] = [
+const OPENED_AT_START: [&str; 7] = [
     SEAL_FILE,
     ANCHOR_FILE,
+    END_FILE,
     "lock",
     "store.db",
     "store.db-wal",

@@ -1,33 +1,116 @@
 //! Finds missing and shortened segments by comparing each header with the end of the segment before
-//! it. That takes two short reads for each segment, and verifies nothing. All functions block.
+//! it. That usually takes two short reads for each segment, and verifies nothing. All functions block.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::log::{FIRST_LINK, Link};
 use strongroom_audit::{Header, LogError, LogReader};
+use strongroom_base::UnixMillis;
+use strongroom_store::{read_file, replace_file};
+
+use super::segments::LogPosition;
 
 /// Each frame ends with this many bytes of its link.
 const CHECK_BYTES: u8 = 8;
+const CHUNK_BYTES: u32 = 1 << 16;
+/// Lists the accepted breaks, in the folder of the log.
+const ACCEPTED_FILE: &str = "accepted-gaps";
+const ACCEPTED_BYTES_MAX: u64 = 1 << 20;
 
-/// Returns the newest header in the `listed` segments that does not continue an earlier segment.
-/// Segments that are missing before the first one are no break.
-///
-/// # Errors
-/// If a segment cannot be read.
-pub fn last_break(listed: &[(u64, PathBuf)]) -> io::Result<Option<Header>> {
-    match find_break(listed) {
-        // Pruning or a replacement removed it just now, and all older segments before it.
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        found => found,
+/// A segment whose predecessor is missing or lacks its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Break {
+    /// The end of the nearest earlier segment. There is none if the log begins here, as it also
+    /// does after pruning.
+    pub earlier_end: Option<LogPosition>,
+    /// The header of the segment.
+    pub header: Header,
+}
+
+/// Both sides of a break, so that a break that grows is a new one.
+type Bounds = (Option<LogPosition>, u64);
+
+impl Break {
+    fn bounds(&self) -> Bounds {
+        (self.earlier_end, self.header.segment)
     }
 }
 
-/// Returns the header of a segment, if it has an intact one.
-pub(super) fn read_header(segment: &Path) -> io::Result<Option<Header>> {
-    match LogReader::new(File::open(segment)?).next() {
+/// Returns the breaks in the `listed` segments, newest first.
+///
+/// # Errors
+/// If a segment cannot be read. The message names it.
+pub fn breaks(listed: &[(u64, PathBuf)]) -> io::Result<Vec<Break>> {
+    let (mut found, mut next) = (Vec::new(), None::<Header>);
+    for (number, path) in listed.iter().rev() {
+        let (header, length, is_continued) = match examine(path, next.as_ref()) {
+            // Pruning or a replacement removed it just now.
+            Err(error) if is_absent(&error) => continue,
+            examined => examined.map_err(|error| in_file(path, &error))?,
+        };
+        if let Some(later) = next.filter(|_| !is_continued) {
+            // A crash can leave a segment without a header, which the chain skips.
+            if header.is_none() {
+                continue;
+            }
+            found.push(Break {
+                earlier_end: Some(LogPosition {
+                    segment: *number,
+                    offset: length,
+                }),
+                header: later,
+            });
+        }
+        next = header.filter(|header| header.previous != FIRST_LINK);
+    }
+    found.extend(next.map(|header| Break {
+        earlier_end: None,
+        header,
+    }));
+    Ok(found)
+}
+
+/// Returns since when the `listed` segments are continuous, if earlier records are missing.
+///
+/// # Errors
+/// As of [`breaks`].
+pub fn continuous_since(listed: &[(u64, PathBuf)]) -> io::Result<Option<UnixMillis>> {
+    let headers = breaks(listed)?.into_iter().map(|found| found.header);
+    // The clock may have been set back, so the newest header need not have the latest time.
+    Ok(headers
+        .filter(|header| header.sequence > 0)
+        .map(|header| UnixMillis(header.time))
+        .max())
+}
+
+/// Returns those of the breaks `found` in the folder `log` that no operator has accepted. A damaged
+/// list accepts none.
+///
+/// # Errors
+/// If the list cannot be read.
+pub fn unaccepted(log: &Path, found: &[Break]) -> io::Result<Vec<Break>> {
+    let bytes = read_file(&log.join(ACCEPTED_FILE), ACCEPTED_BYTES_MAX)?.unwrap_or_default();
+    let accepted: Vec<Bounds> = minicbor::decode(&bytes).unwrap_or_default();
+    let is_open = |found: &&Break| !accepted.contains(&found.bounds());
+    Ok(found.iter().filter(is_open).copied().collect())
+}
+
+/// Makes `found` the accepted breaks of the folder `log`, durably.
+///
+/// # Errors
+/// If the list cannot be written.
+pub fn accept(log: &Path, found: &[Break]) -> io::Result<()> {
+    let accepted: Vec<Bounds> = found.iter().map(Break::bounds).collect();
+    let bytes = minicbor::to_vec(accepted).map_err(|_| ErrorKind::InvalidData)?;
+    replace_file(log, ACCEPTED_FILE, &bytes)
+}
+
+/// Returns the header of a segment that was just opened, if it has an intact one.
+pub(super) fn read_header(segment: &File) -> io::Result<Option<Header>> {
+    match LogReader::new(segment).next() {
         Some(Ok(frame)) => Ok(Header::from_bytes(&frame.payload)),
         Some(Err(LogError::Read(error))) => Err(error),
         Some(Err(LogError::Torn { .. } | LogError::Damaged { .. })) | None => Ok(None),
@@ -49,31 +132,39 @@ pub(super) fn is_absent(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
 }
 
-fn find_break(listed: &[(u64, PathBuf)]) -> io::Result<Option<Header>> {
-    let mut next = None::<Header>;
-    for (_, path) in listed.iter().rev() {
-        let header = read_header(path)?;
-        if let Some(next) = next
-            && !has_frame(path, &next.previous)?
-        {
-            // A crash can leave a segment without a header, which the chain skips.
-            if header.is_none() {
-                continue;
-            }
-            return Ok(Some(next));
-        }
-        next = header.filter(|header| header.previous != FIRST_LINK);
-    }
-    Ok(None)
+/// Adds the name of the file to `error`.
+pub(super) fn in_file(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-fn has_frame(segment: &Path, link: &Link) -> io::Result<bool> {
-    let file = File::open(segment)?;
-    if ends_at(&file, file.metadata()?.len(), link)? {
+/// Returns the header and the length of a segment, and whether `next` continues it.
+fn examine(path: &Path, next: Option<&Header>) -> io::Result<(Option<Header>, u64, bool)> {
+    let file = File::open(path)?;
+    let length = file.metadata()?.len();
+    let is_continued = match next {
+        Some(next) => has_frame(&file, length, &next.previous)?,
+        None => false,
+    };
+    Ok((read_header(&file)?, length, is_continued))
+}
+
+fn has_frame(segment: &File, length: u64, link: &Link) -> io::Result<bool> {
+    if ends_at(segment, length, link)? {
         return Ok(true);
     }
     // After a torn tail or damage, the chain continues from the last intact frame.
-    let bytes = fs::read(segment)?;
-    let mut checks = bytes.windows(CHECK_BYTES.into()).rev();
-    Ok(checks.any(|check| link.starts_with(check)))
+    let mut end = length;
+    while end >= u64::from(CHECK_BYTES) {
+        let start = end.saturating_sub(CHUNK_BYTES.into());
+        let size = usize::try_from(end.saturating_sub(start)).map_err(io::Error::other)?;
+        let mut chunk = vec![0; size];
+        segment.read_exact_at(&mut chunk, start)?;
+        let mut checks = chunk.windows(CHECK_BYTES.into());
+        if checks.any(|check| link.starts_with(check)) {
+            return Ok(true);
+        }
+        // The chunks overlap, because a check value can lie in two of them.
+        end = start.saturating_add(CHECK_BYTES.into()).saturating_sub(1);
+    }
+    Ok(false)
 }

@@ -145,6 +145,14 @@ impl Segment {
         Ok((named.dev(), named.ino()) == (open.dev(), open.ino()))
     }
 
+    /// Frees the space of a file that has no name any more, and returns whether it did. Until then,
+    /// the open file keeps its blocks.
+    pub(super) fn release_if_removed(&self) -> bool {
+        let is_removed = self.file.metadata().is_ok_and(|file| file.nlink() == 0);
+        // A journalling file system reuses the blocks only after it has committed their release.
+        is_removed && self.file.set_len(0).is_ok() && self.file.sync_all().is_ok()
+    }
+
     pub(super) fn end(&self) -> LogPosition {
         self.end
     }

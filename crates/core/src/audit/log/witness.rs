@@ -15,13 +15,13 @@ use strongroom_audit::{Chain, LogError, LogReader};
 use strongroom_crypto::digest::sha256;
 use strongroom_store::{folder_of, make_folder, read_file};
 
-use super::continuity::{ends_at, is_absent, read_header};
+use super::continuity::{ends_at, in_file, is_absent, read_header};
 use super::replacement::{diverged_folder, history, move_segments};
 use super::segments::{LogPosition, segment_path, segments};
 use crate::audit::copies::copy_folder;
 
 /// The name of the file, in the data folder.
-const FILE: &str = "audit-end";
+pub const END_FILE: &str = "audit-end";
 const FORMAT: u8 = 1;
 /// With its hash, the content fits into one sector, so a crash does not tear it.
 const CONTENT_BYTES: usize = 224;
@@ -49,9 +49,6 @@ pub(super) struct Witness {
     /// The first end that was found missing, until the log is replaced.
     #[n(1)]
     pub(super) lost: Option<End>,
-    /// The segment up to which an operator has accepted the breaks in the chain.
-    #[n(2)]
-    pub(super) accepted: u64,
 }
 
 /// Returns a position that the log in the folder `log` has reached and no longer has, unless a
@@ -105,7 +102,7 @@ impl End {
             listed => listed?,
         };
         for (number, path) in listed {
-            let header = match read_header(&path) {
+            let header = match File::open(path).and_then(|file| read_header(&file)) {
                 // Pruning removed it just now.
                 Err(error) if is_absent(&error) => continue,
                 header => header?,
@@ -151,7 +148,7 @@ impl End {
     pub(super) fn set_foreign_aside(&self, log: &Path) -> io::Result<()> {
         let copy = copy_folder(log, &self.log);
         for (number, path) in segments(log)? {
-            if read_header(&path)?.is_some_and(|header| header.writer != self.log) {
+            if read_header(&File::open(path)?)?.is_some_and(|header| header.writer != self.log) {
                 make_folder(folder_of(&copy))?;
                 make_folder(&copy)?;
                 move_segments(log, &diverged_folder(&copy), number..=number)?;
@@ -167,7 +164,7 @@ impl Witness {
         match read_file(&path(log), FILE_BYTES_MAX) {
             Ok(bytes) => Ok(bytes.as_deref().and_then(Self::from_bytes)),
             Err(error) if error.kind() == ErrorKind::FileTooLarge => Ok(None),
-            Err(error) => Err(error),
+            Err(error) => Err(in_file(&path(log), &error)),
         }
     }
 
@@ -202,5 +199,5 @@ impl Witness {
 }
 
 fn path(log: &Path) -> PathBuf {
-    log.with_file_name(FILE)
+    log.with_file_name(END_FILE)
 }

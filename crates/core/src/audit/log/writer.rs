@@ -240,6 +240,12 @@ impl Writer {
         }
         let time = self.cells.clock().now();
         let mut next = self.segment.next(&mut self.chain, time);
+        if next.as_ref().is_err_and(is_full)
+            && self.is_displaced
+            && self.segment.release_if_removed()
+        {
+            next = self.segment.next(&mut self.chain, time);
+        }
         if next.as_ref().is_err_and(is_full) && self.reserve.give_back() {
             next = self.segment.next(&mut self.chain, time);
         }
@@ -277,6 +283,10 @@ impl Writer {
         self.is_displaced = !is_whole || self.segment.is_named().is_ok_and(|is_named| !is_named);
         if !is_whole && self.lost.is_none() {
             self.set_lost(Some(end));
+        } else if is_whole && self.lost == Some(end) {
+            // The file is back, as after a move of the data folder, and no record was written meanwhile.
+            self.set_lost(None);
+            self.cells.set_needs_segment(false);
         }
     }
 

@@ -3,33 +3,28 @@
 
 use std::io;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
-use strongroom_audit::{Header, Record, Value};
-use strongroom_base::{Instant, hex};
+use strongroom_audit::{Record, Value};
+use strongroom_base::hex;
 use strongroom_core::audit::keys::look_after_checkpoint_keys;
+use strongroom_core::audit::log::continuity::{self, Break};
 use strongroom_core::audit::log::{AuditLog, Durability};
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_health::{Condition, job_failure};
 use strongroom_service_cloudtrail::{copies, replace_log_if_due};
 
-use super::running;
+use super::files::blocking;
+use super::pruner::Pruner;
+use super::{PAUSE_MIN, running};
 use crate::server::Server;
-
-/// The pause between two checks of the open segment.
-const PAUSE: Duration = Duration::from_secs(1);
-/// A check of the closed segments is followed by this multiple of its duration, up to a limit.
-const PAUSE_FACTOR: u32 = 100;
-const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 const END_CHECK: &str = "the file audit-end";
 const CHAIN_CHECK: &str = "the check for missing audit segments";
-/// Stands for the name of a node in the report of an accepted gap.
-const OWN_NAME: &str = "(this server)";
 
 impl Server {
-    /// Ends the reports of lost records. Returns the node and the cause of each gap.
+    /// Ends the reports of lost records. Returns the node and the cause of each gap. A log that is
+    /// this server's own has no node.
     pub async fn accept_audit_gaps(&self) -> Result<Vec<(String, String)>, String> {
         let failed =
             |failure: Failure| format!("{failure}; check `strongroom status`, and try again");
@@ -43,8 +38,8 @@ impl Server {
             }
             accepted = copies::accept_gaps(&kms).await.map_err(failed)?;
         }
-        let own = self.accept_own_gap().await.map_err(failed)?;
-        accepted.extend(own.map(|cause| (OWN_NAME.to_owned(), cause)));
+        let own = self.accept_own_gaps().await.map_err(failed)?;
+        accepted.extend(own.into_iter().map(|cause| (String::new(), cause)));
         Ok(accepted)
     }
 
@@ -55,32 +50,70 @@ impl Server {
         }
     }
 
-    /// Accepts the gap that no replacement of the log will list, and returns its cause.
-    async fn accept_own_gap(&self) -> Result<Option<String>, Failure> {
-        let unreadable = |error: io::Error| Cause::Log(error.kind());
-        let has_lost_end = self.is_standby() && self.audit_status().has_lost_end;
-        let found = self.on_log(AuditLog::unaccepted_break).await;
-        let found = found.map_err(unreadable)?;
-        let cause = match found {
-            Some(header) => cause_of(&header),
-            None if has_lost_end => "its newest records were removed".to_owned(),
-            None => return Ok(None),
+    /// Reports the breaks in the chain that no operator has accepted.
+    pub(super) async fn check_closed_segments(&self, pruner: &mut Pruner) {
+        let finding = match self.find_breaks(pruner).await {
+            // A lost end breaks the chain too, and has a finding of its own.
+            _ if self.audit_status().has_lost_end => None,
+            Ok((_, open)) => open.first().map(|newest| {
+                Condition::AuditGap.found(
+                    format!("the audit log is incomplete: {}", cause_of(newest)),
+                    format!(
+                        "put the original files back into {}; if you lack them, run `strongroom audit accept-gaps`",
+                        self.audit.folder().display()
+                    ),
+                )
+            }),
+            // The next check of the open segment creates the folder again.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            Err(error) => Some(job_failure(CHAIN_CHECK, error)),
         };
-        let id = hex::encode(&self.audit.id());
-        let payload = encoded(&Record {
-            details: Some(Value::texts([("logId", id.as_str()), ("reason", &cause)])),
-            ..of_server(&self.env, "AcceptAuditGap")?
-        })?;
-        let appended = self.audit.append(payload, Durability::Synced).await;
-        appended.map_err(|_| Cause::Audit)?;
-        if has_lost_end {
-            self.audit.accept_lost_end();
+        self.checks.post(CHAIN_CHECK, finding);
+    }
+
+    /// Returns all breaks in the chain, and those of them that are not accepted.
+    async fn find_breaks(&self, pruner: &mut Pruner) -> io::Result<(Vec<Break>, Vec<Break>)> {
+        let found = pruner.unexplained_breaks(self).await?;
+        self.on_log(move |log| {
+            let open = continuity::unaccepted(log.folder(), &found)?;
+            Ok((found, open))
+        })
+        .await
+    }
+
+    /// Accepts the gaps that no replacement of the log will list, and returns their causes.
+    async fn accept_own_gaps(&self) -> Result<Vec<String>, Failure> {
+        let unusable = |error: io::Error| Cause::Log(error.kind());
+        let mut pruner = self.retention.pruner.lock().await;
+        let has_lost_end = self.is_standby() && self.audit_status().has_lost_end;
+        let (found, open) = self.find_breaks(&mut pruner).await.map_err(unusable)?;
+        let mut causes: Vec<_> = open.iter().map(cause_of).collect();
+        if causes.is_empty() {
+            if !has_lost_end {
+                return Ok(causes);
+            }
+            causes.push("its newest records were removed".to_owned());
         }
-        let segment = found.map_or(0, |header| header.segment);
-        let noted = self.on_log(move |log| log.accept_breaks(segment)).await;
-        noted.map_err(unreadable)?;
+        let id = hex::encode(&self.audit.id());
+        for cause in &causes {
+            let details = [("logId", id.as_str()), ("reason", cause.as_str())];
+            let payload = encoded(&Record {
+                details: Some(Value::texts(details)),
+                ..of_server(&self.env, "AcceptAuditGap")?
+            })?;
+            let appended = self.audit.append(payload, Durability::Synced).await;
+            appended.map_err(|_| Cause::Audit)?;
+        }
+        let accepted = self.on_log(move |log| {
+            continuity::accept(log.folder(), &found)?;
+            match has_lost_end {
+                true => log.accept_lost_end(),
+                false => Ok(()),
+            }
+        });
+        accepted.await.map_err(unusable)?;
         self.checks.post(CHAIN_CHECK, None);
-        Ok(Some(cause))
+        Ok(causes)
     }
 
     async fn check_open_segment(&self) {
@@ -99,57 +132,28 @@ impl Server {
         }
     }
 
-    async fn check_closed_segments(&self) {
-        let finding = match self.on_log(AuditLog::unaccepted_break).await {
-            // A lost end breaks the chain too, and has a finding of its own.
-            _ if self.audit_status().has_lost_end => None,
-            Ok(found) => found.map(|header| {
-                Condition::AuditGap.found(
-                    format!("the audit log is incomplete: {}", cause_of(&header)),
-                    format!(
-                        "put the original files back into {}; if you lack them, run `strongroom audit accept-gaps`",
-                        self.audit.folder().display()
-                    ),
-                )
-            }),
-            // The next check of the open segment creates the folder again.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => Some(job_failure(CHAIN_CHECK, error)),
-        };
-        self.checks.post(CHAIN_CHECK, finding);
-    }
-
     /// Runs `work` on a thread that may wait for the disk.
     async fn on_log<T: Send + 'static>(
         &self,
         work: impl FnOnce(&AuditLog) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let log = Arc::clone(&self.audit);
-        let done = strongroom_workers::spawn_blocking(move || work(&log)).await;
-        done.map_err(io::Error::other)?
+        blocking(move || work(&log)).await
     }
 }
 
-/// Watches the log's files for as long as the server runs.
-pub(super) async fn watch(server: Weak<Server>) {
-    let mut due = Instant(Duration::ZERO);
+/// Watches the open segment for as long as the server runs.
+pub(super) async fn watch_open_segment(server: Weak<Server>) {
     while let Some(server) = running(&server) {
         server.check_open_segment().await;
-        let started = server.env.clock.monotonic();
-        if due <= started {
-            server.check_closed_segments().await;
-            let took = server.env.clock.monotonic().since(started);
-            let pause = took.saturating_mul(PAUSE_FACTOR).min(PAUSE_MAX);
-            due = Instant(started.0.saturating_add(pause));
-        }
         drop(server);
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(PAUSE_MIN).await;
     }
 }
 
-fn cause_of(header: &Header) -> String {
+fn cause_of(found: &Break) -> String {
     format!(
         "a segment before number {} was removed, shortened or replaced",
-        header.segment
+        found.header.segment
     )
 }

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use strongroom_audit::log::{Statement, What, holds_statement};
 use strongroom_audit::retention::{Age, Cutoff, Retention, has_predecessors, surplus};
 use strongroom_audit::{CheckpointKeyId, Header};
+use strongroom_core::audit::log::continuity::{Break, breaks};
+use strongroom_core::audit::log::segments;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::AuditKeyUse;
 use strongroom_service_cloudtrail::copies::registry::{Registry, is_writable};
@@ -55,6 +57,8 @@ pub(super) struct Pruner {
     start: Option<(Header, bool)>,
     /// The first kept header of the last statement. A removal that keeps failing needs no other.
     stated: Option<Header>,
+    /// The breaks after the start of the log, when it was last checked.
+    inner_breaks: Vec<Break>,
 }
 
 /// What to remove.
@@ -215,6 +219,30 @@ impl Pruner {
                 .await?;
         }
         Ok(())
+    }
+
+    /// Returns the breaks in the log that pruning has not caused, newest first. Only an unsealed
+    /// server can judge the start of the log, because the store has the keys for its statement.
+    pub(super) async fn unexplained_breaks(&mut self, server: &Server) -> io::Result<Vec<Break>> {
+        let log = server.audit.folder().to_owned();
+        let mut found = blocking(move || breaks(&segments(&log)?)).await?;
+        let start = found.pop_if(|oldest| oldest.earlier_end.is_none());
+        if found != self.inner_breaks {
+            // The segment with the statement may have gone, or returned.
+            self.start = None;
+            self.inner_breaks.clone_from(&found);
+        }
+        let Some(start) = start else {
+            return Ok(found);
+        };
+        let files = files::list(server.audit.folder()).await?;
+        match self.check_start(server, &files, Some(start.header)).await {
+            Ok(fault) => found.extend(fault.map(|_| start)),
+            Err(Obstacle::Files(error)) => return Err(error),
+            // A sealed server and a failing store have conditions of their own.
+            Err(_) => {}
+        }
+        Ok(found)
     }
 
     /// Lists the first of `files` in place of `listed`, if a signed statement explains that start.

@@ -174,6 +174,15 @@ impl Log {
         !is_complete && !self.accepts(extent)
     }
 
+    /// Returns when the log ended, if a copy with this `extent` is known to lack records. Accepting
+    /// that does not make the history continuous. A mere lack of the sign-off proves no loss.
+    pub fn lost_before(&self, extent: Option<Extent>) -> Option<Millis> {
+        let is_whole = extent.is_some_and(|extent| {
+            extent.end >= self.end && extent.first <= self.first && !extent.is_damaged
+        });
+        self.ended.filter(|_| !is_whole)
+    }
+
     /// Returns whether an operator has accepted a copy that was no better than `extent`.
     pub fn accepts(&self, extent: Option<Extent>) -> bool {
         let extent = extent.unwrap_or(Extent::NONE);

@@ -12,10 +12,9 @@ use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, NodeId};
-use strongroom_core::storage::records::Millis;
 
 use super::files::{Copies, Extent};
-use super::registry::{EXPIRED, Log, Registry};
+use super::registry::{Log, Registry, SINGLE_NAME};
 use super::{LogId, blocking, mirror};
 
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,6 +48,7 @@ impl Source {
 }
 
 /// Ends the reports of all present gaps, and records that. Returns each node's name with the cause.
+/// The name is empty for an earlier log of a single server.
 pub(super) async fn accept_gaps(kms: &Kms) -> Result<Vec<(String, String)>, Failure> {
     for log in Registry::read(kms)?.unattended(kms) {
         inspect(kms, log.id, Copies::scan).await;
@@ -61,7 +61,8 @@ pub(super) async fn accept_gaps(kms: &Kms) -> Result<Vec<(String, String)>, Fail
             log.accepted = Some(source.extent.unwrap_or(Extent::NONE))
         })
         .await?;
-        accepted.push((source.log.name, cause.to_owned()));
+        let node = Some(source.log.name).filter(|name| name != SINGLE_NAME);
+        accepted.push((node.unwrap_or_default(), cause.to_owned()));
     }
     mirror::update(kms).await?;
     Ok(accepted)
@@ -86,18 +87,6 @@ pub(crate) async fn gaps(kms: &Kms, start: UnixMillis) -> Result<Vec<Source>, Fa
     let mut sources = locate(kms, logs).await;
     sources.retain(|source| source.gap().is_some());
     Ok(sources)
-}
-
-/// Returns when the last log ended that has a gap or has expired. Accepting a gap does not make
-/// the history continuous.
-pub(crate) async fn last_gap(kms: &Kms, registry: &Registry) -> Option<Millis> {
-    let is_settled = |log: &&Log| log.accepted.is_some() || log.first == EXPIRED;
-    let settled = registry.logs.iter().filter(is_settled);
-    let settled = settled.filter_map(|log| log.ended).max();
-    let later = registry.logs.iter().filter(|log| log.ended > settled);
-    let sources = locate(kms, later.cloned().collect()).await;
-    let open = sources.iter().filter(|source| source.gap().is_some());
-    open.filter_map(|source| source.log.ended).max().or(settled)
 }
 
 /// Finds the longest of the least flawed copies of each log. Among equals, all nodes choose the same.

@@ -10,7 +10,8 @@ use strongroom_audit::cloudtrail::{Event, Synonyms, events};
 use strongroom_audit::log::{RESTORE_EVENT, SegmentLimits};
 use strongroom_audit::{Header, LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
-use strongroom_core::audit::log::{last_break, segments};
+use strongroom_core::audit::log::continuity::continuous_since;
+use strongroom_core::audit::log::segments;
 use strongroom_core::storage::records::Millis;
 
 use super::cursor::{Cursor, Place, Rank};
@@ -145,8 +146,7 @@ pub(super) fn page_within(
         .find_map(|(_, path)| missing_before(File::open(path).ok()?));
     // It opens every segment, so only the first page of a search pays for it.
     if query.filter.is_some() && cursor.is_none() {
-        let resumed = last_break(&segments)?.map(|header| UnixMillis(header.time));
-        pruned_before = pruned_before.max(resumed);
+        pruned_before = pruned_before.max(continuous_since(&segments)?);
     }
     let uses = query
         .filter

@@ -8,9 +8,10 @@ use strongroom_audit::Chain;
 use strongroom_base::{Env, hex};
 
 use super::{Bench, Durability, append, event_id, record, segments};
+use crate::audit::log::continuity::{Break, accept, breaks, continuous_since, unaccepted};
 use crate::audit::log::segments::segment_path;
 use crate::audit::log::witness::{End, Witness};
-use crate::audit::log::{AuditLog, LogPosition, last_break, lost_end};
+use crate::audit::log::{AuditLog, LogPosition, lost_end};
 
 /// A change of a segment.
 type Harm = fn(&Path);
@@ -53,6 +54,16 @@ async fn written(bench: &Bench) -> AuditLog {
     log.settle().await.unwrap();
     log.note_end().unwrap();
     log
+}
+
+fn breaks_of(bench: &Bench) -> Vec<Break> {
+    breaks(&segments(&bench.path()).unwrap()).unwrap()
+}
+
+/// Returns the segments that follow the breaks that are not accepted.
+fn open_breaks(bench: &Bench) -> Vec<u64> {
+    let open = unaccepted(&bench.path(), &breaks_of(bench)).unwrap();
+    open.iter().map(|found| found.header.segment).collect()
 }
 
 /// Requires that the loss is reported until a replacement, which keeps a later record.
@@ -163,7 +174,7 @@ async fn an_outdated_witness_and_a_torn_tail_are_no_loss() {
     fs::write(segment_path(&bench.path(), 3), b"").unwrap();
     let log = bench.open();
     assert!(!log.status().has_lost_end);
-    assert_eq!(log.unaccepted_break().unwrap(), None);
+    assert!(breaks_of(&bench).is_empty());
     drop(log);
 
     // A release without a witness has pruned the segment that it names.
@@ -174,22 +185,65 @@ async fn an_outdated_witness_and_a_torn_tail_are_no_loss() {
 }
 
 #[tokio::test]
+async fn a_folder_that_returns_before_the_next_record_has_lost_nothing() {
+    let bench = Bench::new();
+    let log = written(&bench).await;
+    let aside = bench.path().with_extension("old");
+    fs::rename(bench.path(), &aside).unwrap();
+    fs::write(bench.path(), b"not a folder").unwrap();
+    assert!(log.leave_displaced_segment());
+    assert!(log.status().has_lost_end);
+    fs::remove_file(bench.path()).unwrap();
+    fs::rename(aside, bench.path()).unwrap();
+    log.leave_displaced_segment();
+    append(&log, 3..4).await;
+    let status = log.status();
+    assert!(!status.has_lost_end && !status.needs_segment);
+    assert_eq!(bench.event_ids(), [0, 1, 2, 3].map(event_id));
+}
+
+#[tokio::test]
 async fn a_missing_closed_segment_is_a_break_until_it_is_accepted() {
     for (what, harm) in &HARMS[..5] {
-        let bench = Bench::new();
-        let log = written(&bench).await;
-        let closed = bench.last_segment();
+        for number in [1, 2] {
+            let bench = Bench::new();
+            written(&bench).await.begin_segment();
+            harm(&segment_path(&bench.path(), number));
+            assert_eq!(open_breaks(&bench), [number + 1], "{what}");
+            accept(&bench.path(), &breaks_of(&bench)).unwrap();
+            assert!(open_breaks(&bench).is_empty(), "{what}");
+            let since = continuous_since(&segments(&bench.path()).unwrap());
+            assert!(since.unwrap().is_some(), "{what}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_accepted_break_hides_neither_an_earlier_one_nor_its_own_growth() {
+    let bench = Bench::new();
+    let log = written(&bench).await;
+    for _ in 3..=7 {
         log.begin_segment();
-        harm(&closed);
-        let found = log.unaccepted_break().unwrap();
-        assert_eq!(found.map(|header| header.segment), Some(3), "{what}");
-        log.accept_breaks(3).unwrap();
-        drop(log);
-        assert_eq!(bench.open().unaccepted_break().unwrap(), None, "{what}");
-        assert_eq!(
-            last_break(&segments(&bench.path()).unwrap()).unwrap(),
-            found
-        );
+    }
+    for (removed, open) in [(6, 7), (2, 3), (5, 7)] {
+        fs::remove_file(segment_path(&bench.path(), removed)).unwrap();
+        assert_eq!(open_breaks(&bench), [open], "{removed}");
+        accept(&bench.path(), &breaks_of(&bench)).unwrap();
+    }
+    let stored = fs::read(bench.path().join("accepted-gaps")).unwrap();
+    assert!(hex::encode(&stored).starts_with("82828204"));
+}
+
+#[tokio::test]
+async fn a_torn_tail_of_any_length_is_no_break() {
+    let bench = Bench::new();
+    let log = written(&bench).await;
+    let path = bench.last_segment();
+    log.begin_segment();
+    let intact = fs::read(&path).unwrap();
+    for length in (65_520..65_540).chain([1, 200_000]) {
+        fs::write(&path, [intact.clone(), vec![0; length]].concat()).unwrap();
+        assert!(breaks_of(&bench).is_empty(), "{length}");
     }
 }
 
@@ -202,14 +256,9 @@ fn the_witness_has_fixed_bytes_and_any_change_invalidates_it() {
     let witness = Witness {
         end: end(3, 4, 5),
         lost: None,
-        accepted: 6,
     };
     let bytes = witness.to_bytes().unwrap();
-    let content = format!(
-        "01838450{}820304055820{}f606",
-        "01".repeat(16),
-        "02".repeat(32)
-    );
+    let content = format!("01818450{}820304055820{}", "01".repeat(16), "02".repeat(32));
     assert_eq!(hex::encode(&bytes[..224]), format!("{content:0<448}"));
     assert_eq!(Witness::from_bytes(&bytes), Some(witness));
     for index in 0..bytes.len() {
@@ -222,7 +271,6 @@ fn the_witness_has_fixed_bytes_and_any_change_invalidates_it() {
     let witness = Witness {
         end: longest,
         lost: Some(longest),
-        accepted: u64::MAX,
     };
     assert_eq!(
         Witness::from_bytes(&witness.to_bytes().unwrap()),
