@@ -119,7 +119,7 @@ class NamedEvents:
         assume(RoleArn=role["Arn"], RoleSessionName="other", WebIdentityToken=identity_provider.token())
         request = {"RoleSessionName": SESSION, "WebIdentityToken": identity_provider.token(SUBJECT, email=EMAIL)}
         shown = f"{provider['Federated']}:{identity_provider.AUDIENCE}:{SUBJECT}"
-        with self.named("Principal", EMAIL, SESSION, SUBJECT, shown):
+        with self.named("Principal", EMAIL, SESSION.upper(), SUBJECT, shown):
             refused(assume, "AccessDenied", RoleArn=self.account.role("closed"), **request)
             with self.named("Principal", f"assumed-role/staff/{SESSION}"):
                 session = assume(RoleArn=role["Arn"], **request)["Credentials"]

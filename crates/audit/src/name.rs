@@ -7,6 +7,7 @@
 use std::iter::once;
 
 use strongroom_aws::RESOURCE_TYPES;
+use strongroom_base::id::KeyId;
 
 /// IAM names are unique without their paths, and in any letter case.
 const KINDS_WITH_PATHS: [&str; 6] = ["group", "instance-profile", "mfa", "policy", "role", "user"];
@@ -93,7 +94,8 @@ impl<'n> Name<'n> {
             kind,
             id,
             short,
-            ignores_case: KINDS_WITH_PATHS.contains(&kind),
+            // A session is named after its person, whom the server identifies in any letter case.
+            ignores_case: KINDS_WITH_PATHS.contains(&kind) || kind == "assumed-role",
         })
     }
 
@@ -127,7 +129,7 @@ impl<'n> Name<'n> {
     fn has_short_form(&self, wanted: &str) -> bool {
         match self.kind {
             "alias" => self.id.strip_prefix(DISK_PREFIX) == Some(wanted),
-            "assumed-role" => after_slash(self.id) == wanted || self.has_path(wanted),
+            "assumed-role" => after_slash(self.id).eq_ignore_ascii_case(wanted),
             // An issued certificate's ID follows its CA's, and a KMIP object's follows its space.
             "certificate-authority" | "object" => after_slash(self.id) == wanted,
             kind if KINDS_WITH_PATHS.contains(&kind) => self.ends_with_parts(wanted),
@@ -163,18 +165,15 @@ impl<'n> Name<'n> {
     }
 
     fn has_id(&self, id: &str) -> bool {
+        // KMS reads the digits of a key ID in any letter case.
+        let ignores_case =
+            || self.ignores_case || self.kind == "key" && self.id.parse::<KeyId>().is_ok();
         once(self.id)
             .chain(self.short)
-            .any(|own| own == id || self.ignores_case && own.eq_ignore_ascii_case(id))
+            .any(|own| own == id || own.eq_ignore_ascii_case(id) && ignores_case())
     }
 
     fn has_path(&self, path: &str) -> bool {
-        if self.kind == "assumed-role"
-            && let Some((own, other)) = self.id.split_once('/').zip(path.split_once('/'))
-        {
-            // IAM ignores the case of the role's name, but STS keeps that of the session's.
-            return own.0.eq_ignore_ascii_case(other.0) && own.1 == other.1;
-        }
         self.has_id(path)
             || KINDS_WITH_PATHS.contains(&self.kind)
                 && after_slash(self.id).eq_ignore_ascii_case(after_slash(path))
@@ -291,7 +290,15 @@ mod tests {
         let (tenant, other_tenant) = (format!("a/{serial}"), format!("b/{serial}"));
         let secret = format!("arn:aws:secretsmanager:r:1:secret:{tenant}-AbCdEf");
         let alias = format!("arn:aws:kms:r:1:alias/{tenant}");
-        let cases: [(&str, &[&str], &[&str]); 23] = [
+        let cases: [(&str, &[&str], &[&str]); 24] = [
+            (
+                "arn:aws:kms:r:1:key/1234abcd-12ab-34cd-56ef-1234567890ab",
+                &[
+                    "1234ABCD-12AB-34CD-56EF-1234567890AB",
+                    "arn:aws:kms:r:1:key/1234ABCD-12AB-34CD-56EF-1234567890AB",
+                ],
+                &["1234abcd"],
+            ),
             ("arn:aws:kmip:r:1:object/db/12", &["12", "db/12"], &["db"]),
             (
                 "arn:aws:kms:r:1:alias/staging/release",
@@ -323,8 +330,8 @@ mod tests {
             ),
             (
                 "arn:aws:sts::1:assumed-role/Staff/ann",
-                &["ann", "staff/ann", "assumed-role/staff/ann"],
-                &["Ann", "assumed-role/Staff/Ann", "other/ann"],
+                &["ann", "Ann", "staff/ann", "assumed-role/staff/Ann"],
+                &["nn", "other/ann", "user/ann"],
             ),
             (
                 "arn:aws:iam::1:oidc-provider/id.example.com:app:repo:team/app:main",

@@ -75,30 +75,35 @@ impl Event<'_> {
             session.and_then(|session| session.source_identity.as_deref()),
             issuer.map(|issuer| issuer.arn.as_str()),
             issuer.map(|issuer| issuer.principal_id.as_str()),
-            self.signed_in_as(),
         ];
         let hsm_user = hsm.and_then(|details| details.get("user")?.as_text());
+        let people = [self.signed_in_as().map(Name::of), hsm_user.map(Name::plain)];
         names.into_iter().flatten().map(Name::of).any(test)
-            || hsm_user.is_some_and(|user| test(Name::plain(user).in_any_case()))
+            || people
+                .into_iter()
+                .flatten()
+                .map(Name::in_any_case)
+                .any(test)
             || self.has_token_person(test)
     }
 
     /// Tests `HOST:claim` and the claim, for a sign-in with a token and the calls of its session.
     fn has_token_person(&self, test: Test<'_>) -> bool {
+        let is_named = |person: &str| test(Name::plain(person).in_any_case());
         let Some((host, session)) = self.token_session() else {
             return false;
         };
         let Some(person) = self.started_by() else {
             // The session is named after its person.
             let person = format!("{host}:{}", after_slash(session));
-            return test(Name::plain(&person));
+            return is_named(&person);
         };
         // Without its provider, a claim must not pass for the ARN or path of an IAM user.
         let claim = person
             .strip_prefix(host)
             .and_then(|rest| rest.strip_prefix(':'))
             .filter(|claim| !claim.contains(['/', ':']));
-        test(Name::plain(person)) || claim.map(Name::plain).is_some_and(test)
+        is_named(person) || claim.is_some_and(is_named)
     }
 
     /// Returns the provider's host and the ARN of the session that a token began.
