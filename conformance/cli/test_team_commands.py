@@ -89,6 +89,21 @@ def test_revoke_fails_while_a_former_key_of_the_alias_is_allowed(me: Workstation
     me.run("revoke dave --key orders")
 
 
+def test_an_alias_is_not_confused_with_a_similar_one(me: Workstation) -> None:
+    kms, keys = me.client("kms"), {}
+    for alias in ("release", "Release", "staging/release"):
+        keys[alias] = kms.create_key()["KeyMetadata"]["KeyId"]
+        kms.create_alias(AliasName=f"alias/{alias}", TargetKeyId=keys[alias])
+        kms.encrypt(KeyId=f"alias/{alias}", Plaintext=b"x")
+        me.run(f"allow dave --key {alias}")
+    for alias, key in keys.items():
+        for name in (alias, key.upper()):
+            listed = me.run(f"audit list --key {name} --operation Encrypt --json").decode()
+            assert [other for other in keys.values() if other in listed] == [key], name
+    status, _, notes = me.attempt("revoke dave --key release")
+    assert (status, "formerly" in notes) == (0, False), notes
+
+
 def test_revoke_names_a_former_key_after_the_log_is_pruned(tmp_path: Path) -> None:
     with NewServer() as server:
         shares, process = shares_in(server.setup(*SHARES)), server.start()

@@ -1,8 +1,10 @@
 """A server notices that files of its audit log are gone, continues, and reports the gap to every reader."""
 
+import contextlib
 import json
 import os
 import pathlib
+import secrets
 import shutil
 import time
 from collections.abc import Callable, Iterator
@@ -10,7 +12,8 @@ from collections.abc import Callable, Iterator
 import health
 import pytest
 from access_api import AccessApi
-from audited_server import ACCOUNT, AuditedServer, now
+from audited_server import ACCOUNT, AuditedServer, now, small_disk
+from botocore.exceptions import ClientError
 from deployment import eventually
 
 GAP = "audit_gap"
@@ -83,35 +86,82 @@ def test_a_lost_end_is_a_gap_until_it_is_accepted(server: AuditedServer, harm: s
         restart(server)
         health.wait_for(server.status, server.metrics, GAP, "earlier run")
 
-    assert "Accepted the gap" in server.command("audit", "accept-gaps")
+    assert "Accepted the gap in the log of this server" in server.command("audit", "accept-gaps")
     health.wait_for_absence(server.status, server.metrics, GAP)
     restart(server)
     server.command("status", "--check")
-    assert server.verify().endswith("verified, except for the accepted gaps\n")
+    assert server.verify().endswith("intact, except for the accepted gaps\n")
     assert "IncompleteReasons" not in AccessApi(server.endpoint, ACCOUNT).search_events()
     check_history_starts_after(server, loss)
 
 
-def test_a_missing_closed_segment_is_a_gap_until_it_returns_or_is_accepted(server: AuditedServer) -> None:
-    for _ in range(2):
+@pytest.mark.parametrize(("number", "harm"), [(1, "remove"), (1, "empty"), (2, "rename"), (2, "shorten")])
+def test_a_lost_closed_segment_is_a_gap_until_it_returns(server: AuditedServer, number: int, harm: str) -> None:
+    for _ in range(number):
         server.call()
         loss = time.time()
         restart(server)
-    segment = server.segments()[1]
-    moved = segment.rename(server.folder / segment.name)
-    health.wait_for(server.status, server.metrics, GAP, "before number 3", "back into")
+    segment = server.segments()[number - 1]
+    content = segment.read_bytes()
+    HARMS[harm](segment)
+    health.wait_for(server.status, server.metrics, GAP, f"before number {number + 1}", "back into")
     check_history_starts_after(server, loss)
-    moved.rename(segment)
+    server.call()
+    assert "FAULT" in server.verify(status=1)
+    segment.write_bytes(content)
     health.wait_for_absence(server.status, server.metrics, GAP)
     assert server.verify().endswith("intact\n")
 
-    segment.unlink()
-    health.wait_for(server.status, server.metrics, GAP)
-    assert "Accepted the gap" in server.command("audit", "accept-gaps")
-    restart(server)
-    assert "no gap" in server.command("audit", "accept-gaps")
+
+def test_an_accepted_gap_hides_no_other(server: AuditedServer) -> None:
+    for _ in range(4):
+        server.call()
+        restart(server)
+    _, second, _, fourth, _ = server.segments()
+    for segment, cause in [(fourth, "before number 5"), (second, "before number 3")]:
+        segment.unlink()
+        health.wait_for(server.status, server.metrics, GAP, cause)
+        assert "has a gap" in server.command("audit", "list")
+        assert cause in server.command("audit", "accept-gaps")
+        restart(server)
+        assert "no gap" in server.command("audit", "accept-gaps")
+    assert [event["eventName"] for event in server.events()].count("AcceptAuditGap") == 2
     assert "FAULT" in server.verify(status=1)
-    assert [event["eventName"] for event in server.events()].count("AcceptAuditGap") == 1
+    server.prune(now(), "--accept-fault")
+    server.verify()
+    assert "no gap" in server.command("audit", "accept-gaps")
+
+
+def test_a_removed_segment_makes_room_for_the_next_on_a_full_disk(folder: pathlib.Path) -> None:
+    with small_disk(folder / "disk", 96 << 20) as disk, AuditedServer(folder, disk) as server:
+        server.start()
+        key = server.kms.create_key()["KeyMetadata"]["KeyId"]
+
+        def write_records(count: int) -> None:
+            for _ in range(count):
+                server.kms.encrypt(KeyId=key, Plaintext=b"x", EncryptionContext={"filler": secrets.token_hex(2000)})
+
+        def is_used_up() -> bool:
+            disk.fill()
+            with contextlib.suppress(ClientError):
+                write_records(2)
+            return bool(server.status()["audit"]["reserve"] == "used-up")
+
+        write_records(50)
+        eventually(is_used_up)
+        server.segments()[-1].unlink()
+        health.wait_for(server.status, server.metrics, GAP)
+        eventually(server.segments)
+        assert server.call() in listed(server)
+
+
+def test_a_moved_data_folder_is_no_gap(server: AuditedServer) -> None:
+    before = server.call()
+    server.stop()
+    server.data = server.data.rename(server.folder / "moved")
+    server.start()
+    assert "no gap" in server.command("audit", "accept-gaps")
+    assert before in server.request_ids() and server.verify().endswith("intact\n")
 
 
 def test_pruning_and_kills_are_no_gap(server: AuditedServer) -> None:

@@ -330,6 +330,8 @@ impl Search<'_> {
             let next = page.next.and_then(|next| next.token(asked));
             (found, next, page.damaged.is_some(), page.pruned_before)
         };
+        // The list of logs has a lost end only once the log is replaced, which a full disk can delay.
+        let has_gap = has_gap || kms.audit.status().has_lost_end;
         self.gaps.extend(has_gap.then_some(Gap::MissingRecords));
         let pruned_before = pruned_before
             .map(UnixMillis::from)

@@ -172,7 +172,8 @@ pub(super) fn search(
     coverage.sessions = Some(sessions);
     let is_origin_lost = origins.earliest.is_some() && origins.earliest < coverage.start;
     let gaps = [
-        has_unlisted_gap.then_some(Gap::MissingRecords),
+        (has_unlisted_gap || segments::has_open_break(data, *period.start())?)
+            .then_some(Gap::MissingRecords),
         Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start()),
         Gap::of_standbys(&standbys::listed_in(data)?, *period.start(), *period.end()),
         Gap::of_empty_result(&filter).filter(|_| !coverage.has_events),

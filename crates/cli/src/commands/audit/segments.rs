@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::audit_folder;
-use strongroom_core::audit::log::continuity::continuous_since;
+use strongroom_core::audit::log::continuity::{breaks, continuous_since, unaccepted};
 use strongroom_core::audit::log::{self, LogPosition, segments};
 use strongroom_service_cloudtrail::history;
 
@@ -54,6 +54,15 @@ pub(crate) fn missing_before(data: &Path) -> Result<Option<UnixMillis>, Failed> 
 /// Returns when the log with these segments resumes after the last one that is missing or shortened.
 pub(super) fn broken_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMillis>, Failed> {
     Ok(continuous_since(listed)?)
+}
+
+/// Returns whether the log of a data folder lacks records from `start` on between two of its
+/// segments, and no operator has accepted that.
+pub(super) fn has_open_break(data: &Path, start: UnixMillis) -> Result<bool, Failed> {
+    let open = unaccepted(&audit_folder(data), &breaks(&of_data(data)?)?)?;
+    Ok(open
+        .iter()
+        .any(|found| found.earlier_end.is_some() && UnixMillis(found.header.time) >= start))
 }
 
 /// Returns a position up to which the server wrote the log of a data folder, if the log lacks it.
