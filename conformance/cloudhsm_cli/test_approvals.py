@@ -109,6 +109,7 @@ def test_no_single_person_deletes_a_key_with_a_quorum(hsm: Ceremony) -> None:
         hsm.register(name, "crypto-user", "password")
     make = """key generate-symmetric aes --label guarded --key-length-bytes 32 --share-crypto-users keeper2 keeper3 \\
         --manage-key-quorum-value 2 --use-key-quorum-value 2"""
+    third = "--username admin3 --role admin"
     reset = "user change-password --username keeper2 --role crypto-user --password password"
     for name, role, password, approvers, refusal in [
         ("keeper1", "crypto-user", "password", people[1:], "Quorum Failed"),
@@ -117,6 +118,10 @@ def test_no_single_person_deletes_a_key_with_a_quorum(hsm: Ceremony) -> None:
         reference = hsm.answer(make, owner)["key"]["key-reference"]
         key = f"--filter key-reference={reference}"
         assert "could defeat the quorum of a key" in hsm.admin(reset, status=1)
+        assert "keep the policy lock" in hsm.admin("cluster lockout-policy --set zeroize", status=1)
+        # The two changes of this command must be refused together.
+        hsm.admin(f"user change-password {third} --password password --deregister-quorum", status=1)
+        assert next(user for user in hsm.answer("user list")["users"] if user["username"] == "admin3")["quorum"]
         application = Application(hsm)
         session = Session(application)
         session.call("Login", UserType.USER, b"keeper1:password")

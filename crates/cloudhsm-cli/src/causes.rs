@@ -72,10 +72,10 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             ErrorCode::ArgumentsBad,
         ) => "There is no such user with this role: see user list",
         (api::DeleteUser::NUMBER, ErrorCode::TooFewApprovers) => {
-            "Too few admins or key users would be left for a quorum: for an admin, register another admin's key or lower the quorum; for a crypto user, have its shared keys shared with another user first"
+            "Too few admins or key users would be left for a quorum: for an admin, register another admin's key or lower the quorum, which is at least two while a key has one; for a crypto user, have its shared keys shared with another user first"
         }
         (api::SetMfaKey::NUMBER, ErrorCode::TooFewApprovers) => {
-            "Too few admins would be left for the quorum: register another admin's key, or lower the quorum"
+            "Too few admins would be left for the quorum: register another admin's key, or lower the quorum, which is at least two while a key has one"
         }
         (api::SetMfaKey::NUMBER, ErrorCode::PublicKeyInvalid) => {
             "The public key must be an RSA key of 2048 bits"
@@ -101,6 +101,9 @@ fn cluster_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         (api::SetQuorumValue::NUMBER, ErrorCode::ArgumentsBad) => {
             "A quorum value must be at most 8, and applies only to the services user, quorum and \
              cluster"
+        }
+        (api::SetLockoutPolicy::NUMBER, ErrorCode::ActionProhibited) => {
+            "The cluster has a key with a quorum, which wrong passwords must not destroy: keep the policy lock"
         }
         (api::NewToken::NUMBER, ErrorCode::ActionProhibited) => {
             "This key has no quorum value, so it needs no token"

@@ -76,7 +76,8 @@ impl Policies {
     /// that quorum.
     pub(crate) fn needed_to_adopt(&self, new: &Self) -> u8 {
         let extends_tokens = self.extends_tokens(new);
-        let enables_zeroize = self.enables_zeroize(new);
+        // Wrong passwords could then zeroize an HSM, an action that the `cluster` quorum protects.
+        let enables_zeroize = new.zeroizes_for(Role::Admin) && !self.zeroizes_for(Role::Admin);
         let mut needed = self.quorum;
         if new.user < self.user || extends_tokens {
             needed = needed.max(self.user);
@@ -87,19 +88,10 @@ impl Policies {
         needed
     }
 
-    /// Whether replacing these policies with `new` weakens the quorums of keys.
-    pub(crate) fn weakens_keys(&self, new: &Self) -> bool {
-        self.extends_tokens(new) || self.enables_zeroize(new)
-    }
-
-    fn extends_tokens(&self, new: &Self) -> bool {
+    /// Whether a token lasts longer under `new`, which weakens every quorum.
+    pub(crate) fn extends_tokens(&self, new: &Self) -> bool {
         new.lifetimes.generated > self.lifetimes.generated
             || new.lifetimes.approved > self.lifetimes.approved
-    }
-
-    /// Wrong passwords could then zeroize an HSM, which otherwise needs approval.
-    fn enables_zeroize(&self, new: &Self) -> bool {
-        new.zeroizes_for(Role::Admin) && !self.zeroizes_for(Role::Admin)
     }
 
     /// Returns a copy with a new quorum for `service`, or `None` if it is not a cluster-wide

@@ -277,15 +277,20 @@ impl Records {
         }
     }
 
-    /// Returns the approvals needed to choose the credentials of another admin, which are a vote in
-    /// every quorum of admins. Keys count only once enough admins can approve, because a cluster
-    /// could otherwise never get there.
-    pub(crate) fn needed_for_admin(&self) -> u8 {
-        let needed = self.policies.most_needed();
+    /// Returns the fewest admins who must approve the addition or removal of an admin's vote, for
+    /// the sake of the keys that have a quorum. Keys count only once enough admins can approve,
+    /// because a cluster could otherwise never get there.
+    pub(crate) fn needed_for_votes(&self) -> u8 {
         match self.approvers() >= OVERRIDE_QUORUM_MIN.into() {
-            true => needed.max(self.needed_for_all_keys()),
-            false => needed,
+            true => self.needed_for_all_keys(),
+            false => 0,
         }
+    }
+
+    /// Returns the approvals needed to choose the credentials of another admin, which are a vote in
+    /// every quorum of admins.
+    pub(crate) fn needed_for_admin(&self) -> u8 {
+        self.policies.most_needed().max(self.needed_for_votes())
     }
 
     /// Checks that every quorum of admins stays reachable without `user` as an approver.

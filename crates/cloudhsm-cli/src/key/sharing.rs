@@ -1,5 +1,7 @@
 //! Key sharing and key quorum values: `key share`, `key unshare` and the options of new keys.
 
+use std::io::{IsTerminal as _, stderr};
+
 use strongroom_hsm_api::application::{self as api, QUORUM_MAX};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
 
@@ -7,6 +9,7 @@ use crate::arguments::{Approval, Filter, UserArguments};
 use crate::connection::Connection;
 use crate::credentials::Role;
 use crate::filter;
+use crate::output;
 use crate::response::{CommandError, CommandResult, Response};
 use crate::session::Session;
 
@@ -107,11 +110,21 @@ pub(super) fn check(connection: &Connection, template: &AttributeSet) -> Result<
             "You own the key: leave yourself out of --share-crypto-users",
         ));
     }
-    check_users(connection, &names)
+    let users = connection.list_users()?;
+    check_users(&users, &names)?;
+    let is_approver = |user: &&api::User| user.role == api::Role::Admin && user.can_approve;
+    // Scripts may parse both output streams as JSON.
+    if quorum.is_some() && users.iter().filter(is_approver).count() < 2 && stderr().is_terminal() {
+        output::note(
+            "warning: fewer than two admins have registered a key, so one admin can create \
+             another, and with both defeat this key's quorum. Have two people register as admins \
+             with user change-quorum token-sign register.",
+        );
+    }
+    Ok(())
 }
 
-fn check_users(connection: &Connection, names: &[&str]) -> Result<(), CommandError> {
-    let users = connection.list_users()?;
+fn check_users(users: &[api::User], names: &[&str]) -> Result<(), CommandError> {
     let exists = |name: &str| {
         users
             .iter()

@@ -78,8 +78,19 @@ impl RequestContext<'_> {
     ///
     /// # Errors
     /// The same as [`Requester::use_approval`].
-    pub(super) fn require_approval_of_removal(&self, user: Option<u32>) -> Result<(), ErrorCode> {
-        let needed = self.state.records().needed_for_user(user);
+    pub(super) fn require_approval_of_removal(
+        &self,
+        role: Role,
+        user: Option<u32>,
+    ) -> Result<(), ErrorCode> {
+        let records = self.state.records();
+        let needed = match role {
+            Role::Admin => records
+                .needed_for_user(None)
+                .max(records.needed_for_votes()),
+            Role::CryptoUser => records.needed_for_user(user),
+        };
+        drop(records);
         self.require_quorum(Service::User, needed)
     }
 
@@ -322,7 +333,12 @@ impl Hsm {
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
         self.change_policies(context, pending, |records| {
-            Ok(records.policies().with_lockout(command.policy))
+            let changed = records.policies().with_lockout(command.policy);
+            // The policy has no effect while there is such a key.
+            match changed.zeroizes_for(Role::Admin) && records.has_quorum_key() {
+                true => Err(ErrorCode::ActionProhibited),
+                false => Ok(changed),
+            }
         })
     }
 
@@ -350,7 +366,7 @@ impl Hsm {
         let changed = change(&records);
         let new = changed.unwrap_or(current);
         let mut needed = current.needed_to_adopt(&new);
-        if current.weakens_keys(&new) {
+        if current.extends_tokens(&new) {
             needed = needed.max(records.needed_for_all_keys());
         }
         let edit = changed.map(|changed| Edit::put(&records, Record::Policies(changed)));
@@ -378,7 +394,7 @@ impl Hsm {
         if id != Some(caller) {
             require_admin(context)?;
             match command.public {
-                [] => context.require_approval_of_removal(id)?,
+                [] => context.require_approval_of_removal(command.role, id)?,
                 _ => context.require_approval_of_credentials(command.role, id)?,
             }
         }

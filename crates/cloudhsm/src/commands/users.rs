@@ -109,7 +109,8 @@ impl Hsm {
     ) -> Result<(), ErrorCode> {
         let caller = require_admin(context)?;
         let name = name(command.name)?;
-        context.require_approval_of_removal(context.id_of(command.role, &name))?;
+        let id = context.id_of(command.role, &name);
+        context.require_approval_of_removal(command.role, id)?;
         let records = context.state.records();
         let user = records.user_named(command.role, &name);
         let user = user.ok_or(ErrorCode::ArgumentsBad)?;

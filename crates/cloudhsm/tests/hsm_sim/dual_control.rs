@@ -10,10 +10,10 @@ use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::wire::List;
 
 use crate::client::{Client, frame};
-use crate::cluster::{Cluster, Disk};
+use crate::cluster::{Cluster, Disk, HSMS};
 use crate::fixture::{
-    begin, create_user, delete_user, quorum_key, reset_password, set_mfa_key, set_quorum,
-    token_key, zeroize_on_lockout,
+    WRONG, begin, create_user, delete_user, login, quorum_key, reset_password, set_mfa_key,
+    set_quorum, token_key, zeroize_on_lockout,
 };
 use crate::harness::{PASSWORD, Template};
 
@@ -39,6 +39,8 @@ struct World {
 enum Class {
     /// It could destroy, export, use or weaken the key, or replace a vote in a quorum.
     Guarded,
+    /// The same, and no approval allows it.
+    Prohibited,
     /// It cannot, so it may succeed.
     Harmless,
 }
@@ -123,7 +125,7 @@ impl World {
     /// Every command, with the arguments that come closest to the keys and their approvers.
     #[rustfmt::skip]
     fn cases(&self) -> Vec<Case> {
-        use Class::{Guarded, Harmless};
+        use Class::{Guarded, Harmless, Prohibited};
 
         let (key, object, plain) = (self.key, self.key, self.plain_key);
         let (role, name, password) = (Role::CryptoUser, b"bob".as_slice(), PASSWORD);
@@ -154,13 +156,12 @@ impl World {
             case(Guarded, &begin(key)),
             case(Guarded, &api::ClearToken {}),
             case(Guarded, &api::Zeroize {}),
-            case(Guarded, &api::SetLockoutPolicy { policy: api::LockoutPolicy::Zeroize }),
             case(Guarded, &api::SetTokenSeconds { generated: 3600, approved: 0 }),
             case(Guarded, &api::CreateUser { role: Role::Admin, name: b"admin3", password }),
-            case(Guarded, &api::DeleteUser { role, name }),
             case(Guarded, &api::DeleteUser { role, name: b"alice" }),
-            case(Guarded, &api::SetMfaKey { role, name, public: &[], is_for_login: false, signature: &[] }),
             case(Guarded, &api::ImportUserReplica { sealed: &self.bob_replica }),
+
+            case(Prohibited, &api::SetLockoutPolicy { policy: api::LockoutPolicy::Zeroize }),
 
             case(Harmless, &api::Activate { password }),
             case(Harmless, &api::Greet { version: api::VERSION, ticket: &[] }),
@@ -210,6 +211,8 @@ impl World {
             cases.extend([
                 case(Guarded, &api::ChangePassword { role, name, current: &[], password }),
                 case(Guarded, &api::UnlockUser { role, name }),
+                case(Guarded, &api::DeleteUser { role, name }),
+                case(Guarded, &api::SetMfaKey { role, name, public: &[], is_for_login: false, signature: &[] }),
                 case(Guarded, &api::SetMfaKey { role, name, public: data, is_for_login: false, signature: data }),
             ]);
         }
@@ -254,10 +257,13 @@ fn no_command_lets_one_person_destroy_export_or_open_a_key() {
             }
             replies.push(reply);
         }
-        if case.class == Class::Guarded {
-            assert!(replies.iter().all(Result::is_err), "{command}");
-            assert!(replies.contains(&REQUIRED), "{command}: {replies:?}");
-        }
+        let refusal = match case.class {
+            Class::Guarded => REQUIRED,
+            Class::Prohibited => Err(ErrorCode::ActionProhibited),
+            Class::Harmless => continue,
+        };
+        assert!(replies.iter().all(Result::is_err), "{command}");
+        assert!(replies.contains(&refusal), "{command}: {replies:?}");
     }
 }
 
@@ -344,9 +350,12 @@ fn two_admins_stay_and_can_do_what_one_cannot() {
         set_mfa_key("admin2", &[], &[]),
         set_mfa_key("admin", &[], &[]),
     ] {
+        cluster.approve(&admin, Service::User, 0, ADMINS);
         let refused = cluster.request(&admin, &request);
         assert_eq!(refused, Err(ErrorCode::TooFewApprovers));
     }
+    let unused = api::DeleteTokens { all: false };
+    cluster.call(&admin, &unused).unwrap();
     for request in [
         create_user("dave"),
         reset_password("dave"),
@@ -354,15 +363,63 @@ fn two_admins_stay_and_can_do_what_one_cannot() {
     ] {
         assert_eq!(cluster.request(&admin, &request), Ok(Vec::new()));
     }
-    for (service, request) in [
-        (Service::User, reset_password("alice")),
-        (Service::User, delete_user("carol")),
-        (Service::Quorum, zeroize_on_lockout()),
+    for request in [
+        reset_password("alice"),
+        delete_user("carol"),
+        create_user("admin3"),
+        delete_user("admin3"),
     ] {
         assert_eq!(cluster.request(&admin, &request), REQUIRED);
-        cluster.approve(&admin, service, 0, ADMINS);
+        cluster.approve(&admin, Service::User, 0, ADMINS);
         assert_eq!(cluster.request(&admin, &request), Ok(Vec::new()));
     }
+}
+
+#[test]
+fn every_hsm_and_a_restored_copy_demand_the_quorum() {
+    let world = World::new();
+    let destroy = frame(&api::DestroyObject { object: world.key });
+    for is_clone in [false, true] {
+        let disk = Disk {
+            is_clone,
+            ..world.disk.clone()
+        };
+        let mut cluster = Cluster::start(2, disk);
+        let clients: Vec<_> = (0..HSMS)
+            .map(|hsm| cluster.log_in_on(cluster.connect_to(hsm, &[]), "alice"))
+            .collect();
+        let (service, both) = (Service::KeyManagement, &["bob", "carol"]);
+        cluster.approve(&clients[0], service, world.key, both);
+        for elsewhere in &clients[1..] {
+            assert_eq!(cluster.request(elsewhere, &destroy), REQUIRED);
+        }
+        assert_eq!(cluster.request(&clients[0], &destroy), Ok(Vec::new()));
+        for elsewhere in &clients[1..] {
+            let gone = cluster.request(elsewhere, &destroy);
+            assert_eq!(gone, Err(ErrorCode::ObjectHandleInvalid));
+        }
+    }
+}
+
+#[test]
+fn wrong_passwords_zeroize_nothing_while_a_key_has_a_quorum() {
+    let mut cluster = Cluster::with_users(1);
+    let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
+    cluster.request(&admin, &zeroize_on_lockout()).unwrap();
+    let object = cluster.generate_key(&alice, quorum_key(b"bob"));
+    let lock_out = |cluster: &mut Cluster, name: &str| {
+        let stranger = cluster.connect();
+        for _ in 0..api::ATTEMPTS_MAX {
+            let refused = cluster.request(&stranger, &login(name, WRONG));
+            assert_eq!(refused, Err(ErrorCode::PinIncorrect));
+        }
+        cluster.disk.zeroized.len()
+    };
+    assert_eq!(lock_out(&mut cluster, "admin2"), 0);
+    cluster.approve(&alice, Service::KeyManagement, object, &["alice", "bob"]);
+    let destroy = api::DestroyObject { object };
+    cluster.call(&alice, &destroy).unwrap();
+    assert_eq!(lock_out(&mut cluster, "admin"), 1);
 }
 
 #[test]
