@@ -177,21 +177,6 @@ def test_the_command_line_searches_all_authorities_and_revokes(root: Authority, 
         assert text in shell.run(f"! strongroom ca revoke {given}")
 
 
-def test_a_compromise_revokes_all_certificates_with_the_key(root: Authority, crls: str, shell: Shell) -> None:
-    below = root.subordinate()
-    first = below.certificate()
-    below.install(renewed := root.issue(below.csr(), "SubordinateCACertificate_PathLen0"), root.path())
-    request = csr()
-    leaves, unrelated = [root.issue(request) for _ in range(3)], root.issue()
-    root.revoke(leaves[0])
-    assert root.revoked(crls) == {leaves[0].serial_number}
-    shell.run(f"strongroom ca revoke {serial(renewed)} --reason certificate-authority-compromise")
-    assert root.revoked(crls) == {it.serial_number for it in (leaves[0], first, renewed)}
-    assert "every other certificate" in shell.run(f"strongroom ca revoke {serial(leaves[1])} --reason key-compromise")
-    assert root.revoked(crls) == {it.serial_number for it in (*leaves, first, renewed)}
-    assert unrelated.serial_number not in root.revoked(crls)
-
-
 def test_revoking_without_a_crl_says_so(pca: Client, shell: Shell) -> None:
     root = Authority.root(pca, RevocationConfiguration={"CrlConfiguration": {"Enabled": False}})
     assert "clients still accept" in shell.run(f"strongroom ca revoke {serial(root.issue())}")

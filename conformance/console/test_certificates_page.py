@@ -32,3 +32,16 @@ def test_certificates_are_found_and_revoked(console: Console, account: Account) 
         search.fill(text)
         expect(rows).to_have_count(1)
         expect(rows).to_contain_text([shown])
+
+
+def test_a_compromise_revokes_all_certificates_with_the_key(console: Console, account: Account) -> None:
+    root, request = Authority.root(account.client("acm-pca")), csr()
+    named, _ = root.issue(request), root.issue(request)
+    root.issue()
+    console.sign_in(account.root, f"authorities/{root.id}")
+    console.click(f"Revoke {named.serial_number:x}")
+    console.field("Reason").select_option("KEY_COMPROMISE")
+    console.click("Revoke certificate")
+    rows = console.rows("Issued certificates")
+    expect(rows.filter(has_text="Key compromise")).to_have_count(2)
+    expect(rows).to_have_count(4)

@@ -12,7 +12,7 @@ use strongroom_store::Cursor;
 
 use super::queries::{CertificateQueries, Keyed};
 use super::records::{AuthorityRecord, CertificateRecord, RevocationRecord};
-use super::{authority, wrong_serial};
+use super::{authority, keys, wrong_serial};
 
 /// The most certificates with one key that a call revokes besides the one that it names. They must
 /// fit into one commit.
@@ -20,7 +20,7 @@ const OTHERS_MAX: usize = 100;
 
 /// Returns the other certificates with the key of `certificate` that verifiers still accept, each
 /// with its issuer, from all CAs of the caller's account. Errors: InvalidRequestException if the
-/// caller cannot revoke one of them.
+/// caller cannot revoke one of them, or verifiers would not learn of it.
 pub(super) async fn others(
     call: &Call<'_>,
     certificate: &CertificateRecord,
@@ -34,7 +34,8 @@ pub(super) async fn others(
         summary.is_ok_and(|summary| summary.key_hash == key && summary.validity.not_after >= now)
     };
     let account = call.caller.account.as_str();
-    let authorities: Vec<AuthorityRecord> = list(kms, account, |_| true).await?;
+    let exists = |authority: &AuthorityRecord| !authority.is_purgeable(kms);
+    let authorities = list(kms, account, exists).await?;
     let mut others = Vec::new();
     for issuer in &authorities {
         let is_other = |other: &CertificateRecord| {
@@ -42,9 +43,15 @@ pub(super) async fn others(
                 && other.der != certificate.der
                 && has_key(&other.der)
         };
+        // The caller has chosen the first CA, and the second loses its trust with this call.
+        let is_crl_optional = issuer.name.id == certificate.authority
+            || issuer
+                .path
+                .first()
+                .is_some_and(|own| has_key(own.as_slice()));
         for other in list(kms, &issuer.name.id, is_other).await? {
             if !is_revoked(kms, issuer, &other.serial)? {
-                check_revocable(call, issuer, &other)?;
+                check_revocable(call, issuer, &other, is_crl_optional)?;
                 others.push((issuer.clone(), other));
             }
         }
@@ -82,6 +89,7 @@ fn check_revocable(
     call: &Call<'_>,
     issuer: &AuthorityRecord,
     certificate: &CertificateRecord,
+    is_crl_optional: bool,
 ) -> Result<(), Failure> {
     let obstacle = if certificate.is_self_signed {
         "That is a root's own certificate, which you must remove from the trust stores"
@@ -89,8 +97,16 @@ fn check_revocable(
         "That CA is deleted, and publishes no CRL until you restore it"
     } else if !authority::may(call, "acm-pca:RevokeCertificate", issuer)? {
         "You lack acm-pca:RevokeCertificate there"
-    } else {
+    } else if is_crl_optional {
         return Ok(());
+    } else if issuer.crl.is_none() {
+        "That CA publishes no CRL until you enable one with UpdateCertificateAuthority"
+    } else {
+        match keys::usable(call.kms, issuer) {
+            Ok(_) => return Ok(()),
+            Err(Failure::Refused(_)) => "That CA signs no CRL until you enable its key",
+            Err(failure) => return Err(failure),
+        }
     };
     Err(refuse(&format!(
         "Another certificate with this key cannot be revoked at {}. {obstacle}",
