@@ -18,16 +18,22 @@ def test_removing_a_user_ends_its_role_sessions_for_good(folder: pathlib.Path) -
         iam, trust = follower.connect("iam"), json.dumps({"Version": "2012-10-17", "Statement": TRUST})
         role = iam.create_role(RoleName="reader", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
         sessions = []
-        for name in ["dave", "erin"]:
+        for name in ["dave", "erin", "finn"]:
             iam.create_user(UserName=name)
             sts = follower.connect("sts", iam.create_access_key(UserName=name)["AccessKey"])
             sessions.append(sts.assume_role(RoleArn=role, RoleSessionName="same")["Credentials"])
-        dave, erin = sessions
+        dave, erin, finn = sessions
         # Each node caches that the session has not ended.
         for node in nodes:
+            node.connect("sts", finn).get_caller_identity()
+
+        api = AccessApi(follower.endpoint, nodes.root)
+        assert api.revoke_sessions("user", "finn") == []
+        for node in nodes:
+            refused(node.connect("sts", finn).get_caller_identity, "InvalidClientTokenId")
             node.connect("sts", dave).get_caller_identity()
 
-        assert AccessApi(follower.endpoint, nodes.root).remove_principal("dave")["Notes"] == []
+        assert api.remove_principal("dave")["Notes"] == []
         for node in nodes:
             refused(node.connect("sts", dave).get_caller_identity, "InvalidClientTokenId")
             node.connect("sts", erin).get_caller_identity()
@@ -43,5 +49,6 @@ def test_removing_a_user_ends_its_role_sessions_for_good(folder: pathlib.Path) -
         eventually(lambda: "the anchor is missing or invalid" in follower.log())
         follower.command("anchor", "accept", "--backup", made)
         follower.wait_until_ready()
-        refused(follower.connect("sts", dave).get_caller_identity, "InvalidClientTokenId")
+        for session in (dave, finn):
+            refused(follower.connect("sts", session).get_caller_identity, "InvalidClientTokenId")
         follower.connect("sts", erin).get_caller_identity()

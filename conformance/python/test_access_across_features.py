@@ -8,8 +8,10 @@ import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import hvac
 import pytest
-from access_world import AWAY, BY_PATH, GUEST, HOME, MEMBERS, ROLES, WRITE, Resource, Use, World
+from access_world import AWAY, BY_PATH, GUEST, HOME, MEMBERS, ROLES, USERS, WRITE, Resource, Use, World
+from botocore.exceptions import ClientError
 from console_server import Json, running
 from pages import free_ports
 from periods import start_period
@@ -140,6 +142,55 @@ def check_revoke(findings: Findings, real: dict[tuple[str, str], list[Use]], rol
     findings.compare("the statuses of revoke", statuses, {0, 1})
 
 
+def start_chain(world: World, chain: tuple[str, ...]) -> Json | None:
+    """Returns the session at the end of a chain from a member through roles, unless a step is denied."""
+    credentials = world.callers[chain[0]].credentials
+    for role in chain[1:]:
+        sts = world.account.client("sts", credentials)
+        try:
+            credentials = sts.assume_role(RoleArn=world.arn(role), RoleSessionName="job")["Credentials"]
+        except ClientError as error:
+            assert error.response["Error"]["Code"] == "AccessDenied"  # noqa: PT017 (not every call fails)
+            return None
+    return credentials
+
+
+def session_probe(world: World, session: Json) -> Callable[[], list[bool]]:
+    """Returns a function that says whether the AWS port and the Vault port accept the session."""
+    names = {"AWS_ACCESS_KEY_ID": "AccessKeyId", "AWS_SECRET_ACCESS_KEY": "SecretAccessKey"}
+    variables = {variable: session[name] for variable, name in names.items()}
+    token = world.me.run("vault-token", AWS_SESSION_TOKEN=session["SessionToken"], **variables)
+    sts, vault = world.account.client("sts", session), hvac.Client(world.vault_url, token.decode().strip())
+
+    def probe() -> list[bool]:
+        try:
+            is_signed_in = bool(sts.get_caller_identity())
+        except ClientError:
+            is_signed_in = False
+        return [is_signed_in, vault.is_authenticated()]
+
+    return probe
+
+
+def check_sessions(findings: Findings) -> None:
+    """Comes last, because it ends the sessions of the world's own callers."""
+    world = findings.world
+    chains = [(user, *roles) for user in USERS for roles in (ROLES[:1], ROLES[1:], ROLES)]
+    sessions = {chain: start_chain(world, chain) for chain in chains}
+    probes = {chain: session_probe(world, session) for chain, session in sessions.items() if session}
+    members = world.account.iam.get_group(GroupName="staff")["Users"]
+    commands = [(f"revoke {name} {world.resources[0].option}", "") for name in MEMBERS]
+    commands += [(f"group leave staff {member['UserName']}", "") for member in members]
+    commands += [(f"{name.split('/')[0]} end-sessions {name}", name) for name in world.rng.sample(MEMBERS, 5)]
+    ended: set[tuple[str, ...]] = set()
+    for command, source in commands:
+        world.me.attempt(command)
+        ended |= {chain for chain in probes if source in chain or not start_chain(world, chain)}
+        for chain, probe in probes.items():
+            findings.compare(f"after {command}, the session of {chain} works", probe(), [chain not in ended] * 2)
+    findings.compare("there were sessions", bool(probes), True)
+
+
 @pytest.mark.parametrize("seed", SEEDS)
 def test_every_answer_agrees_with_real_calls(new_world: NewWorld, seed: int) -> None:
     world = new_world(seed)
@@ -149,6 +200,7 @@ def test_every_answer_agrees_with_real_calls(new_world: NewWorld, seed: int) -> 
     roles, findings = {name: world.assumable(name) for name in MEMBERS}, Findings(world)
     for check in (check_access, check_report, check_revoke):
         check(findings, real, roles)
+    check_sessions(findings)
     findings.require_none()
 
 

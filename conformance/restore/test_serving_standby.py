@@ -99,6 +99,10 @@ def test_it_answers_what_changes_nothing_and_follows_revocations(site: Site) -> 
     for issuer, verifier in [(standby, main), (main, standby)]:
         session = issuer.connect("sts", user).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"]
         assert verifier.connect("sts", session).get_caller_identity()["Arn"].endswith("reader/job")
+    assert AccessApi(main.endpoint, main.root).revoke_sessions("user", "app") == []
+    assert_revoked_in_time(standby.connect("sts", session).get_caller_identity, "InvalidClientTokenId")
+    session = main.connect("sts", user).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"]
+    standby.connect("sts", session).get_caller_identity()
     plaintext = base64.b64encode(b"kept").decode()
     sealed = at_main.secrets.transit.encrypt_data("orders", plaintext)["data"]["ciphertext"]
     assert vault.secrets.transit.decrypt_data("orders", sealed)["data"]["plaintext"] == plaintext
@@ -316,6 +320,7 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     remove_reports(site)
     clock.set_ahead(200)
     main.reports("standby_silent", "has not reported")
+    assert "Silent standbys: " in str(api.revoke_sessions("role", "idle"))
     assert "has not reported its uses" in error_of(lambda: last_use(late))
     assert is_read("late") and "RoleLastUsed" not in iam.get_role(RoleName="idle")["Role"]
     assert "has not reported its uses" in error_of(iam.get_account_authorization_details)

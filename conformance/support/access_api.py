@@ -60,6 +60,9 @@ class AccessApi:
     def remove_principal(self, principal: str) -> dict[str, Any]:
         return self._call("RemovePrincipal", {"Principal": principal})
 
+    def revoke_sessions(self, kind: str, name: str) -> list[str]:
+        return list(self._call("RevokeSessions", {"Type": kind, "Name": name})["Notes"])
+
     def describe_cluster_status(self) -> list[dict[str, Any]]:
         return list(self._call("DescribeClusterStatus", {})["Nodes"])
 
