@@ -3,6 +3,7 @@
 STRONGROOM_ACCESS_SEEDS=FIRST-LAST selects other accounts.
 """
 
+import functools
 import os
 import subprocess
 from collections.abc import Callable, Iterator
@@ -13,6 +14,7 @@ import pytest
 from access_world import AWAY, BY_PATH, GUEST, HOME, MEMBERS, ROLES, USERS, WRITE, Resource, Use, World
 from botocore.exceptions import ClientError
 from console_server import Json, running
+from dev_server import Client
 from pages import free_ports
 from periods import start_period
 from vault_port import PROVIDERS
@@ -155,21 +157,21 @@ def start_chain(world: World, chain: tuple[str, ...]) -> Json | None:
     return credentials
 
 
-def session_probe(world: World, session: Json) -> Callable[[], list[bool]]:
-    """Returns a function that says whether the AWS port and the Vault port accept the session."""
-    names = {"AWS_ACCESS_KEY_ID": "AccessKeyId", "AWS_SECRET_ACCESS_KEY": "SecretAccessKey"}
-    variables = {variable: session[name] for variable, name in names.items()}
-    token = world.me.run("vault-token", AWS_SESSION_TOKEN=session["SessionToken"], **variables)
-    sts, vault = world.account.client("sts", session), hvac.Client(world.vault_url, token.decode().strip())
+def is_accepted(sts: Client) -> bool:
+    try:
+        return bool(sts.get_caller_identity())
+    except ClientError:
+        return False
 
-    def probe() -> list[bool]:
-        try:
-            is_signed_in = bool(sts.get_caller_identity())
-        except ClientError:
-            is_signed_in = False
-        return [is_signed_in, vault.is_authenticated()]
 
-    return probe
+def log_in(world: World, name: str) -> hvac.Client:
+    """Returns a client of the Vault port that has a session of the user or role."""
+    client = world.callers[name].vault
+    if name in ROLES:
+        return client
+    session = hvac.Client(world.vault_url, "")
+    session.auth.approle.login(name.split("/")[1], client.token)
+    return session
 
 
 def check_sessions(findings: Findings) -> None:
@@ -177,7 +179,11 @@ def check_sessions(findings: Findings) -> None:
     world = findings.world
     chains = [(user, *roles) for user in USERS for roles in (ROLES[:1], ROLES[1:], ROLES)]
     sessions = {chain: start_chain(world, chain) for chain in chains}
-    probes = {chain: session_probe(world, session) for chain, session in sessions.items() if session}
+    clients = {chain: world.account.client("sts", session) for chain, session in sessions.items() if session}
+    probes: dict[tuple[str, ...], Callable[[], bool]] = {
+        chain: functools.partial(is_accepted, sts) for chain, sts in clients.items()
+    }
+    probes |= {(name,): log_in(world, name).is_authenticated for name in MEMBERS}
     members = world.account.iam.get_group(GroupName="staff")["Users"]
     commands = [(f"revoke {name} {world.resources[0].option}", "") for name in MEMBERS]
     commands += [(f"group leave staff {member['UserName']}", "") for member in members]
@@ -187,8 +193,8 @@ def check_sessions(findings: Findings) -> None:
         world.me.attempt(command)
         ended |= {chain for chain in probes if source in chain or not start_chain(world, chain)}
         for chain, probe in probes.items():
-            findings.compare(f"after {command}, the session of {chain} works", probe(), [chain not in ended] * 2)
-    findings.compare("there were sessions", bool(probes), True)
+            findings.compare(f"after {command}, the session of {chain} works", probe(), chain not in ended)
+    findings.compare("there were role sessions", bool(clients), True)
 
 
 @pytest.mark.parametrize("seed", SEEDS)

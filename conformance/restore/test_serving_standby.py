@@ -99,7 +99,7 @@ def test_it_answers_what_changes_nothing_and_follows_revocations(site: Site) -> 
     for issuer, verifier in [(standby, main), (main, standby)]:
         session = issuer.connect("sts", user).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"]
         assert verifier.connect("sts", session).get_caller_identity()["Arn"].endswith("reader/job")
-    assert AccessApi(main.endpoint, main.root).revoke_sessions("user", "app") == []
+    assert AccessApi(main.endpoint, site.root).revoke_sessions("user", "app") == []
     assert_revoked_in_time(standby.connect("sts", session).get_caller_identity, "InvalidClientTokenId")
     session = main.connect("sts", user).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"]
     standby.connect("sts", session).get_caller_identity()
