@@ -867,7 +867,7 @@ pub struct OutboxPage {
     /// The stored keys of those that cannot.
     pub(crate) damaged: Vec<Vec<u8>>,
     /// Where it goes on, if it does.
-    pub(crate) next: Option<Cursor>,
+    pub next: Option<Cursor>,
 }
 
 /// An audit record that still has to be written to the audit log.
