@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use strongroom_base::file_fault::without_input;
 use strongroom_core::nodes::NodeId;
+use strongroom_core::request::uncopied;
 use strongroom_core::threads::queue::Party;
 use strongroom_core::threads::scope;
 use strongroom_server::listening::serve_each;
@@ -168,7 +169,12 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             None => answer,
         }
     });
-    scope::run(Party::Server, answering).await
+    match uncopied::watch(pin!(scope::run(Party::Server, answering))).await {
+        (answer, true) => Answer::Uncopied {
+            reply: Box::new(answer),
+        },
+        (answer, false) => answer,
+    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,9 @@ use crate::cloudtrail::{EventsList, LookupAttribute};
 use crate::shape::OperationModel;
 use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
 
+/// The response header of any API call that has ended access without a copy in the backup journal.
+pub const UNCOPIED_HEADER: &str = "x-strongroom-uncopied";
+
 boolean!(Allowed);
 boolean!(ExcludeConsoleReads);
 boolean!(IncludeOthers);

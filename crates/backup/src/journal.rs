@@ -8,6 +8,7 @@ pub(crate) mod draft;
 pub(crate) mod fault;
 pub(crate) mod file;
 pub(crate) mod follower;
+mod held;
 pub(crate) mod live;
 pub(crate) mod numbering;
 pub(crate) mod pulse;

@@ -55,6 +55,9 @@ pub trait Host: Send + Sync {
     /// Gives the key process the `hsm.seal` that the journal has brought, or else seals the server.
     fn adopt_seal(&self) -> Task<'_, Result<(), String>>;
 
+    /// Finds the faults that would fail [`Self::leave_standby`], without interrupting a call.
+    fn prepare_promotion(&self) -> Task<'_, Result<(), String>>;
+
     /// Audits `event`, and opens the store of a standby, on hold.
     fn leave_standby<'h>(&'h self, event: &'h Record) -> Task<'h, Result<(), String>>;
 }
@@ -158,7 +161,9 @@ impl Backups {
         findings.extend(
             report
                 .comparison
-                .iter()
+                .as_ref()
+                .or(report.bypassed_hold.as_ref())
+                .into_iter()
                 .chain(&report.probe)
                 .chain(&report.read_back.finding)
                 .cloned(),

@@ -196,8 +196,8 @@ impl Serving {
                 &format!(
                     "its last journal file, of {made}, counts as older than max_age, {limit} seconds{clock}"
                 ),
-                "check the main site, the backup target and both clocks; an age that a wrong clock has \
-                 shown remains until the next file, so if the main site is lost, run `strongroom promote`",
+                "check the main site, the backup target and both clocks; if the main site is lost, run \
+                 `strongroom promote`",
             ))
         } else if state.file.is_some_and(|file| !file.is_listed) {
             Some(found(
@@ -225,7 +225,7 @@ impl Serving {
         ))
     }
 
-    /// Remembers the age, and stores what a restart must not forget. Blocks.
+    /// Stores what a restart must not forget. Blocks.
     fn keep_time(&self) -> std::io::Result<()> {
         let mut stored = locked(&self.stored);
         let mut notes = stored.clone();
@@ -235,10 +235,10 @@ impl Serving {
             if notes.lead_seconds.abs_diff(state.lead.as_secs()) >= NOTE_INTERVAL.as_secs() {
                 notes.lead_seconds = state.lead.as_secs();
             }
-            if let Some(file) = &mut state.file {
-                file.age = file.age.advanced(&*self.clock);
-                if file.age.reached() >= notes.age_of(&file.digest) + NOTE_INTERVAL {
-                    notes.set_age(file.digest, file.age.reached());
+            if let Some(file) = &state.file {
+                let reached = file.age.reached(&*self.clock);
+                if reached >= notes.age_of(&file.digest) + NOTE_INTERVAL {
+                    notes.set_age(file.digest, reached);
                 }
             }
         });

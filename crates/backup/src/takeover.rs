@@ -41,7 +41,7 @@ use crate::journal::replayed::apply_intents;
 use crate::journal::store_progress;
 use copy::JournalCopy;
 use decision::{Facts, Outcome, Rival, Role, Rows, Standing};
-use evidence::{Evidence, History};
+use evidence::{Evidence, History, Tip};
 
 /// The result of a comparison.
 pub(crate) enum Verdict {
@@ -74,7 +74,7 @@ pub struct Opening {
 impl Backups {
     /// Restricts `kms` by what [`Self::prepare_opening`] has found, and keeps a server without a journal
     /// from destroying anything before it has looked at its target. Call it before `kms` is used.
-    pub fn require_target_check(&self, kms: &Kms) {
+    pub fn restrict_opened(&self, kms: &Kms) {
         if self.schedule.is_some() && self.journal.is_none() {
             kms.records.set_target_check(None, false);
         }
@@ -135,13 +135,16 @@ impl Backups {
             return Ok(None);
         }
         let mut store = self.describe_closed_store().await?;
-        if store.awaits_operator {
+        if store.awaits_operator && !(store.is_held && store.cause == Some(HoldCause::Following)) {
             return Ok(None);
         }
         let archive = store.archive.clone();
         let own = archive
-            .unless_stalled(WAIT_MAX, self.read_own(&archive))
+            .unless_stalled(WAIT_MAX, self.read_own_past(&store))
             .await?;
+        if store.awaits_operator && own.archive.base.is_none() {
+            return Ok(None);
+        }
         if let Some(tip) = own
             .tip
             .as_ref()
@@ -153,6 +156,9 @@ impl Backups {
                 store_progress::note(&site.data, &*site.engine, tip.point.progress)?;
             }
             store = self.describe_closed_store().await?;
+        }
+        if store.awaits_operator {
+            return Ok(None);
         }
         // The writer records that a standby has taken over.
         if own.end.is_some() && !store.is_held {
@@ -187,6 +193,16 @@ impl Backups {
             return Ok(Some(Step::Hold(HoldCause::Behind)));
         }
         Ok(Some(step))
+    }
+
+    /// Returns the journal of `store`, or the files with which this same server has continued it on hold.
+    async fn read_own_past(&self, store: &Subject) -> Result<History, Fault> {
+        let journal = self.read_own(&store.archive).await?;
+        let is_own = |tip: &Tip| store.knows(tip.point.span) || !tip.is_from_elsewhere(self.home);
+        let held = self.read_held(&journal).await?;
+        Ok(held
+            .filter(|held| held.tip.as_ref().is_some_and(is_own))
+            .unwrap_or(journal))
     }
 
     /// Gathers the facts for [`decision::compare`], and attaches what its outcome needs.
@@ -330,11 +346,11 @@ impl Backups {
             self.rule_out_promotion();
             return None;
         }
-        let evidence = store
-            .archive
-            .unless_stalled(WAIT_MAX, self.read_evidence(&store.archive))
-            .await
-            .ok()?;
+        let reading = async {
+            let mut evidence = self.read_evidence(&store.archive).await?;
+            self.follow_holds(&mut evidence).await.map(|()| evidence)
+        };
+        let evidence = store.archive.unless_stalled(WAIT_MAX, reading).await.ok()?;
         // An empty mount point says nothing about a promotion.
         if evidence.own.tip.is_some()
             && evidence.own.end.is_none()

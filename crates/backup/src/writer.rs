@@ -2,6 +2,7 @@
 
 mod branch;
 mod claim;
+mod hold;
 mod probe;
 mod sharing;
 
@@ -34,6 +35,7 @@ use crate::takeover::decision::Standing;
 use crate::takeover::evidence::History;
 use crate::takeover::{Step, question, settled_changes};
 use claim::{Claim, Interrupted};
+use hold::Hold;
 
 const TICK: Duration = Duration::from_millis(200);
 /// The least time between two files that no call waits for.
@@ -60,11 +62,19 @@ pub struct Writer {
     target: Arc<dyn Target>,
     clock: Arc<dyn Clock>,
     /// The records and the term that the other fields belong to.
-    tenure: Option<(Weak<Kms>, u64)>,
+    tenure: Option<(Weak<Kms>, Tenure)>,
     session: Option<Session>,
     interrupted: Option<Interrupted>,
     /// When the server, on hold, was last compared.
     hold_checked: Option<Moment>,
+    hold: Hold,
+}
+
+/// A term in which the server copies its changes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Tenure {
+    term: u64,
+    is_held: bool,
 }
 
 /// The writer's state while it holds one claim.
@@ -94,6 +104,7 @@ impl Backups {
             session: None,
             interrupted: None,
             hold_checked: None,
+            hold: Hold::default(),
         })
     }
 }
@@ -131,10 +142,13 @@ impl Worker for Writer {
 
 impl Writer {
     async fn attempt(&mut self) -> Result<(), Fault> {
-        let Some(term) = self.update_tenure() else {
+        let Some(Tenure { term, is_held }) = self.update_tenure() else {
             self.rest().await;
             return Ok(());
         };
+        if is_held {
+            return self.attempt_on_hold(term).await;
+        }
         self.backups
             .report()
             .behind_since
@@ -154,37 +168,60 @@ impl Writer {
     }
 
     /// Returns the term in which the server writes the journal, and forgets any other.
-    fn update_tenure(&mut self) -> Option<u64> {
-        let kms = self
-            .backups
-            .last_kms()
-            .filter(|kms| kms.records.writes_journal());
-        let tenure = kms.and_then(|kms| Some((Arc::downgrade(&kms), kms.records.leading_term()?)));
-        let identity = |(kms, term): &(Weak<Kms>, u64)| (kms.as_ptr().addr(), *term);
+    fn update_tenure(&mut self) -> Option<Tenure> {
+        let tenure = self.backups.last_kms().and_then(|kms| {
+            let is_held = kms.records.journals_hold();
+            let term = kms.records.leading_term()?;
+            (is_held || kms.records.writes_journal())
+                .then(|| (Arc::downgrade(&kms), Tenure { term, is_held }))
+        });
+        let identity = |(kms, tenure): &(Weak<Kms>, Tenure)| (kms.as_ptr().addr(), *tenure);
         if tenure.as_ref().map(identity) != self.tenure.as_ref().map(identity) {
             (self.session, self.interrupted, self.hold_checked) = (None, None, None);
+            self.hold = Hold::Unexamined;
+            // A hold and a history have different folders, and what failed in one says nothing of the other.
+            if [&tenure, &self.tenure]
+                .into_iter()
+                .flatten()
+                .any(|(_, it)| it.is_held)
+            {
+                self.withdraw_reports();
+            }
             self.journal.set_confirmation(None);
             self.backups.snapshots.set_refused(false);
             self.backups.report().comparison = None;
         }
         self.tenure = tenure;
-        self.tenure.as_ref().map(|(_, term)| *term)
+        self.tenure.as_ref().map(|(_, tenure)| *tenure)
     }
 
-    /// Withdraws what the writer has reported. On hold, it reports the changes that the store lacks.
     async fn rest(&mut self) {
         let is_held = self
             .backups
             .last_kms()
             .is_some_and(|kms| !kms.may(Activity::RunSchedules));
-        self.backups.snapshots.set_refused(is_held);
+        self.refuse_backups(is_held);
+        self.withdraw_reports();
+        self.compare_hold().await;
+    }
+
+    fn refuse_backups(&self, is_refused: bool) {
+        self.backups.snapshots.set_refused(is_refused);
         drop(self.backups.snapshots.take());
+    }
+
+    fn withdraw_reports(&self) {
         self.backups.report().pending_record = None;
+        self.backups.report().bypassed_hold = None;
         self.journal.set_down(false);
         self.journal.set_checked(false);
         if !self.backups.is_standby() {
             self.backups.report().clear_progress();
         }
+    }
+
+    /// Reports the changes that a store on hold lacks.
+    async fn compare_hold(&mut self) {
         let is = |restriction| self.backups.host().is_ok_and(|host| host.is(restriction));
         let interval = match is(Restriction::MayBeSuperseded) {
             true => END_CHECK_INTERVAL,
@@ -216,16 +253,9 @@ impl Writer {
             return Ok(None);
         };
         self.weigh_others(&others).await?;
-        let session = Session {
-            reached: self.backups.records_in(term)?.records.progress().await?,
-            claim,
-            others,
-            is_over: false,
-            stored: None,
-            end_checked: start,
-            question_checked: start,
-            others_checked: start,
-        };
+        self.backups.check_for_bypassed_holds(&claim.archive).await;
+        let reached = self.backups.records_in(term)?.records.progress().await?;
+        let session = Session::new(claim, others, reached, start);
         self.confirm(start);
         self.journal.set_checked(true);
         Ok(Some(session))
@@ -351,6 +381,7 @@ impl Writer {
         {
             return Err(Fault::Overtaken);
         }
+        self.backups.check_for_bypassed_holds(archive).await;
         session.others_checked = self.now();
         self.weigh_others(&session.others).await
     }
@@ -434,8 +465,13 @@ impl Writer {
         let (number, data) = (file.link.number, backups.site.data.clone());
         let create = move |archive: &Archive| {
             archive.create(number, content)?;
-            numbering::note_stored(&data, archive.id(), number);
-            Ok(())
+            if archive.base.is_none() {
+                numbering::note_stored(&data, archive.id(), number);
+            }
+            match archive.is_bypassed()? {
+                true => Err(Fault::Overtaken),
+                false => Ok(()),
+            }
         };
         let created = session.claim.archive.run(create).await;
         if !matches!(created, Err(Fault::Overtaken)) {
@@ -552,6 +588,19 @@ impl Writer {
 }
 
 impl Session {
+    fn new(claim: Claim, others: Vec<History>, reached: Progress, start: Moment) -> Self {
+        Self {
+            claim,
+            others,
+            is_over: false,
+            reached,
+            stored: None,
+            end_checked: start,
+            question_checked: start,
+            others_checked: start,
+        }
+    }
+
     fn reach(&mut self, progress: Progress) {
         if progress.reaches(self.reached) {
             self.reached = progress;

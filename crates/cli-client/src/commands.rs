@@ -25,7 +25,7 @@ mod whoami;
 
 use std::process::ExitCode;
 
-use crate::{help, output};
+use crate::{help, output, uncopied};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -236,9 +236,9 @@ impl Command {
             Self::Completions(arguments) => completions::run(arguments, program()),
             Self::Man(arguments) => man::run(arguments, program()),
         };
-        match result {
+        uncopied::conclude(match result {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => output::exit_code(&*error, ExitCode::FAILURE),
-        }
+        })
     }
 }

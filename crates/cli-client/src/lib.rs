@@ -20,6 +20,7 @@ pub mod progress;
 mod secrets;
 pub mod settings_file;
 mod sign_in;
+pub mod uncopied;
 mod vault;
 
 use strongroom_cli_common::{Failed, input, output, terminal};

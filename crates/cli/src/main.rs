@@ -55,7 +55,7 @@ use mimalloc::MiMalloc;
 use strongroom_cli_client::commands::Command as ClientCommand;
 use strongroom_cli_client::{
     confirmation, customer, envelope, files, help, json, name_lookups, package, progress,
-    settings_file, table,
+    settings_file, table, uncopied,
 };
 use strongroom_cli_common::{Failed, input, output};
 use strongroom_cloudhsm_cli as cloudhsm_cli;
@@ -269,7 +269,7 @@ enum Command {
     /// Make a standby the main server
     ///
     /// It applies the rest of the backup journal, shows the lag, and ends the journal, so that the
-    /// former main server stops accepting changes. It then resumes the server.
+    /// former main server stops answering calls. It then resumes the server.
     #[command(after_help = help::examples(&[
         "strongroom promote --config strongroom.toml --dry-run",
         "strongroom promote --config strongroom.toml --yes",
@@ -379,14 +379,14 @@ fn main() -> ExitCode {
         Command::Node(arguments) => commands::node::run(&arguments),
         Command::Join(arguments) => commands::join::run(&arguments),
         Command::Move(arguments) => commands::move_store::run(&arguments),
-        Command::Audit(arguments) => return commands::audit::run(&arguments),
+        Command::Audit(arguments) => return uncopied::conclude(commands::audit::run(&arguments)),
         Command::Usage(arguments) => commands::usage::run(&arguments),
-        Command::Cloudhsm(arguments) => return cloudhsm_cli::run(&arguments),
+        Command::Cloudhsm(arguments) => return uncopied::conclude(cloudhsm_cli::run(&arguments)),
     };
-    match result {
+    uncopied::conclude(match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => output::exit_code(&*error, ExitCode::FAILURE),
-    }
+    })
 }
 
 #[cfg(test)]

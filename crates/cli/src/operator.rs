@@ -12,6 +12,7 @@ use strongroom_admin::socket::reply::{Answer, Slots};
 use strongroom_admin::socket::request::{self, Question, Request};
 use strongroom_admin::socket::{Refusal, SOCKET_FILE, socket_path};
 use strongroom_base::access;
+use strongroom_client::uncopied;
 use strongroom_hsm_api::slot::SlotStatus;
 use strongroom_hsm_api::wire::List;
 use strongroom_store::{Folder, FolderError, Kind};
@@ -278,7 +279,14 @@ impl Conversation {
     /// As [`Conversation::ask`], but tells a refusal from a lost reply, after which nobody knows
     /// what the server did.
     pub(crate) fn try_ask<R: Request>(&mut self, request: R) -> Result<Outcome<R::Reply>, Failed> {
-        Ok(self.exchange(&request.into())?.into_reply())
+        let question = request.into();
+        let answer = self.exchange(&question)?;
+        // A resumed server reports its missing copy itself, and has revoked nothing.
+        let resumes = matches!(question, Question::Resume(_) | Question::ResumeKeeping(_));
+        if matches!(answer, Answer::Uncopied { .. }) && !resumes {
+            uncopied::note();
+        }
+        Ok(answer.into_reply())
     }
 
     fn exchange(&mut self, question: &Question) -> Result<Answer, Failed> {

@@ -12,6 +12,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response};
 use http_body_util::Full;
 use serde_json::Value;
 use strongroom_aws::sigv4;
+use strongroom_aws::strongroom::UNCOPIED_HEADER;
 use strongroom_base::id::Region;
 use strongroom_base::{Clock, Secret};
 use strongroom_crypto::digest::sha256;
@@ -19,6 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::endpoint::{Connection, Endpoint, Unreachable};
 use crate::retry::{Backoff, is_transient};
+use crate::uncopied;
 
 const AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 /// By its last word, a server knows that a cluster depends on the keys of these calls.
@@ -270,6 +272,9 @@ impl KmsClient {
         self.connection = Some(connection);
         let id = answer.headers().get("x-amzn-requestid");
         self.request_id = id.and_then(|id| id.to_str().ok()).map(str::to_owned);
+        if answer.headers().contains_key(UNCOPIED_HEADER) {
+            uncopied::note();
+        }
         Ok(answer)
     }
 

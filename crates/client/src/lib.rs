@@ -9,6 +9,7 @@ mod proxy;
 mod retry;
 mod s3;
 mod tls;
+pub mod uncopied;
 
 pub use endpoint::{Connection, Endpoint, Unreachable};
 pub use flow::{Flow, Flowing};

@@ -207,7 +207,7 @@ impl fmt::Display for Cause {
             ),
             Self::SpaceShare => out.write_str("the account has used its share of etcd"),
             Self::Restricted(Restriction::Superseded) => {
-                out.write_str("a standby has replaced this server; make the change there")
+                out.write_str("a standby has replaced this server; send all calls there")
             }
             Self::Restricted(other) => write!(
                 out,

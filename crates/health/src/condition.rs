@@ -129,7 +129,7 @@ conditions! {
     StoreForked "store_forked" Critical "The store and its backup journal have different changes, so new key material is refused.";
     BackupTargetUnusable "backup_target_unusable" Warning "This node could not write the backup journal if it led.";
     BackupTargetUnshared "backup_target_unshared" Critical "The nodes do not share one backup target, so a recovery can lack keys.";
-    Superseded "superseded" Critical "A standby has replaced this server, so changes are refused.";
+    Superseded "superseded" Critical "A standby has replaced this server, so calls are refused.";
 
     // etcd.
     EtcdCertificateExpiring "etcd_certificate_expiring" Warning "A certificate for etcd expires soon.";

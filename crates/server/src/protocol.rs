@@ -15,6 +15,7 @@ pub mod sign_in;
 pub(crate) mod vault;
 
 use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -30,6 +31,7 @@ use strongroom_aws::query::{self, Form, NotForm};
 use strongroom_aws::s3;
 use strongroom_aws::s3::admission::{Message as _, StoreFault};
 use strongroom_aws::sigv4::{AuthFailure, CommonError};
+use strongroom_aws::strongroom::UNCOPIED_HEADER;
 use strongroom_aws::text;
 use strongroom_aws::xml::{self, QueryError};
 use strongroom_base::id::uuid;
@@ -40,7 +42,7 @@ use strongroom_core::failure::{Failure, log_failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::operation::{ErrorForm, Input, Service as AwsService};
-use strongroom_core::request;
+use strongroom_core::request::{self, uncopied};
 use strongroom_core::restriction::Activity;
 use strongroom_core::threads::queue::{Throttled, body};
 use strongroom_service_s3::messages;
@@ -110,6 +112,16 @@ pub struct Reply {
     pub body: Vec<u8>,
     /// Whether it is lost on its way: the connection is cut instead, a fault that is wanted.
     pub is_lost: bool,
+}
+
+impl Reply {
+    /// Says that the request has ended access without a copy in the backup journal, if it has.
+    fn noting_uncopied(mut self, is_uncopied: bool) -> Self {
+        if is_uncopied {
+            self.headers.push((UNCOPIED_HEADER, "true".to_owned()));
+        }
+        self
+    }
 }
 
 /// A request's protocol and what it asks for.
@@ -221,6 +233,10 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         kmip::note_region(kms.as_deref(), &request, account);
         return reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id);
     }
+    if let Some(following) = kms.as_ref().and_then(|kms| kms.records.following()) {
+        // Boxed, so that it does not enlarge the future of every API call.
+        Box::pin(following.wait_after_pause()).await;
+    }
     if let Some(Err(restriction)) = kms.as_ref().map(|kms| kms.records.check(Activity::Serve)) {
         return forwarding::refuse(server, restriction, &request, request_id);
     }
@@ -230,7 +246,8 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
             None => reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id),
         };
     }
-    let (form, answer) = answer_with(kms.as_deref(), &request, &request_id).await;
+    let ((form, answer), is_uncopied) =
+        uncopied::watch(pin!(answer_with(kms.as_deref(), &request, &request_id))).await;
     match answer {
         Err(Unanswered::ForLeader) => {
             drop(kms);
@@ -239,7 +256,7 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         _ if kms.is_none() && server.is_node() => {
             forwarding::closing(reply(server, &form, answer, request_id))
         }
-        _ => reply(server, &form, answer, request_id),
+        _ => reply(server, &form, answer, request_id).noting_uncopied(is_uncopied),
     }
 }
 

@@ -827,7 +827,7 @@ impl Server {
             self.metrics(),
         ));
         kms.records.set_pending_end(opening.pending_end);
-        self.backups.require_target_check(&kms);
+        self.backups.restrict_opened(&kms);
         self.open_local_records(&kms).await?;
         match &nodes {
             Some(nodes) => self.start_node(&kms, nodes),

@@ -601,13 +601,6 @@ impl SealedStore {
         u64::from_be_bytes(id)
     }
 
-    /// Returns a name in `table` that no other record has.
-    pub fn random_name(&self, table: Table) -> Name {
-        let mut id = [0; COMPONENT_BYTES];
-        self.random.fill(&mut id);
-        Name::new(table, &[&id])
-    }
-
     /// Seals `value` for others to keep: format (1) ‖ salt (24) ‖ AES-256-GCM(KBKDF(seal key, label of
     /// values, salt), zero nonce, value) ‖ tag, associated data: `purpose`. No two are the same.
     pub fn seal_value(&self, purpose: &[u8], value: &[u8]) -> Vec<u8> {

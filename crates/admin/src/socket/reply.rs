@@ -38,6 +38,11 @@ macro_rules! replies {
             $($(#[$meta])* $name($reply),)*
             /// The reply without content.
             Done,
+            /// The answer to a request that has ended access without a copy in the backup journal.
+            Uncopied {
+                /// The answer itself.
+                reply: Box<Answer>,
+            },
             /// See [`Refusal::TooFewShares`].
             TooFewShares,
             /// See [`Refusal::Refused`].
@@ -140,6 +145,7 @@ impl Answer {
     /// Returns the reply, or the refusal. A reply of another type leaves the outcome uncertain.
     pub fn into_reply<R: Reply>(self) -> Result<R, Refusal> {
         match self {
+            Self::Uncopied { reply } => reply.into_reply(),
             Self::TooFewShares => Err(Refusal::TooFewShares),
             Self::Refused { reason } => Err(Refusal::Refused(reason)),
             Self::Uncertain { reason } => Err(Refusal::Uncertain(reason)),

@@ -28,6 +28,8 @@ pub(crate) struct Archive {
     pub(crate) series: Series,
     /// The journal's folder.
     pub(crate) name: String,
+    /// In the folder of a server on hold, the last file of the journal that it continues.
+    pub(crate) base: Option<u64>,
     pub(crate) pulse: Pulse,
 }
 
@@ -63,6 +65,7 @@ impl Archive {
         Self {
             target: Arc::clone(target),
             series,
+            base: None,
             pulse: Pulse::default(),
             name: format!(
                 "{JOURNAL_PREFIX}{}{}",
@@ -219,6 +222,9 @@ impl Archive {
 
     /// Returns the backups, the oldest first.
     pub(crate) fn backups(&self) -> io::Result<Vec<Name>> {
+        if self.base.is_some() {
+            return Ok(Vec::new());
+        }
         let mut names = self.target.list(&self.series)?;
         names.sort();
         Ok(names)

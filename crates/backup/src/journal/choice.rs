@@ -209,10 +209,14 @@ impl Candidates {
             return Ok(None);
         }
         if let Some(name) = named {
-            let end = self
-                .legible()
-                .find(|end| end.archive.name == name.trim_end_matches('/'));
-            return Ok(Some(end.ok_or(Undecided::Unknown)?.archive.clone()));
+            let name = name.trim_end_matches('/');
+            let found =
+                self.legible()
+                    .find_map(|JournalEnd { archive, .. }| match archive.name == name {
+                        true => Some(archive.clone()),
+                        false => archive.held_named(name),
+                    });
+            return found.ok_or(Undecided::Unknown).map(Some);
         }
         let Some(live) = self.live()? else {
             return Ok(None);

@@ -24,6 +24,8 @@ pub enum Doubt {
     NewerBackup(String),
     /// The target has later histories. This is the newest, with its journal's name and its ID.
     Successor(String, [u8; 8]),
+    /// A server on hold has continued the journal in this folder.
+    Held(String),
     /// The record names another history as live, is contested, or is damaged.
     NotLive,
     /// A promotion has ended the journal, and the target has no later one.
@@ -45,6 +47,7 @@ struct Facts {
     new_target: Option<String>,
     newer_backup: Option<String>,
     successor: Option<(String, [u8; 8])>,
+    held: Option<String>,
 }
 
 /// Returns the doubts of a reader that stops at the file `link`, which was made at `time`. It ignores
@@ -55,6 +58,12 @@ pub(crate) fn read(
     time: UnixMillis,
     limit: Option<UnixMillis>,
 ) -> Result<Vec<Doubt>, Fault> {
+    let (held, is_bypassed) = match archive.base {
+        Some(_) => (None, archive.is_bypassed()?),
+        None if archive.has(link.number + 1)? => (None, false),
+        None => (archive.held_after(link.number)?, false),
+    };
+    let (number, archive) = (archive.base.unwrap_or(link.number), &archive.journal());
     let is_live = match LiveRecord::read(archive, None) {
         Err(fault) if fault.is_of_one_file() => false,
         record => record?.is_none_or(|record| {
@@ -69,10 +78,11 @@ pub(crate) fn read(
     Ok(judge(Facts {
         link: link.clone(),
         is_in_folder: archive.target.folder().is_some(),
-        is_live,
-        new_target: relocation::new_target(archive, link.number)?,
+        is_live: is_live && !is_bypassed,
+        new_target: relocation::new_target(archive, number)?,
         newer_backup: backup.map(|name| name.as_str().to_owned()),
         successor: successor.map(|later| (later.name.clone(), later.id())),
+        held: held.map(|held| held.name),
     }))
 }
 
@@ -84,7 +94,8 @@ fn judge(facts: Facts) -> Vec<Doubt> {
         facts.newer_backup.map(Doubt::NewerBackup),
         match facts.successor {
             Some((name, id)) => Some(Doubt::Successor(name, id)),
-            None => (!facts.is_live).then_some(Doubt::NotLive),
+            None if facts.is_live => facts.held.map(Doubt::Held),
+            None => Some(Doubt::NotLive),
         },
         match link.sharing {
             Some(Sharing::Proven(_)) => None,
@@ -113,6 +124,10 @@ impl fmt::Display for Doubt {
             Self::Successor(name, _) => write!(
                 out,
                 "the target also has the later history {name}, which may have later keys"
+            ),
+            Self::Held(name) => write!(
+                out,
+                "a restored server on hold has written later changes to {name}"
             ),
             Self::NotLive => out.write_str(
                 "the journal is not known to be the live one, so another may have later keys",
@@ -153,7 +168,7 @@ mod tests {
     fn each_sign_of_later_keys_is_a_doubt() {
         type Change = fn(&mut Facts);
         let name = || "x".to_owned();
-        let cases: [(Change, Option<Doubt>); 10] = [
+        let cases: [(Change, Option<Doubt>); 11] = [
             (|_| {}, None),
             (|it| it.new_target = Some("x".into()), Some(Moved(name()))),
             (
@@ -164,6 +179,7 @@ mod tests {
                 |it| it.successor = Some(("x".into(), [7; 8])),
                 Some(Successor(name(), [7; 8])),
             ),
+            (|it| it.held = Some("x".into()), Some(Held(name()))),
             (|it| it.is_live = false, Some(NotLive)),
             (
                 |it| it.link.sharing = Some(Sharing::Unproven),

@@ -29,6 +29,8 @@ pub(crate) enum Fault {
     /// The journal does not end where the writer left it, or the writer no longer leads. On a standby,
     /// a command has taken over from the background task.
     Overtaken,
+    /// A server on hold cannot continue the journal, for this cause.
+    OnHold(&'static str),
     /// The data folder or its store cannot be used.
     Local(String),
 }
@@ -93,6 +95,11 @@ impl Fault {
             Self::Doubtful(Doubt::Moved(_)) => {
                 "name that target in [backup], and create the standby again"
             }
+            Self::Doubtful(Doubt::Held(_)) => {
+                "run `strongroom resume` on that server; if it is lost, run `strongroom recover` \
+                 instead of promoting; if it is a test copy, move that folder out of the target"
+            }
+            Self::OnHold(_) => "resolve restore_hold",
             Self::Doubtful(_) => {
                 "follow `strongroom status` on the main server; if this then remains, create the \
                  standby again"
@@ -139,6 +146,7 @@ impl fmt::Display for Fault {
                 out,
                 "the former target {folder} has changes that this store lacks"
             ),
+            Self::OnHold(cause) => write!(out, "{cause}, so new key material is refused"),
             Self::Local(cause) => out.write_str(cause),
         }
     }

@@ -541,6 +541,6 @@ impl Pass<'_> {
     }
 }
 
-fn read_head(archive: &Archive, number: u64) -> Result<(Summary, Option<Link>), Fault> {
+pub(super) fn read_head(archive: &Archive, number: u64) -> Result<(Summary, Option<Link>), Fault> {
     peek(archive.open(number)?).map_err(|fault| Fault::of_file(&archive.path(number), fault))
 }

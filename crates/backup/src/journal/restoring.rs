@@ -18,7 +18,7 @@ use super::clock;
 use super::doubt::{self, Doubt};
 use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
-use super::follower::{Follower, Stop, Until};
+use super::follower::{Follower, Stop, Until, read_head};
 use crate::STANDBY_FILE;
 use crate::schedule::target::Target;
 use crate::{OmittedLog, Origin, Summary};
@@ -67,6 +67,8 @@ pub fn fill(
     let Some(archive) = chosen.map_err(|cause| explain_choice(target, &candidates, &cause))? else {
         return Ok(None);
     };
+    let held = find_held(&archive, request).map_err(|fault| unusable(target, &fault))?;
+    let archive = held.unwrap_or(archive);
     if let Until::Time(time) = request.until {
         check_unambiguous(&archive, time)?;
     }
@@ -118,6 +120,21 @@ pub fn fill(
         doubts,
         copies,
     }))
+}
+
+/// Returns the folder in which a server on hold has continued `journal`, if `request` reaches into it.
+fn find_held(journal: &Archive, request: &Request<'_>) -> Result<Option<Archive>, Fault> {
+    if request.is_standby || request.journal.is_some() {
+        return Ok(None);
+    }
+    match (request.until, journal.held_at_end()?) {
+        (Until::End, held) => Ok(held),
+        (Until::Time(time), Some(held)) => {
+            let (first, _) = read_head(&held, 1)?;
+            Ok((first.made <= time).then_some(held))
+        }
+        (Until::Time(_) | Until::File(_), _) => Ok(None),
+    }
 }
 
 fn check_unambiguous(archive: &Archive, time: UnixMillis) -> Result<(), String> {

@@ -355,6 +355,10 @@ impl Standby {
         let read = self.read_to_end(backups, true).await;
         self.freeze_for_promotion(backups).await?;
         self.set_frozen(false).await?;
+        let host = backups.host().map_err(|fault| fault.to_string())?;
+        host.prepare_promotion().await.map_err(|cause| {
+            format!("the standby was not promoted: {cause}; fix that, and repeat the command")
+        })?;
         let (problem, not_ended) = match self.end_after_last_file(backups, read).await {
             Ok(()) => (None, None),
             Err(cause) if force => (
@@ -370,7 +374,6 @@ impl Standby {
             }
         };
         self.freeze_for_promotion(backups).await?;
-        let host = backups.host().map_err(|fault| fault.to_string())?;
         host.adopt_seal().await?;
         if problem.is_some() {
             let newest = HistoryId::new(backups.site.env.clock.now(), [u8::MAX; 4])
@@ -516,7 +519,7 @@ impl Standby {
         result.map_err(|fault| {
             let cause = format!("the journal in {}: {fault}", archive.target);
             match fault {
-                Fault::Branched | Fault::Unfollowed(_) => {
+                Fault::Branched | Fault::Unfollowed(_) | Fault::Doubtful(Doubt::Held(_)) => {
                     format!("{cause}; {}", fault.remedy(&*archive.target))
                 }
                 _ => cause,

@@ -55,6 +55,8 @@ pub(crate) struct Report {
     pub(crate) failure: Option<Finding>,
     /// Reports another history, or the changes that a server on hold lacks.
     pub(crate) comparison: Option<Finding>,
+    /// Reports the changes of a restored server that this one has passed over.
+    pub(crate) bypassed_hold: Option<Finding>,
     /// Reports that a node which does not lead cannot use the target.
     pub(crate) probe: Option<Finding>,
     pub(crate) read_back: ReadBack,
@@ -153,15 +155,14 @@ impl Backups {
                 "run `strongroom upgrade finalize`",
             ));
         }
-        if kms.records.is(Restriction::Restored) {
+        if kms.records.is(Restriction::Restored) && !kms.records.journals_hold() {
             let other_writer = "another server, or a later state of this one, has written the \
                                 journal, so nothing is copied";
             let (cause, next_step) = match kms.records.hold_cause() {
-                Some(HoldCause::CaughtUp) => (other_writer, "resolve restore_hold"),
                 Some(HoldCause::Behind) => (other_writer, "resolve store_behind"),
                 Some(HoldCause::Forked) => (other_writer, "resolve store_forked"),
                 _ => (
-                    "a server on hold has no journal, so new key material is refused",
+                    "this hold has no journal, so new key material is refused",
                     "resolve restore_hold",
                 ),
             };

@@ -50,6 +50,7 @@ impl Worker for Keeper {
         if !self.backups.is_standby() {
             return Next::Stop;
         }
+        self.serving.following.note_running();
         if self.backups.is_unsealed_standby() {
             let unopened = self.refresh().await.err().map(|fault| fault.to_string());
             let is_silent = self.is_target_silent();

@@ -33,6 +33,9 @@ pub struct Comparison {
     /// because of that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pending_copy: Option<String>,
+    /// The serving standbys that refuse calls from now on, with the remedy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_standbys: Option<String>,
 }
 
 impl Comparison {

@@ -161,6 +161,29 @@ impl Backups {
         fault.map_or(Ok(history), Err)
     }
 
+    /// Returns the files with which a server on hold has continued the end of `journal`.
+    pub(crate) async fn read_held(&self, journal: &History) -> Result<Option<History>, Fault> {
+        let base = journal.listed;
+        let find = move |archive: &Archive| archive.held_after(base);
+        match journal.archive.run(find).await? {
+            Some(held) => self.read_own(&held).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Replaces the own journal and the later ones with such files, which have all their changes.
+    pub(super) async fn follow_holds(&self, evidence: &mut Evidence) -> Result<(), Fault> {
+        let own = evidence.own.archive.id();
+        let others = evidence.others.iter_mut();
+        let later = others.filter(|other| other.archive.id() > own);
+        for history in later.chain([&mut evidence.own]) {
+            if let Some(held) = self.read_held(history).await? {
+                *history = held;
+            }
+        }
+        Ok(())
+    }
+
     fn last_stored_in(&self, archive: &Archive) -> u64 {
         numbering::last_stored(&self.site.data, archive.id())
     }

@@ -150,9 +150,17 @@ impl Backups {
     async fn compare(&self, plan: &mut Plan, keep: Option<Side>) -> Result<bool, Fault> {
         let store = self.describe_open_store().await?;
         let (archive, comparison) = (&store.archive, &mut plan.comparison);
-        let evidence = archive
+        let mut evidence = archive
             .unless_stalled(2 * WAIT_MAX, self.read_evidence(archive))
             .await?;
+        let compared = usize::from(!store.is_held);
+        plan.settled
+            .extend(evidence.all().skip(compared).map(History::settled));
+        if store.is_held {
+            archive
+                .unless_stalled(2 * WAIT_MAX, self.follow_holds(&mut evidence))
+                .await?;
+        }
         let is_missing = evidence.own.tip.is_none() && evidence.own.failure.is_none();
         if let Some(former) = store.last_target().filter(|_| store.is_held) {
             let target = archive.target.to_string();
@@ -190,8 +198,7 @@ impl Backups {
             None => OwnEnd::Unread,
         };
         let mut undecided = Vec::new();
-        for history in evidence.all().skip(usize::from(!store.is_held)) {
-            plan.settled.push(history.settled());
+        for history in evidence.all().skip(compared) {
             if let Some(cause) = history.unusable_end() {
                 if keep.is_none() && store.needs_end_of(history) {
                     let remedy = if history.tip.is_some() {

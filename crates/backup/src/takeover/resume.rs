@@ -135,6 +135,7 @@ impl Backups {
         if intent == Intent::Resume && work.is_some() {
             // It has begun a history of its own.
             self.set_provenance(Provenance::Same);
+            comparison.stopped_standbys = self.describe_stopped_standbys().await;
         }
         if work.is_none() && comparison.needs_settling {
             work = Some(self.settle(intent, &settled).await?);
@@ -159,6 +160,22 @@ impl Backups {
             };
         }
         Ok(Review { comparison, work })
+    }
+
+    /// Names the serving standbys, unless they follow the new history because a promotion began it.
+    async fn describe_stopped_standbys(&self) -> Option<String> {
+        let mut standbys = self.kms()?.other_standbys().ok()?;
+        standbys.retain(|standby| standby.until.is_none());
+        if standbys.is_empty() || self.standby.get().is_some() {
+            return None;
+        }
+        let names = Vec::from_iter(standbys.into_iter().map(|standby| standby.name));
+        Some(format!(
+            "the standby {} now refuses calls, because it cannot tell this server from a copy; set \
+             follow = \"{}\" in its [standby] table, and restart it",
+            names.join(", "),
+            self.describe_open_store().await.ok()?.archive.name
+        ))
     }
 
     /// Waits for the next journal file, or else for a backup that is due. Until the live history has

@@ -183,7 +183,7 @@ impl Subject {
     }
 
     /// Returns whether `history` may have a change that the store has neither adopted nor discarded.
-    pub(super) fn lacks_changes_of(&self, history: &History) -> bool {
+    pub(crate) fn lacks_changes_of(&self, history: &History) -> bool {
         let Some((tip, lineage)) = history.tip.as_ref().zip(self.lineage.as_ref()) else {
             return false;
         };
@@ -262,7 +262,7 @@ impl Subject {
 
     /// Describes one of the `copies` that differ from the store.
     pub(super) fn rows(&self, copy: &JournalCopy, copies: &[JournalCopy]) -> Rows {
-        let may_be_copy = copy.is_from_elsewhere && copy.archive.id() != self.archive.id();
+        let may_be_copy = copy.is_from_elsewhere && copy.archive.name != self.archive.name;
         match (
             self.is_behind(copy) && !may_be_copy,
             continues_all(copy, copies),
@@ -328,7 +328,7 @@ impl Subject {
     pub(super) fn is_behind(&self, copy: &JournalCopy) -> bool {
         // An earlier program may have added keys outside of any span, and another history may be that of
         // a test copy, which has deleted some.
-        let is_doubtful = self.has_uncopied_keys || copy.archive.id() != self.archive.id();
+        let is_doubtful = self.has_uncopied_keys || copy.archive.name != self.archive.name;
         self.is_ancestor_of(copy) && !(is_doubtful && copy.only_in_store.keys.count > 0)
     }
 

@@ -14,7 +14,7 @@ use crate::{Failed, admin_env};
 
 const CONFIRMATION: Confirmation = Confirmation {
     warning: "A promotion cannot be undone, so never use it as a drill. If the main server is \
-        still running, it stops accepting changes.",
+        still running, it stops answering calls.",
     question: "Promote?",
     declined: "the server remains a standby",
     action: "promote it",
@@ -62,7 +62,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         CONFIRMATION.require()?;
     }
     let force = arguments.force;
-    if let Some(cause) = ask_and_show(server, request::Promote { force })?.not_ended {
+    let lag = ask_and_show(server, request::Promote { force })?;
+    if let Some(cause) = &lag.not_ended {
         output::note(&format!(
             "strongroom: warning: the journal was not ended ({cause}); stop the former main server, \
              which learns of this promotion only once both servers reach the target"
@@ -75,6 +76,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     })?;
     resume::comparison::show(&comparison)?;
     resume::show(&work.unwrap_or_default())?;
+    writeln!(Standard, "{}", resume::what_to_repeat(&lag.time))?;
     writeln!(
         Standard,
         "The server is promoted. Point the clients' DNS name at it."

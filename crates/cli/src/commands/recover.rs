@@ -150,6 +150,10 @@ fn recover(out: &mut Findings, arguments: &Arguments) -> Result<(), Failed> {
     out.set("is_running", !process.is_temporary());
     drop(process);
     report::list_omissions(out, server)?;
+    let success = format!(
+        "{}\n{success}",
+        super::resume::what_to_repeat("the restored time")
+    );
     Ok(report::conclude(out, &restored.doubts, &success)?)
 }
 

@@ -117,6 +117,14 @@ pub(super) fn announce(server: &Server) {
     ));
 }
 
+/// Describes the revocations that a server may lack whose state is that of `time`.
+pub(super) fn what_to_repeat(time: &str) -> String {
+    format!(
+        "If anybody disabled a key, removed a user or otherwise ended access after {time}, repeat \
+         that on this server: the former one could not copy it."
+    )
+}
+
 /// Lists the held work, or resumes it, and compares the store with its journals.
 pub(super) fn ask(
     server: &Server,

@@ -18,7 +18,11 @@ const IAM_REGIONS = { aws: "us-east-1", "aws-cn": "cn-north-1", "aws-us-gov": "u
  */
 export async function call(operation, input = {}, region = route().region) {
   const signedFor = operation.startsWith("iam:") ? (IAM_REGIONS[session().partition] ?? region) : region;
-  const send = () => request({ type: "call", operation, input, region: signedFor });
+  const send = async () => {
+    const result = await request({ type: "call", operation, input, region: signedFor });
+    if (result?.isUncopied) dispatchEvent(new Event("uncopied"));
+    return result;
+  };
   for (const delay of kindOf(operation) === "read" ? RETRY_MILLISECONDS : []) {
     try {
       return await send();

@@ -4,7 +4,7 @@ import { ApiError } from "../api/error.js";
 import { button, iconButton, linkButton } from "../ui/buttons.js";
 import { card, emptyState, page } from "../ui/content.js";
 import { fill, h, uniqueId } from "../ui/dom.js";
-import { flashArea } from "../ui/flash.js";
+import { failureArea, flashArea } from "../ui/flash.js";
 import { icon } from "../ui/icons.js";
 import { skeleton } from "../ui/loading.js";
 import { problem } from "../ui/problem.js";
@@ -43,7 +43,7 @@ export function createShell(config) {
     fill(region, regionMenu());
     fill(flashArea);
     const outlet = h("div", { "aria-busy": "true" }, h("div", { class: "page" }, card(skeleton())));
-    fill(main, flashArea, outlet);
+    fill(main, failureArea, flashArea, outlet);
     window.scrollTo(0, 0);
     await readOwnAccess();
     if (mine !== generation) return;

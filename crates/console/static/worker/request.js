@@ -25,7 +25,8 @@ export async function send(credentials, region, operation, input) {
     throw new ApiError({ code: "NetworkError", message: "The server did not respond.", operation });
   });
   if (!response.ok) throw new ApiError({ ...errorDetails(response, body), operation });
-  return service.decode(action, body);
+  const result = service.decode(action, body);
+  return response.headers.has("x-strongroom-uncopied") ? { ...result, isUncopied: true } : result;
 }
 
 /** Returns the server's time in milliseconds, rounded down to seconds. */

@@ -317,9 +317,15 @@ impl StoreAnchor {
         }
     }
 
-    /// Checks that the anchor file can be written, and creates an empty one if there is none.
-    pub fn prepare(&self) -> io::Result<()> {
-        AnchorFile::open(&self.file).map(drop)
+    /// Checks that the anchor file can be written and is not that of another store, and creates an empty
+    /// one if there is none. The key process compares nothing, so it goes on with a replayed store.
+    pub async fn prepare(&self, client: &Client) -> Result<(), AnchorError> {
+        AnchorFile::open(&self.file).map_err(AnchorError::File)?;
+        let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
+        match self.look(anchor).await?.has_anchor_of_another() {
+            true => Err(AnchorError::OfAnother),
+            false => Ok(()),
+        }
     }
 
     /// Makes `statement` the last one of store and anchor, durably.

@@ -22,6 +22,8 @@ pub use overlay::Overlay;
 const READ_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long it waits for a file that is being applied, or for a promotion to anchor the store.
 const CHANGE_WAIT_MAX: Duration = Duration::from_secs(10);
+/// A process that has not run for this long may have missed revocations.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The rows of the last file's intents, each with its entry or with none for a deletion.
 pub type IntentRows = BTreeMap<Vec<u8>, Option<Entry>>;
@@ -52,6 +54,10 @@ pub struct Following {
     /// The number of changes that have ended.
     generation: AtomicU64,
     progress: watch::Sender<Progress>,
+    /// When the process was last known to run, in milliseconds of the monotonic clock.
+    running: AtomicU64,
+    /// The first read after a pause, or 0 if calls need not wait for one.
+    awaited_read: AtomicU64,
 }
 
 #[derive(Default)]
@@ -72,6 +78,8 @@ impl Following {
         Self {
             options,
             wake: Notify::new(),
+            running: AtomicU64::new(millis(&*clock)),
+            awaited_read: AtomicU64::new(0),
             clock,
             age: ArcSwapOption::empty(),
             intents: ArcSwap::default(),
@@ -90,6 +98,44 @@ impl Following {
         let age = self.age.load();
         age.as_deref()
             .is_none_or(|age| age.read(&*self.clock) > self.options.max_age)
+    }
+
+    /// Notes that the process runs. Call it several times a second.
+    pub fn note_running(&self) {
+        if self.has_paused() {
+            let next = self.progress.borrow().reads_begun + 1;
+            self.awaited_read.fetch_max(next, Ordering::SeqCst);
+        }
+        self.running.store(millis(&*self.clock), Ordering::SeqCst);
+    }
+
+    /// Waits briefly for a read of the journal if the process was stopped or suspended, so that the
+    /// calls that have queued meanwhile are not answered from its former state.
+    pub async fn wait_after_pause(&self) {
+        if self.has_paused() {
+            self.note_running();
+        }
+        let number = self.awaited_read.load(Ordering::SeqCst);
+        if number == 0 {
+            return;
+        }
+        self.wake.notify_one();
+        let mut progress = self.progress.subscribe();
+        drop(
+            timeout(
+                READ_WAIT_MAX,
+                progress.wait_for(|it| it.reads_ended >= number),
+            )
+            .await,
+        );
+        self.settle().await;
+        let _paused_again =
+            (self.awaited_read).compare_exchange(number, 0, Ordering::SeqCst, Ordering::SeqCst);
+    }
+
+    fn has_paused(&self) -> bool {
+        let running = self.running.load(Ordering::SeqCst);
+        Duration::from_millis(millis(&*self.clock).saturating_sub(running)) >= PAUSE_MIN
     }
 
     /// Replaces the rows that the [`Overlay`] adds. Call it during a [`Change`].
@@ -182,6 +228,10 @@ impl Drop for Change<'_> {
             .progress
             .send_modify(|progress| progress.changes_under_way -= 1);
     }
+}
+
+fn millis(clock: &dyn Clock) -> u64 {
+    u64::try_from(clock.monotonic().0.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

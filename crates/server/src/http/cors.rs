@@ -16,7 +16,8 @@ use strongroom_aws::cbor;
 const MAX_AGE_SECONDS: u32 = 600;
 /// The response headers that SDKs read. They use `date` to correct clock skew.
 const EXPOSED: &str = "date, smithy-protocol, x-amzn-errortype, x-amzn-query-error, \
-                       x-amzn-requestid, x-strongroom-encoded-authorization-message";
+                       x-amzn-requestid, x-strongroom-encoded-authorization-message, \
+                       x-strongroom-uncopied";
 const NOT_ALLOWED: &str = "This origin may not call the API. Add it to allowed_origins in the \
                            [cors] table. A development server allows only localhost.\n";
 

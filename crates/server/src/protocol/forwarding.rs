@@ -2,6 +2,7 @@
 //! only the leader can do to the leader, which authenticates, decides and audits it again.
 
 use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::Arc;
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
@@ -14,6 +15,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Lead, LinkError, Message, Nodes};
 use strongroom_core::operation::{AuditClass, Op};
+use strongroom_core::request::uncopied;
 use strongroom_core::restriction::Restriction;
 use strongroom_service_cloudhsm as cloudhsm;
 use strongroom_store::StoreError;
@@ -25,7 +27,8 @@ use super::{
 use crate::server::Server;
 
 /// The headers that a reply can have beside its type and its request ID.
-const REPLY_HEADERS: [&str; 4] = [
+const REPLY_HEADERS: [&str; 5] = [
+    super::UNCOPIED_HEADER,
     super::cbor::PROTOCOL_HEADER,
     super::DENIAL_HEADER,
     super::query_compatible::HEADER,
@@ -128,11 +131,13 @@ pub(crate) fn register(server: &Server) {
         let kms = server.kms()?;
         let _lead = kms.lead_forwarded_call()?;
         let request_id = uuid(&*server.env.random);
-        let (form, answer) = answer_with(Some(&kms), &forward.into_request()?, &request_id).await;
+        let request = forward.into_request()?;
+        let ((form, answer), is_uncopied) =
+            uncopied::watch(pin!(answer_with(Some(&kms), &request, &request_id))).await;
         if let Err(Unanswered::ForLeader) = answer {
             return None;
         }
-        let reply = reply(&server, &form, answer, request_id);
+        let reply = reply(&server, &form, answer, request_id).noting_uncopied(is_uncopied);
         let headers = reply.headers.into_iter();
         Some(Forwarded {
             status: reply.status.as_u16(),

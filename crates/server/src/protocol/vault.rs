@@ -4,12 +4,14 @@
 mod leader;
 mod status;
 
+use std::pin::pin;
+
 use http::{Method, Uri};
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
-use strongroom_core::request::standby;
+use strongroom_core::request::{standby, uncopied};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::following::Following;
 use strongroom_service_vault::{self as vault, Error, Logins, Response};
@@ -21,12 +23,15 @@ pub(crate) use leader::register;
 /// Answers a request to the Vault listener.
 pub(crate) async fn answer(server: &Server, logins: &Logins, request: &Request) -> Reply {
     let request_id = uuid(&*server.env.random);
-    let result = match status::answer(server, &request.method, &request.uri).await {
-        Some(result) => result.map(|(status, body)| Response { status, body }),
-        None => answer_anywhere(server, logins, request, &request_id).await,
+    let (result, is_uncopied) = match status::answer(server, &request.method, &request.uri).await {
+        Some(result) => (
+            result.map(|(status, body)| Response { status, body }),
+            false,
+        ),
+        None => uncopied::watch(pin!(answer_anywhere(server, logins, request, &request_id))).await,
     };
     let response = respond(server, request, result, &request_id);
-    reply(&request.method, response, request_id)
+    reply(&request.method, response, request_id).noting_uncopied(is_uncopied)
 }
 
 /// Answers a request whose body is too long to be received.
@@ -59,7 +64,11 @@ async fn answer_anywhere(
     request: &Request,
     request_id: &str,
 ) -> Result<Response, Error> {
-    let result = match server.answering() {
+    let kms = server.answering();
+    if let Some(following) = kms.as_ref().and_then(|kms| kms.records.following()) {
+        Box::pin(following.wait_after_pause()).await;
+    }
+    let result = match kms {
         Some(kms) if let Err(restriction) = kms.records.check(Activity::Serve) => {
             Err(Error::Unavailable(restriction.client_message()))
         }

@@ -63,11 +63,25 @@ impl Host for Server {
         })
     }
 
-    fn leave_standby<'h>(&'h self, event: &'h Record) -> Task<'h, Result<(), String>> {
+    fn prepare_promotion(&self) -> Task<'_, Result<(), String>> {
         Box::pin(async {
-            self.open_promoted(event)
+            self.check_promotion()
                 .await
                 .map_err(|error| error.to_string())
+        })
+    }
+
+    fn leave_standby<'h>(&'h self, event: &'h Record) -> Task<'h, Result<(), String>> {
+        Box::pin(async {
+            let was_serving = self.standby_reads().is_some();
+            self.open_promoted(event).await.map_err(|error| {
+                match was_serving && self.is_standby() && self.standby_reads().is_none() {
+                    true => {
+                        format!("{error}; the standby refuses calls until it is unsealed again")
+                    }
+                    false => error.to_string(),
+                }
+            })
         })
     }
 }

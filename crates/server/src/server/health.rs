@@ -240,8 +240,7 @@ fn of_records(kms: &Kms) -> Vec<Finding> {
 fn of_hold(kms: &Kms) -> Option<Finding> {
     Some(match kms.records.check(Activity::RunSchedules).err()? {
         Restriction::Superseded => Condition::Superseded.found(
-            "a standby was promoted; this server refuses changes, and does not learn of \
-             revocations there",
+            "a standby was promoted, so this server refuses all calls",
             "send clients to the new server, and stop this one",
         ),
         Restriction::Behind => Condition::StoreBehind.found(

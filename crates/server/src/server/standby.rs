@@ -128,15 +128,17 @@ impl Server {
         }
     }
 
+    /// Finds the usual failures of a promotion before the main server is stopped, and before the key
+    /// process leaves the replayed store.
+    pub(super) async fn check_promotion(&self) -> Result<(), AnchorError> {
+        hold::mark(self.folder.path()).map_err(AnchorError::NotHeld)?;
+        self.store_anchor.prepare(&self.client()?).await?;
+        let synced = self.audit.settle().await;
+        synced.map_err(|_| AnchorError::NotAudited)
+    }
+
     /// Accepts the store of a standby and opens it, on hold. It can be repeated after a failure.
     pub(super) async fn open_promoted(&self, event: &Record) -> Result<(), StartError> {
-        // The usual failures come first, so that they interrupt no read.
-        if self.backups.following().is_some() {
-            let marked = hold::mark(self.folder.path()).map_err(AnchorError::NotHeld);
-            marked.map_err(StartError::Anchor)?;
-            let prepared = self.store_anchor.prepare().map_err(AnchorError::File);
-            prepared.map_err(StartError::Anchor)?;
-        }
         // The key process refuses all keys until the store fits its new anchor, so calls wait for that.
         let pause = self.backups.following().map(|following| {
             following.stop_waiting();

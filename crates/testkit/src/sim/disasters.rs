@@ -70,6 +70,8 @@ pub enum Step {
     Stage,
     /// The disk is lost, and the journal is restored to its end.
     LoseDisk,
+    /// The restored server takes keys and revocations on hold, and its disk is lost too.
+    LoseDiskOnHold,
     /// A healthy server is lost, and the steps of `strongroom recover` need no choice.
     RecoverLost,
     /// The server restarts with another backup folder.
@@ -109,7 +111,7 @@ pub enum Step {
     Recover,
 }
 
-const WEIGHTS: [(Step, usize); 38] = [
+const WEIGHTS: [(Step, usize); 39] = [
     (Step::ReturnFormerSite, 1),
     (Step::Revoke, 5),
     (Step::Stage, 2),
@@ -133,6 +135,7 @@ const WEIGHTS: [(Step, usize); 38] = [
     (Step::LosePower, 1),
     (Step::Clone, 2),
     (Step::LoseDisk, 1),
+    (Step::LoseDiskOnHold, 1),
     (Step::Move, 2),
     (Step::RestorePoint, 1),
     (Step::RestoreFile, 1),

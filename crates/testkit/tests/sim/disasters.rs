@@ -351,6 +351,15 @@ fn a_former_main_site_that_returns_undoes_no_revocation() {
 }
 
 #[test]
+fn what_a_server_accepts_on_hold_survives_a_second_loss() {
+    check_script(&[LoseDiskOnHold], &["restored", "restored"]);
+    check_script(
+        &[CreateStandby, LoseDiskOnHold, Recover, Promote],
+        &["restored"],
+    );
+}
+
+#[test]
 fn no_key_is_acknowledged_while_the_target_is_unusable() {
     for state in [Down, Full, LosesReplies] {
         let steps = [Target(state), CreateKey, RotateKey, LoseDisk];

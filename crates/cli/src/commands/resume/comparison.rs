@@ -18,6 +18,9 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
             printable(cause)
         ));
     }
+    if let Some(cause) = &comparison.stopped_standbys {
+        output::note(&format!("strongroom: warning: {}", printable(cause)));
+    }
     if comparison.is_unconfirmed && comparison.differences.is_empty() {
         writeln!(
             Standard,

@@ -36,13 +36,13 @@ fn following() -> Arc<Following> {
 }
 
 #[test]
-fn no_clock_lowers_the_age() {
+fn a_wrong_clock_raises_the_age_until_it_is_corrected() {
     // The file was made at hour 100. Each case has the age from an earlier process, and readings.
     type Readings = &'static [(i64, u64)];
     let cases: [(&str, u64, Readings, u64); 8] = [
         ("both clocks run", 0, &[(100, 0), (103, 3)], 3),
         ("suspended", 0, &[(100, 0), (120, 0)], 20),
-        ("suspended, then set back", 0, &[(120, 0), (100, 0)], 40),
+        ("ahead, then corrected", 0, &[(120, 0), (101, 1)], 1),
         ("the system clock stands", 0, &[(100, 0), (100, 5)], 10),
         ("restarted", 2, &[(110, 0)], 10),
         ("restarted with an earlier clock", 10, &[(101, 0)], 19),
@@ -51,12 +51,13 @@ fn no_clock_lowers_the_age() {
     ];
     for (name, reached, readings, expected) in cases {
         let clocks = Clocks(Mutex::new(readings[0]));
-        let mut age = Age::new(UnixMillis(100 * HOUR), hours(0), hours(reached), &clocks);
+        let age = Age::new(UnixMillis(100 * HOUR), hours(0), hours(reached), &clocks);
+        let mut last = Duration::ZERO;
         for reading in readings {
             *clocks.0.lock().unwrap() = *reading;
-            age = age.advanced(&clocks);
+            last = age.read(&clocks);
         }
-        assert_eq!(age.read(&clocks), hours(expected), "{name}");
+        assert_eq!(last, hours(expected), "{name}");
     }
 }
 
@@ -65,7 +66,30 @@ fn a_main_clock_that_is_ahead_hides_no_time_between_two_processes() {
     // The file was made at hour 90 of this clock, and the standby has started again at hour 97.
     let clocks = Clocks(Mutex::new((97, 0)));
     let age = Age::new(UnixMillis(100 * HOUR), hours(10), hours(0), &clocks);
-    assert_eq!(age.reached(), hours(7));
+    assert_eq!(age.read(&clocks), hours(7));
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_after_a_pause_wait_for_a_read_that_began_after_it() {
+    let clocks = Arc::new(Clocks::default());
+    let following = Arc::new(Following::new(
+        following().options.clone(),
+        Arc::clone(&clocks) as _,
+    ));
+    let earlier = following.begin_read();
+    *clocks.0.lock().unwrap() = (1, 1);
+    following.note_running();
+    let shared = Arc::clone(&following);
+    let call = tokio::spawn(async move { shared.wait_after_pause().await });
+    following.end_read(earlier);
+    tokio::time::sleep(READ_WAIT_MAX / 2).await;
+    assert!(!call.is_finished());
+
+    let start = tokio::time::Instant::now();
+    following.end_read(following.begin_read());
+    call.await.unwrap();
+    following.wait_after_pause().await;
+    assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test]

@@ -10,9 +10,11 @@ use strongroom_store::{
 
 use super::{Changes, Repository};
 use crate::failure::Failure;
+use crate::request::uncopied;
 use crate::restriction::{Activity, Restriction};
 use crate::storage::following::Following;
 use crate::storage::journal::{Journal, holds_access};
+use crate::storage::records::restores::HoldCause;
 use crate::threads::queue::may_refuse;
 use crate::threads::scope;
 
@@ -86,7 +88,7 @@ impl Repository {
         journal: &Arc<Journal>,
         mut changes: Changes,
     ) -> Result<Changes, Failure> {
-        if self.writes_journal() {
+        if self.copies_changes() {
             let commit = self.store.seal_transaction(changes.transaction.clone())?;
             commit.check_limits()?;
             let payer = Some(scope::party()).filter(|party| may_refuse(*party));
@@ -123,10 +125,28 @@ impl Repository {
         !is_restricted && self.is_finalized()
     }
 
+    /// Returns whether this is a single server whose hold began at the end of its journal. It continues
+    /// the journal in a folder of its own, unless another server does.
+    pub fn journals_hold(&self) -> bool {
+        let cause = self.hold_cause();
+        matches!(cause, Some(HoldCause::Following | HoldCause::CaughtUp))
+            && self.has_journal()
+            && self.nodes().is_none()
+            && !self.is(Restriction::ReadOnly)
+            && !self.is(Restriction::Superseded)
+            && self.is_finalized()
+    }
+
+    /// Returns whether the journal's writer takes this server's commits.
+    pub(super) fn copies_changes(&self) -> bool {
+        // In this order, so that the end of a hold between the two is not missed.
+        self.journals_hold() || self.writes_journal()
+    }
+
     /// Waits briefly until the journal has all earlier commits and the present `hsm.seal`.
     pub async fn flush_journal(&self) {
         if let Some(journal) = self.journal.get()
-            && self.writes_journal()
+            && (self.writes_journal() || (self.journals_hold() && self.owns_span()))
             && !flush(journal).await
         {
             tracing::warn!("the backup journal lacks the latest changes");
@@ -145,19 +165,21 @@ impl Repository {
     /// locks, before the reply, if [`scope::take_revocation`] says so.
     ///
     /// # Errors
-    /// If a standby has taken over without it. A target that fails is no error.
+    /// If a standby has taken over without it. A target that fails is no error, but is told to
+    /// [`uncopied::watch`].
     pub async fn copy_revocation(&self) -> Result<(), Failure> {
         let Some(journal) = self.journal.get() else {
             return Ok(());
         };
         // Boxed, so that it does not enlarge the future of every call.
-        if self.writes_journal() && Box::pin(flush(journal)).await {
+        if self.copies_changes() && Box::pin(flush(journal)).await {
             return Ok(());
         }
         if self.is(Restriction::Superseded) {
             return Err(Restriction::Superseded.into());
         }
         journal.count_uncopied_revocation();
+        uncopied::note();
         Ok(())
     }
 

@@ -247,7 +247,7 @@ impl Repository {
 
     fn lacks_required_journal(&self) -> bool {
         self.journal.get().is_some_and(|journal| {
-            self.leading_term().is_some() && (journal.is_down() || !self.writes_journal())
+            self.leading_term().is_some() && (journal.is_down() || !self.copies_changes())
         })
     }
 

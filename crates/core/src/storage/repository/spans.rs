@@ -169,7 +169,8 @@ impl Repository {
         Ok(stored.is_some_and(|stored| !stored.record.writers.is_empty()))
     }
 
-    fn owns_span(&self) -> bool {
+    /// Returns whether this process has begun a span in its present term, as its first change does.
+    pub fn owns_span(&self) -> bool {
         let term = *locked(&self.spans.term);
         term.is_some() && term == self.leading_term()
     }

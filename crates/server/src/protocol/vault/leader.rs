@@ -1,11 +1,14 @@
 //! Passes a change to the leader of a cluster, which authenticates, decides and audits it again.
 
+use std::pin::pin;
+
 use http::StatusCode;
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_core::nodes::{LinkError, Message};
+use strongroom_core::request::uncopied;
 use strongroom_service_vault::{Error, Logins, Response};
 use strongroom_store::StoreError;
 
@@ -20,8 +23,19 @@ struct Write(#[n(0)] Forward);
 
 impl Message for Write {
     const KIND: &'static str = "vault-write";
-    /// The status and the body.
-    type Reply = Option<(u16, ByteVec)>;
+    type Reply = Option<Written>;
+}
+
+/// The leader's response.
+#[derive(Encode, Decode)]
+struct Written {
+    #[n(0)]
+    status: u16,
+    #[n(1)]
+    body: ByteVec,
+    /// Present if the change has ended access without a copy in the backup journal.
+    #[n(2)]
+    is_uncopied: Option<bool>,
 }
 
 /// Has `server` answer the changes that other nodes forward.
@@ -33,12 +47,17 @@ pub(crate) fn register(server: &Server) {
         let request_id = uuid(&*server.env.random);
         // A login changes nothing, so no node forwards one.
         let logins = Logins::default();
-        let result = answer_open(&kms, &logins, &request, &request_id).await;
+        let (result, is_uncopied) =
+            uncopied::watch(pin!(answer_open(&kms, &logins, &request, &request_id))).await;
         if result.as_ref().is_err_and(Error::is_for_leader) {
             return None;
         }
         let Response { status, body } = respond(&server, &request, result, &request_id);
-        Some((status.as_u16(), body.into()))
+        Some(Written {
+            status: status.as_u16(),
+            body: body.into(),
+            is_uncopied: is_uncopied.then_some(true),
+        })
     });
 }
 
@@ -46,10 +65,15 @@ pub(crate) fn register(server: &Server) {
 pub(super) async fn forward(server: &Server, request: &Request) -> Result<Response, Error> {
     let nodes = server.nodes().ok_or(Error::Unavailable(text::NO_LEADER))?;
     match nodes.ask_leader(&Write(Forward::of(request))).await {
-        Ok((status, body)) => Ok(Response {
-            status: StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY),
-            body: body.into(),
-        }),
+        Ok(written) => {
+            if written.is_uncopied == Some(true) {
+                uncopied::note();
+            }
+            Ok(Response {
+                status: StatusCode::from_u16(written.status).unwrap_or(StatusCode::BAD_GATEWAY),
+                body: written.body.into(),
+            })
+        }
         Err(LinkError::Lost) => Err(Error::Call(StoreError::Uncertain.into())),
         Err(LinkError::NotSent(_)) => Err(Error::Unavailable(text::NO_LEADER)),
     }

@@ -142,6 +142,27 @@ impl World {
         }
     }
 
+    pub(super) fn lose_disk_on_hold(&mut self) {
+        self.recover();
+        self.copy();
+        self.lose_disk();
+        for _ in 0..=self.chance.below(2) {
+            assert!(self.create_key(), "a server on hold refuses a key");
+            if self.chance.one_in(2) {
+                let data = self.main().data();
+                self.main.take().unwrap().crash_while_creating(&self.signer);
+                self.start(&data);
+            }
+            self.cancel_deletion();
+            self.disable_key();
+            let status = self.main().server.backups.journal_status().unwrap();
+            assert_eq!(status.uncopied_revocations, 0, "a hold has no journal");
+            self.lose_disk();
+            assert_eq!(self.broken(), []);
+        }
+        self.outcomes.push("restored on hold");
+    }
+
     pub(super) fn move_machine(&mut self) {
         let Some(data) = self.restore_end() else {
             return;
