@@ -80,6 +80,18 @@ def test_each_container_gets_only_its_own_secrets() -> None:
     assert pod["automountServiceAccountToken"] is False
 
 
+@pytest.mark.parametrize(("variant", "is_read_only"), [("one-s3", True), ("one-maintenance", False)])
+def test_the_server_reads_the_objects_and_writes_them_only_in_maintenance(variant: str, is_read_only: bool) -> None:
+    server = template_of(rendered(variant))["spec"]["containers"][0]
+    assert {"name": "objects", "mountPath": "/objects", "readOnly": is_read_only} in server["volumeMounts"]
+
+
+def test_backups_include_the_objects_unless_that_is_turned_off() -> None:
+    for objects, expected in (rendered("one-s3"), None), (render({"backup": {"includeObjects": False}}), False):
+        settings = tomllib.loads(of_kind(objects, "ConfigMap")[0]["data"]["strongroom.toml"])
+        assert settings["backup"].get("include_objects") is expected
+
+
 def test_the_kmip_gateway_is_reachable_and_shares_no_socket_or_key() -> None:
     objects = rendered("three-kmip")
     containers = template_of(objects)["spec"]["containers"]

@@ -1,12 +1,16 @@
 """Scheduled backups copy the gateway's folder to a target on another device, from which the guide restores it."""
 
+import hashlib
+import itertools
 import json
 import os
 import pathlib
 import re
 import shutil
 import subprocess
+import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from buckets import Client, read
@@ -31,7 +35,7 @@ class Production:
             "strongroom.toml",
             'data = "data"\nlisten = "127.0.0.1:0"\n'
             '[[service]]\nprincipal = "s3.amazonaws.com"\nsocket = "s3.sock"\n'
-            f'[backup]\ninterval = "2s"\nkeep = 2\njournal = "required"\n{target}',
+            f'[backup]\ninterval = "2s"\nkeep = 2\n{target}',
         )
         site.secret("passphrase", "correct horse battery staple\n")
         printed = site.run("init", *CONFIG, "--passphrase-file", "passphrase")
@@ -78,12 +82,15 @@ class Production:
 
     def restore_by_the_guide(self) -> str:
         command = block("docs/operations/s3-backup.md", "restore --objects").replace(" /srv/", " srv/")
-        return self.site.run(*command.split()[1:])
+        return self.site.run(*command.split()[1:], *SECRET)
 
     def pieces(self) -> dict[pathlib.Path, int]:
         """Returns the large pieces in the folder target, each with the time of its writing."""
         paths = (self.site.folder / "disk").glob("objects-*/pieces/*/*")
         return {path: path.stat().st_mtime_ns for path in paths if path.stat().st_size > 1 << 19}
+
+    def small_pieces(self) -> set[pathlib.Path]:
+        return set((self.site.folder / "disk").glob("objects-*/pieces/*/*")) - self.pieces().keys()
 
 
 def stop(process: Process) -> None:
@@ -146,9 +153,12 @@ def test_a_lost_machine_is_recovered_with_its_objects(site: Deployment, kind: st
 
 def test_copies_follow_deletions_and_outlast_a_lost_folder(site: Deployment) -> None:
     production = Production(site, FOLDER)
-    production.s3.put_object(Bucket="orders", Key="kept", Body=LONG)
+    production.s3.put_object(Bucket="orders", Key="kept", Body=LONG, Metadata={"note": "private note"})
     production.wait_for_copy()
     kept = production.pieces()
+    stored = b"".join(path.read_bytes() for path in kept.keys() | production.small_pieces())
+    for readable in (b"orders", b"private note", hashlib.md5(LONG).hexdigest().encode(), LONG[:32]):
+        assert readable not in stored
     production.s3.put_object(Bucket="orders", Key="deleted", Body=LONG)
     production.wait_for_copy()
     assert len(kept) == 2 and kept.items() < production.pieces().items()
@@ -177,16 +187,80 @@ def test_copies_follow_deletions_and_outlast_a_lost_folder(site: Deployment) -> 
     piece.write_bytes(intact[:-1])
     assert piece.name in site.run("backup", "verify", *CONFIG, status=1)
     assert piece.name in site.run("recover", "--drill", *SECRET, *CONFIG, status=1)
-    assert "incomplete" in site.run("restore", "disk", "--objects", "damaged", "--copy", name, status=1)
+    chosen = ("--copy", name, *CONFIG)
+    assert "incomplete" in site.run("restore", "disk", "--objects", "damaged", *chosen, *SECRET, status=1)
     assert not (site.folder / "damaged/index.db").exists()
     piece.write_bytes(intact)
-    site.run("restore", "disk", "--objects", "srv/objects", "--copy", name)
+    site.secret("wrong", "another passphrase\n")
+    assert "does not open" in site.run("restore", "--objects", "new", *chosen, "--secret-file", "wrong", status=1)
+    site.run("restore", "disk", "--objects", "srv/objects", *chosen, *SECRET)
     [other] = [path for path in (site.folder / "disk").glob("objects-*") if path.name != archive]
     shutil.rmtree(other)
     production.start_gateway()
     assert read(production.s3, "orders", "kept") == LONG
     production.wait_for_copy()
     assert CONDITION not in production.status() and production.pieces() == kept
+
+
+def test_a_copy_under_load_is_consistent_after_a_kill(site: Deployment) -> None:
+    production, done = Production(site, FOLDER), threading.Event()
+    production.s3.put_object(Bucket="orders", Key="steady", Body=LONG)
+
+    def churn() -> None:
+        for number in itertools.takewhile(lambda _: not done.is_set(), itertools.count()):
+            production.s3.put_object(Bucket="orders", Key=str(number % 5), Body=bytes([number % 5]) * 300_000)
+            production.s3.delete_object(Bucket="orders", Key=str((number + 2) % 5))
+
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(churn)
+        try:
+            production.wait_for_copy()
+        finally:
+            done.set()
+        writer.result()
+    assert CONDITION not in production.status()
+    production.s3.put_object(Bucket="orders", Key="late", Body=LONG * 4)
+    eventually(lambda: len(production.pieces()) > 2)
+    production.server.kill()
+    production.server.wait()
+
+    site.run("restore", "--objects", "early", *CONFIG, *SECRET)
+    production.start_server()
+    production.wait_for_copy()
+    assert len(production.pieces()) == 7
+    stop(production.gateway)
+    shutil.rmtree(site.folder / "srv/objects")
+    (site.folder / "early").rename(site.folder / "srv/objects")
+    production.start_gateway()
+    keys = {listed["Key"] for listed in production.s3.list_objects_v2(Bucket="orders")["Contents"]}
+    assert "steady" in keys and len(keys - {"steady", "late"}) >= 2
+    for key in keys:
+        expected = bytes([int(key)]) * 300_000 if key.isdigit() else {"steady": LONG, "late": LONG * 4}[key]
+        assert read(production.s3, "orders", key) == expected
+
+
+def test_a_clone_leaves_the_copies_of_its_original(site: Deployment) -> None:
+    production, clone = Production(site, FOLDER), site.folder / "clone"
+    production.s3.put_object(Bucket="orders", Key="kept", Body=LONG)
+    production.wait_for_copy()
+    stop(production.gateway)
+    stop(production.server)
+    shutil.copytree(site.folder / "data", clone / "data", ignore=shutil.ignore_patterns("*.sock"))
+    shutil.copytree(site.folder / "srv", clone / "srv")
+    production.start_server()
+    before = set((site.folder / "disk").glob("objects-*/copies/*"))
+
+    # The original's gateway stays stopped, so any change to the copies would be the clone's.
+    other = site.enter_context(Deployment(clone))
+    other.secret("strongroom.toml", (site.folder / "strongroom.toml").read_text().replace('"disk"', '"../disk"'))
+    shutil.copy(site.folder / "passphrase", clone)
+    other.strongroom("serve", *CONFIG)
+    other.run("unseal", *CONFIG, *SECRET)
+    other.gateway("--folder", "srv/objects")
+    production.wait_for_backups()
+    other.run("resume", "--yes", *CONFIG)
+    eventually(lambda: (clone / "log").read_text().count("backup created") >= 3)
+    assert set((site.folder / "disk").glob("objects-*/copies/*")) == before
 
 
 def test_copies_stop_before_the_journal_lacks_space(site: Deployment) -> None:

@@ -88,6 +88,8 @@ storage:
 backup:
   interval: 1d
   keep: 7
+  # Also copies the objects of `s3.storage` to the target, which then needs room for them.
+  includeObjects: true
   # The journal copies each change to the backup target. While the target is unusable, new keys and
   # secret values are refused. Set "off" only for a bucket that does not honor If-None-Match.
   journal: required
@@ -172,7 +174,7 @@ s3:
   tlsSecretName: ""
   # Domains for virtual-hosted-style requests.
   domains: []
-  # The volume for objects, unless `store.url` is set. Backups do not include it.
+  # The volume for objects, unless `store.url` is set. Scheduled backups include it.
   storage:
     size: 50Gi
     className: ""

@@ -101,6 +101,9 @@ accept = {{ toJson . }}
 [backup]
 interval = {{ toJson .Values.backup.interval }}
 keep = {{ int .Values.backup.keep }}
+{{- if eq (toString .Values.backup.includeObjects) "false" }}
+include_objects = false
+{{- end }}
 journal = {{ include "strongroom.journal" . | toJson }}
 {{- with .Values.backup.bucket }}
 {{- if .name }}

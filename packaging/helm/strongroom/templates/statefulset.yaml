@@ -83,6 +83,10 @@ spec:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             {{- include "strongroom.mounts" . | nindent 12 }}
+            {{- if and .Values.s3.enabled (not .Values.s3.store.url) }}
+            # Scheduled backups read the objects. Only a restore writes them.
+            - {name: objects, mountPath: /objects, readOnly: {{ not .Values.maintenance }}}
+            {{- end }}
           {{- if .Values.maintenance }}
           args: [pause]
           {{- else }}
