@@ -23,6 +23,9 @@ def essentials(objects: list[Object]) -> list[object]:
     for container in pod.get("initContainers", []) + pod["containers"]:
         for field in "env", "volumeMounts":
             container[field] = without_additions(container.get(field, []))
+    # The server now mounts the gateway's volume too, for its backups.
+    server = pod["containers"][0]
+    server["volumeMounts"] = [mount for mount in server["volumeMounts"] if mount["name"] != "objects"]
     kinds = {"Service", "PersistentVolumeClaim", "NetworkPolicy", "PodDisruptionBudget"}
     return [names, immutable_fields(objects), pod, [found["spec"] for found in objects if found["kind"] in kinds]]
 
