@@ -13,7 +13,7 @@ from console_page import Console, Visitor, opened
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
 from console_server import allow, policy
 from deployment import eventually
-from journal_site import Site, journal, wait
+from journal_site import Site, journal, new_key, wait
 from nodes import ACCOUNT, Node, credentials_in
 from pages import ROOT, free_ports
 from playwright.sync_api import Browser, expect
@@ -203,3 +203,16 @@ def test_the_page_and_the_command_agree_on_what_exists_only_at_this_site(browser
         expect(console.main).to_contain_text("need strongroom:DescribeHealth")
         assert console.alert.count() == 0
         check_accessible(console)
+
+
+def test_a_revocation_without_a_copy_is_shown_as_a_failure(browser: Browser, site: Site) -> None:
+    main = site.begin(add_console(site.single("a")))
+    key = new_key(main).split("/")[-1]
+    with console_of(browser, main) as console, site.outage():
+        console.sign_in(site.root, f"keys/{key}")
+        console.click("Key actions", "Disable", "Disable key")
+        assert main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "Disabled"
+        failure = console.main.get_by_role("alert").filter(has_text="has no copy")
+        expect(failure).to_be_visible()
+        console.open("keys")
+        expect(failure).to_be_visible()

@@ -1,6 +1,7 @@
 """A call that may end access takes effect at once, and is answered when the journal has it."""
 
 import json
+import subprocess
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -17,6 +18,7 @@ from snapshots import key_state
 from standbys import create_standby, promote
 
 DENY = {"Effect": "Deny", "Action": "kms:ListKeys", "Resource": "*"}
+UNCOPIED = "x-strongroom-uncopied"
 
 # A call that ends access, and a test of whether a server has it.
 Revocation = tuple[Callable[[], object], Callable[[Node], bool]]
@@ -193,6 +195,51 @@ def test_a_target_that_fails_or_hangs_refuses_no_revocation_and_each_is_counted(
     destroy(main)
     restored = site.restored("b")
     assert {key_state(restored, key) for key in doomed} == {"Disabled"}
+
+
+def as_root(node: Node, *words: str, status: int = 0) -> str:
+    """Runs a command that calls the API, and returns its standard output and error."""
+    root = node.nodes.root
+    variables = {
+        "AWS_ENDPOINT_URL": node.endpoint,
+        "AWS_ACCESS_KEY_ID": root["AccessKeyId"],
+        "AWS_SECRET_ACCESS_KEY": root["SecretAccessKey"],
+        "AWS_REGION": node.connect("kms").meta.region_name,
+    }
+    done = subprocess.run([node.program, *words], env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == status, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("is_cluster", [False, True])
+def test_a_revocation_without_a_copy_takes_effect_but_fails_our_commands(site: Site, is_cluster: bool) -> None:
+    if is_cluster:
+        site.etcd.start()
+    make = site.node if is_cluster else site.single
+    for name in "ab" if is_cluster else "a":
+        node = make(name)
+        node.settings["vault"] = {"listen": f"127.0.0.1:{free_ports(1)[0]}"}
+        node.configure()
+        (site.begin if name == "a" else site.admit)(node)
+    node = site.followers()[0] if is_cluster else node
+    kms, (first, second, third) = node.connect("kms"), (new_key(node) for _ in range(3))
+    user, (_, token) = add_user(node), add_vault_user(site, "app")
+    vault = hvac.Client(f"http://{node.settings['vault']['listen']}", token)
+    vault.secrets.kv.v2.create_or_update_secret("db", {"password": "kept"})
+    (node.folder / "guardrail").write_text(json.dumps({"Version": "2012-10-17", "Statement": [DENY]}))
+    assert UNCOPIED not in kms.disable_key(KeyId=first)["ResponseMetadata"]["HTTPHeaders"]
+    with site.outage():
+        assert UNCOPIED in kms.disable_key(KeyId=second)["ResponseMetadata"]["HTTPHeaders"]
+        assert UNCOPIED in vault.secrets.kv.v2.delete_metadata_and_all_versions("db").headers
+        assert UNCOPIED not in kms.describe_key(KeyId=second)["ResponseMetadata"]["HTTPHeaders"]
+        assert third.split("/")[-1] in as_root(node, "key", "list")
+        assert "could not copy it" in as_root(node, "key", "disable", third, "--yes", status=1)
+        assert "could not copy it" in as_root(node, "user", "remove", "dave", "--yes", status=1)
+        guardrail = ["account", "guardrail", "set", "--account", ACCOUNT, "--allow-everything-else", "guardrail"]
+        assert key_state(node, third) == "Disabled"
+        assert is_refused(node.connect("sts", user).get_caller_identity, "InvalidClientTokenId")
+        assert "could not copy it" in node.command(*guardrail, status=1)
+        assert is_refused(kms.list_keys, "AccessDeniedException")
 
 
 def test_a_revocation_is_in_force_while_its_call_waits_for_the_copy(site: Site, proxy: FaultyProxy) -> None:

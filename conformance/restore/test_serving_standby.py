@@ -8,6 +8,8 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import hvac
 import kmip_service
@@ -30,6 +32,8 @@ from second_site import SETTINGS, error_of, own_clock, restore_serving, serving
 from standbys import create_standby, follow_guide, promote, start_standby
 
 REVOCATION_SECONDS_MAX = 5
+# A standby notices a pause of one second.
+PAUSE_SECONDS = 1.5
 LACKS_STANDBY = "A standby at another site may have answered calls"
 NOTICE = "StandbyEventsOmitted"
 TRUST = policy({"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Action": "sts:AssumeRole"})
@@ -173,7 +177,7 @@ def test_a_key_that_only_an_intent_has_decrypts_but_makes_nothing_new(site: Site
     assert_decrypts(standby, ciphertext, encrypt(standby, key))
 
 
-def test_it_stops_at_its_limit_and_no_clock_or_restart_extends_that(site: Site) -> None:
+def test_it_stops_at_its_limit_and_serves_again_once_a_wrong_clock_is_corrected(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
     ciphertext = encrypt(main, key)
@@ -191,16 +195,40 @@ def test_it_stops_at_its_limit_and_no_clock_or_restart_extends_that(site: Site) 
 
         clock.set_ahead(250)
         assert_stale(standby, ciphertext, "older than max_age, 240 seconds")
-        # The age follows the history and a digest, and is followed by the lead of the main site's clock.
-        notes = (standby.data / "standby-notes").read_bytes
-        wait(standby, lambda: int.from_bytes(notes()[45:-1]) >= 250)
-        clock.set_ahead(0)
-        assert_stale(standby, ciphertext, "older than max_age, 240 seconds")
         standby.kill()
         standby.spawn()
         assert_stale(standby, ciphertext, "older than max_age, 240 seconds")
-    wait(standby, standby.is_ready)
-    assert "DisabledException" in error_of(lambda: assert_decrypts(standby, ciphertext))
+        clock.set_ahead(0)
+        assert_decrypts(standby, ciphertext)
+        clock.set_ahead(-250)
+        assert not standby.is_ready()
+        clock.set_ahead(0)
+    wait(standby, lambda: "DisabledException" in error_of(lambda: assert_decrypts(standby, ciphertext)))
+
+
+def test_it_serves_while_the_clock_of_the_main_site_is_ahead(site: Site) -> None:
+    main = site.single("a")
+    clock = own_clock(main)
+    site.begin(main)
+    ciphertext, standby = encrypt(main, new_key(main)), serving(site, max_age="4m")
+    for seconds in [280, 0]:
+        clock.set_ahead(seconds)
+        assert_decrypts(standby, ciphertext, encrypt(main, new_key(main)))
+        assert standby.is_ready()
+
+
+def test_after_a_pause_it_answers_no_queued_call_from_its_former_state(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    ciphertext, standby = encrypt(main, key := new_key(main)), serving(site)
+    clients = [standby.connect("kms") for _ in range(8)]
+    for kms in clients:
+        kms.decrypt(CiphertextBlob=ciphertext)
+    with ThreadPoolExecutor(len(clients)) as pool:
+        with standby.paused():
+            main.connect("kms").disable_key(KeyId=key)
+            calls = [pool.submit(error_of, partial(kms.decrypt, CiphertextBlob=ciphertext)) for kms in clients]
+            time.sleep(PAUSE_SECONDS)
+        assert all("DisabledException" in call.result() for call in calls)
 
 
 def test_it_follows_a_promotion_but_a_recovered_copy_only_by_choice(site: Site) -> None:
@@ -408,14 +436,12 @@ def test_it_serves_beside_an_unmounted_target_and_after_a_failed_promotion(site:
 
     assert "anchor file" in standby.command("promote", "--yes", status=1)
     assert_decrypts(standby, ciphertext)
-    assert "must be unsealed again" not in standby.log()
-    # Only the comparison finds this fault, so the key process restarts.
     (other := site.single("other")).command("init", "--shares", "2", "--threshold", "2")
     anchor.parent.mkdir()
     shutil.copy(other.data / "anchor", anchor)
     assert "belongs to another store" in standby.command("promote", "--yes", status=1)
-    standby.wait_until_ready()
     assert_decrypts(standby, ciphertext)
+    assert "must be unsealed again" not in standby.log()
     anchor.unlink()
     promote(standby)
     assert_decrypts(standby, ciphertext, encrypt(standby, new_key(standby)))
