@@ -183,7 +183,7 @@ impl Share {
                 "Keys can be shared only with crypto users",
             ));
         }
-        check_users(connection, &[self.target.username.as_str()])?;
+        check_users(&connection.list_users()?, &[self.target.username.as_str()])?;
         let key = filter::find_one(&connection.hsm, &self.filter.filter)?.handle;
         self.approval.submit(connection)?;
         Ok(key)
