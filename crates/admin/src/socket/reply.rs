@@ -184,20 +184,6 @@ impl From<Refusal> for Answer {
     }
 }
 
-/// Until an upgrade is finalized, no session ends, and nodes of either version know the answer.
-impl Reply for Option<SessionsEnded> {
-    fn into_answer(self) -> Answer {
-        self.map_or(Answer::Done, Answer::SessionsEnded)
-    }
-
-    fn from_answer(answer: Answer) -> Option<Self> {
-        match answer {
-            Answer::Done => Some(None),
-            answer => SessionsEnded::from_answer(answer).map(Some),
-        }
-    }
-}
-
 impl Reply for () {
     fn into_answer(self) -> Answer {
         Answer::Done
@@ -208,7 +194,7 @@ impl Reply for () {
     }
 }
 
-/// `None` means that there was nothing left to do.
+/// `None` means that there is nothing to report. Earlier versions know that answer.
 impl<R: Reply> Reply for Option<R> {
     fn into_answer(self) -> Answer {
         self.map_or(Answer::Done, R::into_answer)
