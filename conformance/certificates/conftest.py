@@ -10,7 +10,7 @@ import pytest
 from authorities import Authority, Json, policy
 from dev_server import Client, advance, client, running
 from moved_clock import MovedClock
-from pages import free_ports
+from pages import Shell, free_ports
 
 _accounts = itertools.count(800_000_000_001)
 
@@ -70,6 +70,13 @@ def pca(connect: Callable[[str], Client]) -> Client:
 @pytest.fixture
 def root(pca: Client) -> Authority:
     return Authority.root(pca)
+
+
+@pytest.fixture
+def shell(api: str, account: str, tmp_path: Path) -> Shell:
+    shell = Shell(tmp_path)
+    shell.environment |= {"AWS_ENDPOINT_URL": api, "AWS_ACCESS_KEY_ID": account}
+    return shell
 
 
 @pytest.fixture

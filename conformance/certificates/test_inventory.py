@@ -38,13 +38,6 @@ def inventory(api: str, account: str) -> AccessApi:
     return AccessApi(api, account)
 
 
-@pytest.fixture
-def shell(api: str, account: str, tmp_path: Path) -> Shell:
-    shell = Shell(tmp_path)
-    shell.environment |= {"AWS_ENDPOINT_URL": api, "AWS_ACCESS_KEY_ID": account}
-    return shell
-
-
 def test_every_route_is_listed_when_the_call_returns(root: Authority, inventory: AccessApi, connect: Connect) -> None:
     expected = [serial(root.certificate())]
     assert found(inventory, root) == expected
