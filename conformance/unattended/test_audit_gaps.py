@@ -132,7 +132,8 @@ def test_an_accepted_gap_hides_no_other(server: AuditedServer) -> None:
     assert "no gap" in server.command("audit", "accept-gaps")
 
 
-def test_a_removed_segment_makes_room_for_the_next_on_a_full_disk(folder: pathlib.Path) -> None:
+def test_a_removed_segment_makes_room_for_the_next_on_a_full_disk(tmp_path_factory: pytest.TempPathFactory) -> None:
+    folder = tmp_path_factory.mktemp("g")
     with small_disk(folder / "disk", 96 << 20) as disk, AuditedServer(folder, disk) as server:
         server.start()
         key = server.kms.create_key()["KeyMetadata"]["KeyId"]
