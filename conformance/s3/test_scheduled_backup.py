@@ -81,7 +81,7 @@ class Production:
         eventually(lambda: count() >= wanted)
 
     def restore_by_the_guide(self) -> str:
-        command = block("docs/operations/s3-backup.md", "restore --objects").replace(" /srv/", " srv/")
+        command = block("docs/operations/s3-backup.md", "restore --objects /srv").replace(" /srv/", " srv/")
         return self.site.run(*command.split()[1:], *SECRET)
 
     def pieces(self) -> dict[pathlib.Path, int]:
@@ -191,6 +191,7 @@ def test_copies_follow_deletions_and_outlast_a_lost_folder(site: Deployment) -> 
     assert "incomplete" in site.run("restore", "disk", "--objects", "damaged", *chosen, *SECRET, status=1)
     assert not (site.folder / "damaged/index.db").exists()
     piece.write_bytes(intact)
+    kept = production.pieces()
     site.secret("wrong", "another passphrase\n")
     assert "does not open" in site.run("restore", "--objects", "new", *chosen, "--secret-file", "wrong", status=1)
     site.run("restore", "disk", "--objects", "srv/objects", *chosen, *SECRET)
