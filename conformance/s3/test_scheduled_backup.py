@@ -59,8 +59,7 @@ class Production:
         shutil.rmtree(self.site.folder / "srv/objects")
 
     def status(self) -> str:
-        command = [os.environ["STRONGROOM"], "status", *CONFIG]
-        return subprocess.run(command, cwd=self.site.folder, capture_output=True, text=True, check=False).stdout
+        return read_status(self.site.folder)
 
     def wait_for_copy(self) -> None:
         """Waits for a copy that begins after this call."""
@@ -91,6 +90,11 @@ class Production:
 
     def small_pieces(self) -> set[pathlib.Path]:
         return set((self.site.folder / "disk").glob("objects-*/pieces/*/*")) - self.pieces().keys()
+
+
+def read_status(folder: pathlib.Path) -> str:
+    command = [os.environ["STRONGROOM"], "status", *CONFIG]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False).stdout
 
 
 def stop(process: Process) -> None:
@@ -240,6 +244,20 @@ def test_a_copy_under_load_is_consistent_after_a_kill(site: Deployment) -> None:
         assert read(production.s3, "orders", key) == expected
 
 
+def test_root_restores_the_objects_for_the_servers_user(site: Deployment) -> None:
+    production = Production(site, FOLDER)
+    production.s3.put_object(Bucket="orders", Key="kept", Body=LONG)
+    production.wait_for_copy()
+    production.lose_objects()
+    stop(production.server)
+    subprocess.run(["chown", "-R", "4599:4599", "data", "disk"], cwd=site.folder, check=True)
+    site.folder.chmod(0o755)
+    site.run("restore", "disk", "--objects", "srv/objects", *CONFIG, *SECRET)
+    restored = [site.folder / "srv/objects", *(site.folder / "srv/objects").rglob("*")]
+    assert site.folder / "srv/objects/index.db" in restored
+    assert {path.stat().st_uid for path in restored} == {4599}
+
+
 def test_a_clone_leaves_the_copies_of_its_original(site: Deployment) -> None:
     production, clone = Production(site, FOLDER), site.folder / "clone"
     production.s3.put_object(Bucket="orders", Key="kept", Body=LONG)
@@ -261,6 +279,8 @@ def test_a_clone_leaves_the_copies_of_its_original(site: Deployment) -> None:
     production.wait_for_backups()
     other.run("resume", "--yes", *CONFIG)
     eventually(lambda: (clone / "log").read_text().count("backup created") >= 3)
+    status = read_status(clone)
+    assert "history_forked" in status and "gateway_down" not in status
     assert set((site.folder / "disk").glob("objects-*/copies/*")) == before
 
 
