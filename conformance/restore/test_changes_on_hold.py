@@ -3,7 +3,18 @@
 import shutil
 
 import pytest
-from journal_site import Site, assert_decrypts, destroy, encrypt, keys, new_key, recovery, wait
+from journal_site import (
+    Site,
+    assert_decrypts,
+    destroy,
+    encrypt,
+    keys,
+    new_key,
+    recovery,
+    wait,
+    wait_for_copy,
+    wait_for_digest_key,
+)
 from nodes import Node
 from second_site import error_of, serving
 from snapshots import key_state
@@ -54,7 +65,10 @@ def test_a_server_that_recovers_by_itself_twice_loses_nothing(site: Site) -> Non
 
 def test_a_copy_beside_its_original_revokes_but_takes_no_key_even_while_that_restarts(site: Site) -> None:
     main = site.begin(site.single("a"))
-    key, copy = new_key(main), site.restored("copy")
+    key = new_key(main)
+    wait_for_digest_key(main)
+    wait_for_copy(main)
+    copy = site.restored("copy")
     assert "backup journal" in error_of(lambda: new_key(copy))
     copy.reports("journal_failing", "another server writes the journal")
     main.stop()
@@ -80,7 +94,7 @@ def test_an_original_that_returns_goes_on_and_names_what_a_copy_has_accepted(sit
     assert keys(site.restored("third")) == {key, later}
     remedy = main.reports("history_forked", "a restored server accepted")["next_step"].split("`")[1].split()[1:]
     remedy[remedy.index("KEY")] = copied
-    main.command(*remedy, "--reason", "accepted on hold", "--yes")
+    main.command(*remedy)
     main.connect("kms").enable_key(KeyId=copied)
     assert_decrypts(main, ciphertext)
     [held] = site.target.glob("held-*")

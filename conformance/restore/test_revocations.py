@@ -233,7 +233,7 @@ def test_a_revocation_without_a_copy_takes_effect_but_fails_our_commands(site: S
         assert UNCOPIED in vault.secrets.kv.v2.delete_metadata_and_all_versions("db").headers
         assert UNCOPIED not in kms.describe_key(KeyId=second)["ResponseMetadata"]["HTTPHeaders"]
         assert third.split("/")[-1] in as_root(node, "key", "list")
-        assert "could not copy it" in as_root(node, "key", "disable", third, "--yes", status=1)
+        assert "could not copy it" in as_root(node, "key", "disable", third, status=1)
         assert "could not copy it" in as_root(node, "user", "remove", "dave", "--yes", status=1)
         guardrail = ["account", "guardrail", "set", "--account", ACCOUNT, "--allow-everything-else", "guardrail"]
         assert key_state(node, third) == "Disabled"

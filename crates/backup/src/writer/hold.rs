@@ -172,8 +172,8 @@ fn describe_bypassed(held: &Archive) -> Finding {
         ),
         format!(
             "stop that server; unless it was a test copy, repeat its revocations here, and get its \
-             keys with `strongroom backup recover KEY --until end --journal {name}`; then move \
-             that folder out of the target"
+             keys with `strongroom backup recover KEY --until end --journal {name} --reason TEXT`; \
+             then move that folder out of the target"
         ),
     )
 }
