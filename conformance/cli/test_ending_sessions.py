@@ -15,7 +15,7 @@ from deployment import free_ports
 from secret_clients import policy
 from workstation import Workstation
 
-type Keys = dict[str, str]
+Keys = dict[str, str]
 
 
 class Team:
@@ -23,7 +23,7 @@ class Team:
 
     def __init__(self, me: Workstation, vault: str) -> None:
         self.me, self.vault, iam = me, vault, me.client("iam")
-        me.run("secret put shop/db", b"value")
+        me.run("secret put shop/db", b'{"password": "a"}')
         me.run("group add shop")
         me.run("user add dave --group shop")
         trusted = f"arn:aws:iam::{me.account}:root"
@@ -61,7 +61,7 @@ class Team:
     def reads(self, session: Keys | str) -> bool:
         try:
             if isinstance(session, str):
-                url = f"{self.vault}/v1/secret/data/shop/db"
+                url = f"{self.vault}/v1/shop/data/db"
                 urllib.request.urlopen(urllib.request.Request(url, headers={"X-Vault-Token": session})).close()
             else:
                 dev_server.client(self.me.endpoint, "secretsmanager", session).get_secret_value(SecretId="shop/db")
