@@ -87,7 +87,7 @@ class Console:
         self.heading = page.get_by_role("heading", level=1)
         self.alert = page.get_by_role("alert").filter(visible=True)
         self.navigation = page.get_by_role("navigation", name="Main", include_hidden=True)
-        self.flash = page.locator(".flash")
+        self.flash = page.locator(".flash[role=status]")
         if url:
             page.goto(url)
             self.heading.wait_for()

@@ -61,6 +61,8 @@ pub struct State {
     making_tokens: InFlight,
     /// Serializes the writers of the hold.
     storing_hold: tokio::sync::Mutex<()>,
+    /// Serializes the writers of the marks of ended sessions.
+    pub(crate) ending_sessions: tokio::sync::Mutex<()>,
 }
 
 impl State {
@@ -88,6 +90,7 @@ impl State {
             recording_time: tokio::sync::Mutex::default(),
             making_tokens: InFlight::default(),
             storing_hold: tokio::sync::Mutex::default(),
+            ending_sessions: tokio::sync::Mutex::default(),
         }
     }
 
@@ -106,6 +109,7 @@ impl State {
             recording_time: tokio::sync::Mutex::default(),
             making_tokens: InFlight::default(),
             storing_hold: tokio::sync::Mutex::default(),
+            ending_sessions: tokio::sync::Mutex::default(),
         }
     }
 

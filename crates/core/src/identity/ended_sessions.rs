@@ -17,13 +17,11 @@ use strongroom_base::UnixMillis;
 use strongroom_store::{Cursor, Expect, Name, StoreVersion, Table};
 
 use crate::failure::Failure;
-use crate::kms::Kms;
 use crate::state::State;
 use crate::storage::records::{Millis, SessionRecord, records};
 use crate::storage::repository::{Changes, Repository};
 use crate::storage::scan;
 use crate::storage::session_source::{SessionSource, SessionSources};
-use crate::threads::locks::LockClass;
 use earlier::EndedSessionsRecord;
 pub use sources::{FEDERATION, OWN_SESSION, Source, sources_for};
 
@@ -41,8 +39,6 @@ const COMMIT_ATTEMPTS: usize = 8;
 const REVISION_GROUP: &str = "ended sources";
 /// Sets these records apart from the others in their table.
 const NAME_PREFIX: &[u8] = b"sources";
-/// Serializes this node's changes of the [`MarksRecord`]. No other lock is taken under it.
-const LOCK: LockClass = LockClass("ended sessions");
 
 /// The range of the marks of all sources.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -174,14 +170,14 @@ pub fn is_possible(records: &Repository) -> Result<bool, Failure> {
 
 /// Ends sessions on all nodes. Call it after the change that prevents new ones, if it [is
 /// possible](is_possible).
-pub async fn end(kms: &Kms, ends: &[End]) -> Result<(), Failure> {
+pub async fn end(state: &State, ends: &[End]) -> Result<(), Failure> {
     let rights = ends.iter().map(|end| end.kept.len()).max().unwrap_or(0);
     let count = (KEPT_RIGHTS_MAX / rights.max(1)).clamp(1, RECORDS_PER_COMMIT);
     for chunk in ends.chunks(count) {
-        let _guard = kms.locks.write(LOCK, &()).await;
+        let _guard = state.ending_sessions.lock().await;
         for attempt in 1..=COMMIT_ATTEMPTS {
-            let changes = stage(kms, Changes::default().using_reserve(), chunk)?;
-            match kms.records.commit(changes).await {
+            let changes = stage(state, Changes::default().using_reserve(), chunk)?;
+            match state.records.commit(changes).await {
                 Ok(()) => break,
                 Err(Failure::Conflict) if attempt < COMMIT_ATTEMPTS => {}
                 Err(failure) => return Err(failure),
@@ -210,13 +206,13 @@ pub fn may_have_earlier_tokens(records: &Repository) -> Result<bool, Failure> {
 }
 
 /// Deletes the records whose sessions have all expired.
-pub async fn forget_expired(kms: &Kms) -> Result<(), Failure> {
-    let Some(_lead) = kms.lead() else {
+pub async fn forget_expired(state: &State) -> Result<(), Failure> {
+    let Some(_lead) = state.lead() else {
         return Ok(());
     };
     // A development server advances the time of deletions, but not that of sessions.
-    let now = Millis::from(kms.deletion_time().min(kms.access_time()));
-    let records = &kms.records;
+    let now = Millis::from(state.deletion_time().min(state.access_time()));
+    let records = &state.records;
     let list = |after: Option<&Cursor>, limit| {
         let table = Table::EndedSessions;
         let page = records.list_readable::<EndedSourceRecord>(table, &[NAME_PREFIX], after, limit);
@@ -225,7 +221,7 @@ pub async fn forget_expired(kms: &Kms) -> Result<(), Failure> {
         Ok(page)
     };
     for chunk in scan::all(list).await?.chunks(RECORDS_PER_COMMIT) {
-        let _guard = kms.locks.write(LOCK, &()).await;
+        let _guard = state.ending_sessions.lock().await;
         let (expect, mut marks) = MarksRecord::read_for_change(records)?;
         let mut changes = Changes::default().using_reserve();
         for stored in chunk {
