@@ -327,7 +327,7 @@ def test_nothing_is_overwritten(server: NewServer) -> None:
 def test_a_packaged_configuration_that_is_in_use_stays(server: NewServer) -> None:
     server.install_package()
     packaged = server.config.read_text()
-    server.config.write_text(packaged.replace("#[audit]\n#", "[audit]\n"))
+    server.config.write_text(packaged.replace("keep = 7", "keep = 8"))
     assert "already exists" in server.refusal()
     server.config.write_text(packaged)
     assert "the systemd unit hides" in server.refusal("--backup-folder", "/var/tmp/backups")
