@@ -8,6 +8,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import tempfile
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -252,10 +253,13 @@ def test_root_restores_the_objects_for_the_servers_user(site: Deployment) -> Non
     stop(production.server)
     subprocess.run(["chown", "-R", "4599:4599", "data", "disk"], cwd=site.folder, check=True)
     site.folder.chmod(0o755)
-    site.run("restore", "disk", "--objects", "srv/objects", *CONFIG, *SECRET)
-    restored = [site.folder / "srv/objects", *(site.folder / "srv/objects").rglob("*")]
-    assert site.folder / "srv/objects/index.db" in restored
-    assert {path.stat().st_uid for path in restored} == {4599}
+    # That user can enter this folder, unlike the parents of the test's own, but cannot write to it.
+    with tempfile.TemporaryDirectory(dir="/tmp") as parent:
+        os.chmod(parent, 0o755)
+        folder = pathlib.Path(parent, "objects")
+        site.run("restore", "disk", "--objects", folder, *CONFIG, *SECRET)
+        assert (folder / "index.db").exists()
+        assert {path.stat().st_uid for path in [folder, *folder.rglob("*")]} == {4599}
 
 
 def test_a_clone_leaves_the_copies_of_its_original(site: Deployment) -> None:
