@@ -223,7 +223,7 @@ def test_a_person_who_signs_in_is_removed_like_a_user(me: Workstation) -> None:
     assert "pass --sso" in me.refused("user remove alice@example.com --yes")
     assert "no sign-in" in me.refused("user remove alcie@example.com --sso --yes")
     assert "repeat the command with Alice@example.com" in me.refused("user remove laptop --sso --yes")
-    printed = me.run("user remove alice@example.com --sso --yes").decode()
+    printed = me.run("user remove ALICE@example.com --sso --yes").decode()
     assert ("billing/db" in printed, "billing/api-key" in printed) == (True, False), printed
     sessions = [alice, renamed, chained["Credentials"], bob, sign_in("alice@example.com", "returned")]
     assert list(map(is_valid, sessions)) == [False, False, False, True, True]

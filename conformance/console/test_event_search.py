@@ -268,7 +268,8 @@ def test_after_pruning_every_name_finds_its_events_or_has_a_gap(tmp_path: pathli
         deleted = {name for _, name in events.expected if name == "orders" or name.endswith("alias/orders")}
         subjects = {name for _, name in events.expected if name.endswith(SUBJECT)}
         ids = {name for member, name in events.expected if member == "Resource" and re.match("A[A-Z]{2}A", name)}
-        assert events.names_with_gaps(period) == unused | deleted | ids | subjects | {"rotated", "nightly", "ann", "ANN"}
+        former = {"rotated", "nightly", "ann", "ANN"}
+        assert events.names_with_gaps(period) == unused | deleted | ids | subjects | former
         local = events.names_with_gaps(period, LOCAL)
         assert {TENANT, "db-1", "Root"} <= local
         assert not local & {EMAIL, events.authority.id, account.describe("alias/disks/db-1")["KeyId"]}

@@ -145,4 +145,5 @@ class History:
         assert self.counts(pages.paginate().search("Events[].CloudTrailEvent")) == {1}
         self.check_trail(node)
         assert not trail_error(node)
-        until(lambda: verify(node), lambda printed: printed.endswith(("intact\n", "intact, except for the accepted gaps\n")))
+        verdicts = ("intact\n", "intact, except for the accepted gaps\n")
+        until(lambda: verify(node), lambda printed: printed.endswith(verdicts))
