@@ -394,3 +394,13 @@ def test_a_copy_to_another_key_or_onto_itself_has_new_ciphertext(
         )
         assert (read(s3, name, target) == before) == is_shared, (target, key)
         assert read(gateway, name, target) == content
+
+
+def test_a_copy_onto_itself_drops_no_tags_that_the_store_hides(site: Site, name: str) -> None:
+    etag = site.s3.put_object(Bucket=name, Key="k", Body=b"x", Tagging="class=secret")["ETag"]
+    site.proxy.responses["[?&]tagging="] = error(403, "AccessDenied")
+    copy = {"Bucket": name, "Key": "k", "CopySource": f"{name}/k", "MetadataDirective": "REPLACE", "IfMatch": etag}
+    refused(site.s3.copy_object, 503, "ServiceUnavailable", **copy)
+    site.s3.copy_object(**copy, TaggingDirective="REPLACE")
+    refused(site.s3.copy_object, 412, "PreconditionFailed", **copy, TaggingDirective="REPLACE")
+    assert read(site.s3, name, "k") == b"x"

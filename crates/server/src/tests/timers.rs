@@ -137,13 +137,17 @@ async fn a_deletion_that_a_full_store_interrupts_cannot_be_cancelled() {
     let (bench, is_full) = Bench::with_fillable_store().await;
     let key = Doomed::make(&bench).await;
     key.schedule(&bench, 7).await;
+    // No search precedes a confirmed deletion, so its first wait is for a commit.
+    let (root, input) = (bench.root(), json!({"KeyId": key.id}));
+    let service = bench.kms.catalog.definition("strongroom").unwrap().service;
+    let confirmed = bench.json_with(&root, "us-east-1", service, "ConfirmKeyLoss", &input);
+    confirmed.await.unwrap();
     // The store fills while the removal of the alias is being committed.
     let fill = async { is_full.store(true, Ordering::Relaxed) };
     tokio::join!(biased; bench.run(DAY * 7), fill);
     bench.run(SECOND).await;
     key.check_waits(&bench).await;
     is_full.store(false, Ordering::Relaxed);
-    let input = json!({"KeyId": key.id});
     let cancelled = bench.call("CancelKeyDeletion", &input).await;
     assert_eq!(cancelled, Err("NotFoundException"));
     bench.run(SECOND).await;
