@@ -66,7 +66,7 @@ class Team:
             else:
                 dev_server.client(self.me.endpoint, "secretsmanager", session).get_secret_value(SecretId="shop/db")
         except (ClientError, urllib.error.HTTPError) as error:
-            assert re.search("UnrecognizedClient|403", str(error))  # noqa: PT017 (not every call fails)
+            assert re.search("UnrecognizedClient|403", str(error))
             return False
         return True
 

@@ -152,7 +152,7 @@ def start_chain(world: World, chain: tuple[str, ...]) -> Json | None:
         try:
             credentials = sts.assume_role(RoleArn=world.arn(role), RoleSessionName="job")["Credentials"]
         except ClientError as error:
-            assert error.response["Error"]["Code"] == "AccessDenied"  # noqa: PT017 (not every call fails)
+            assert error.response["Error"]["Code"] == "AccessDenied"
             return None
     return credentials
 

@@ -32,7 +32,8 @@ export function deleteIamUser(user) {
 /** @param {Role} role */
 export function deleteRole(role) {
   if (isOwnRole(role)) refuseOwn("role");
-  else confirmDeletion("Role", role.RoleName, role.RoleId, roleAttachments, properties(["Last used", roleLastUsed(role)]));
+  else
+    confirmDeletion("Role", role.RoleName, role.RoleId, roleAttachments, properties(["Last used", roleLastUsed(role)]));
 }
 
 /** @param {string} noun */
