@@ -421,6 +421,7 @@ interface PolicyVersion {
 
 interface Role extends Identity {
   RoleName: string;
+  RoleId: string;
   Description?: string;
   MaxSessionDuration?: string;
   RoleLastUsed?: { LastUsedDate?: string };

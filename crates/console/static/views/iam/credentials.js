@@ -73,14 +73,14 @@ function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
   const action = (verb, consequence, operation, more) =>
     rowButton(verb, AccessKeyId, () => {
       const end = verb === "Activate" ? undefined : checkbox("End the sessions that it started", { checked: true });
-      const [input, success] = [{ UserName, AccessKeyId, ...more }, `${verb}d access key ${AccessKeyId}.`];
+      const [request, success] = [{ UserName, AccessKeyId, ...more }, `${verb}d access key ${AccessKeyId}.`];
       async function send() {
-        if (!end?.control.checked) return void (await call(operation, input));
+        if (!end?.control.checked) return void (await call(operation, request));
         // One call does both, because the key may be the caller's own.
         const revocation = { User: UserName, AccessKeyId, Deactivate: verb === "Deactivate" };
         const { Notes } = await call("strongroom:RevokeAccessKey", revocation).catch(async (error) => {
           if (!awaitsUpgrade(error)) throw error;
-          await call(operation, input);
+          await call(operation, request);
           return { Notes: ["Its sessions stay valid for up to 36 hours, because a node runs an earlier version."] };
         });
         return Notes.length > 0 ? [success, ...Notes].join(" ") : undefined;
@@ -97,7 +97,7 @@ function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
         ],
         confirm: verb,
         variant: verb === "Activate" ? "primary" : "danger",
-        changes: () => [{ operation, input }],
+        changes: () => [{ operation, input: request }],
         send,
         success,
       });

@@ -31,9 +31,11 @@ export function deleteIamUser(user) {
 
 /** @param {Role} role */
 export function deleteRole(role) {
-  if (isOwnRole(role)) refuseOwn("role");
-  else
-    confirmDeletion("Role", role.RoleName, role.RoleId, roleAttachments, properties(["Last used", roleLastUsed(role)]));
+  if (isOwnRole(role)) {
+    refuseOwn("role");
+    return;
+  }
+  confirmDeletion("Role", role.RoleName, role.RoleId, roleAttachments, properties(["Last used", roleLastUsed(role)]));
 }
 
 /** @param {string} noun */
