@@ -4,6 +4,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::TimerKind;
+use strongroom_store::{Marker, StoreVersion};
 use strongroom_workbench::DAY;
 
 use crate::workbench::Bench;
@@ -137,6 +138,9 @@ async fn a_deletion_that_a_full_store_interrupts_cannot_be_cancelled() {
     let (bench, is_full) = Bench::with_fillable_store().await;
     let key = Doomed::make(&bench).await;
     key.schedule(&bench, 7).await;
+    let records = &bench.kms.records;
+    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
+    records.commit(finalized.unwrap()).await.unwrap();
     // No search precedes a confirmed deletion, so its first wait is for a commit.
     let (root, input) = (bench.root(), json!({"KeyId": key.id}));
     let service = bench.kms.catalog.definition("strongroom").unwrap().service;

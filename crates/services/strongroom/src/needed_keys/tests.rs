@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::identity::Caller;
-use strongroom_store::Name;
+use strongroom_store::{Marker, Name, StoreVersion};
 use strongroom_workbench::{DAY, unreadable_record};
 
 use super::*;
@@ -33,6 +33,12 @@ async fn restore(bench: &Bench, key: &str) {
     for operation in ["CancelKeyDeletion", "EnableKey"] {
         bench.call(operation, &json!({"KeyId": key})).await.unwrap();
     }
+}
+
+async fn finalize(bench: &Bench) {
+    let records = &bench.kms.records;
+    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
+    records.commit(finalized.unwrap()).await.unwrap();
 }
 
 async fn confirm(bench: &Bench, caller: &Caller, key: &str) -> Result<(), &'static str> {
@@ -160,6 +166,7 @@ async fn an_earlier_version_of_a_parameter_holds_its_key() {
 async fn a_confirmed_loss_keeps_the_date_and_ends_the_condition() {
     for days_before in [1, 8] {
         let bench = Bench::new().await;
+        finalize(&bench).await;
         let key = needed_key(&bench).await;
         schedule(&bench, &key).await;
         assert!(remains_after(&bench, days_before, &key).await);
@@ -174,6 +181,7 @@ async fn a_confirmed_loss_keeps_the_date_and_ends_the_condition() {
 #[tokio::test]
 async fn a_confirmation_needs_the_right_to_delete_and_covers_one_deletion() {
     let bench = Bench::new().await;
+    finalize(&bench).await;
     let (key, root) = (needed_key(&bench).await, bench.root());
     assert_eq!(
         confirm(&bench, &root, &key).await,
@@ -197,8 +205,19 @@ async fn a_confirmation_needs_the_right_to_delete_and_covers_one_deletion() {
 }
 
 #[tokio::test]
+async fn no_loss_is_confirmed_while_an_older_program_could_read_the_key() {
+    let bench = Bench::new().await;
+    let key = needed_key(&bench).await;
+    schedule(&bench, &key).await;
+    let refused = confirm(&bench, &bench.root(), &key).await;
+    assert_eq!(refused, Err("KMSInvalidStateException"));
+    assert!(remains_after(&bench, 8, &key).await);
+}
+
+#[tokio::test]
 async fn another_account_cannot_confirm_a_loss() {
     let bench = Bench::new().await;
+    finalize(&bench).await;
     let statement =
         json!({"Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*"});
     let input = json!({"Policy": json!({"Statement": statement}).to_string()});
@@ -217,6 +236,7 @@ async fn another_account_cannot_confirm_a_loss() {
 #[tokio::test]
 async fn a_needed_replica_holds_itself_and_its_primary() {
     let bench = Bench::new().await;
+    finalize(&bench).await;
     let input = json!({"MultiRegion": true});
     let created = bench.call_in("eu-west-1", "CreateKey", &input).await;
     let primary = created.unwrap()["KeyMetadata"]["Arn"].clone();
