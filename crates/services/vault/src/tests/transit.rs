@@ -58,14 +58,16 @@ async fn the_minimum_version_cannot_be_bypassed() {
         .await
         .unwrap();
     assert!(decrypt(&client, 1, &ciphertext).await.is_ok());
+    let input = json!({"CiphertextBlob": STANDARD.encode(&ciphertext)});
+    let result = client.bench.call("Decrypt", &input).await;
+    assert_eq!(result, Err("InvalidCiphertextException"));
     let body = json!({"min_decryption_version": 2});
     client.post("transit/keys/k/config", body).await.unwrap();
     for version in [0, 1, 2, 3] {
         assert_eq!(decrypt(&client, version, &ciphertext).await, Err(400));
     }
-    let input = json!({"CiphertextBlob": STANDARD.encode(ciphertext)});
     let result = client.bench.call("Decrypt", &input).await;
-    assert_eq!(result, Err("InvalidCiphertextException"));
+    assert_eq!(result, Err("KMSInvalidStateException"));
 }
 
 #[tokio::test]
