@@ -16,7 +16,7 @@ use crate::failure::{Failure, skip_damage};
 use crate::kms::Kms;
 use crate::restriction::Activity;
 use crate::runner::{self, Next, Routine};
-use crate::storage::key::Key;
+use crate::storage::key::{Key, KeyName};
 use crate::storage::records::TimerKind;
 use crate::threads::aside::aside;
 
@@ -60,11 +60,7 @@ pub(super) async fn delete_due(kms: &Kms) -> Duration {
             searched += start.elapsed();
         }
         for key in unneeded {
-            // The search took time, in which the lead can end or a hold begin.
-            let Some(_lead) = kms.lead().filter(|_| is_due(kms, &key)) else {
-                continue;
-            };
-            match delete(kms, &key).await {
+            match delete_if_still_due(kms, &key.name).await {
                 // Changed meanwhile, perhaps cancelled: the next round looks again.
                 Ok(()) | Err(Failure::Conflict) => {}
                 Err(failure) => result = Err(failure),
@@ -74,6 +70,16 @@ pub(super) async fn delete_due(kms: &Kms) -> Duration {
     }
     note_outcome(kms, JOB, result);
     searched
+}
+
+/// The search took time, in which the lead can end, a hold begin, or the deletion of a replica change
+/// the key. A key that is still due has gained no data, because a new deletion has a later date.
+async fn delete_if_still_due(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
+    let key = kms.records.key(name)?.filter(|key| is_due(kms, key));
+    let (Some(_lead), Some(key)) = (kms.lead(), key) else {
+        return Ok(());
+    };
+    delete(kms, &key).await
 }
 
 async fn due_keys(kms: &Kms) -> Result<BTreeMap<AccountId, Vec<Arc<Key>>>, Failure> {
