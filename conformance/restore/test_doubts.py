@@ -2,7 +2,6 @@
 
 import shutil
 
-import pytest
 from journal_site import Site, new_key, recovery, wait_for_copy
 from moved_clock import MovedClock
 from nodes import Node
