@@ -12,12 +12,11 @@ use strongroom_store::folder_of;
 
 use super::Arguments;
 use super::journal::target;
-use crate::commands::backup::keys;
 use crate::object_backup::copies::Found;
 use crate::operator::quoted;
 use crate::output::Standard;
 use crate::owner::Owner;
-use crate::{Failed, object_backup, terminal};
+use crate::{Failed, object_backup, seal_trial, terminal};
 
 /// Restores the named copy, or else the newest, into `folder`.
 pub(super) fn restore(arguments: &Arguments, folder: &Path) -> Result<(), Failed> {
@@ -38,7 +37,7 @@ pub(super) fn restore(arguments: &Arguments, folder: &Path) -> Result<(), Failed
     let found = Found::choose(&target, domain, arguments.copy.as_deref())?;
     let key = crate::server::block_on(async {
         let remedy = "use the passphrase or shares that unseal the server";
-        let (trial, _) = keys::open(&data, secret_file, remedy).await?;
+        let (trial, _) = seal_trial::open(&data, secret_file, remedy).await?;
         Ok(CopyKey::new(&trial.store_keys().await?))
     })?;
     // The gateway runs as the server's user, who alone can connect to its socket.
