@@ -16,9 +16,8 @@ use std::time::Duration;
 
 use strongroom_base::file_fault::without_input;
 use strongroom_core::nodes::NodeId;
-use strongroom_core::request::uncopied;
 use strongroom_core::threads::queue::Party;
-use strongroom_core::threads::scope;
+use strongroom_core::threads::{scope, uncopied};
 use strongroom_server::listening::serve_each;
 use strongroom_server::server::Server;
 pub use strongroom_service_s3::adoption::Adoption;

@@ -6,7 +6,6 @@ mod measurements;
 pub mod nested;
 mod scheduling;
 pub mod standby;
-pub mod uncopied;
 
 use std::hash::Hash;
 use std::pin::{Pin, pin};

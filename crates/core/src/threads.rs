@@ -11,4 +11,5 @@ pub mod queue;
 pub mod scope;
 pub mod sharded;
 pub mod unbroken;
+pub mod uncopied;
 pub mod workers;

@@ -42,9 +42,10 @@ use strongroom_core::failure::{Failure, log_failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::operation::{ErrorForm, Input, Service as AwsService};
-use strongroom_core::request::{self, uncopied};
+use strongroom_core::request;
 use strongroom_core::restriction::Activity;
 use strongroom_core::threads::queue::{Throttled, body};
+use strongroom_core::threads::uncopied;
 use strongroom_service_s3::messages;
 
 use crate::server::Server;

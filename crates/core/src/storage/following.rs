@@ -121,13 +121,9 @@ impl Following {
         }
         self.wake.notify_one();
         let mut progress = self.progress.subscribe();
-        drop(
-            timeout(
-                READ_WAIT_MAX,
-                progress.wait_for(|it| it.reads_ended >= number),
-            )
-            .await,
-        );
+        let is_over =
+            |it: &Progress| it.reads_ended >= number || (it.is_unread && it.reads_begun >= number);
+        drop(timeout(READ_WAIT_MAX, progress.wait_for(is_over)).await);
         self.settle().await;
         let _paused_again =
             (self.awaited_read).compare_exchange(number, 0, Ordering::SeqCst, Ordering::SeqCst);

@@ -15,8 +15,8 @@ use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Lead, LinkError, Message, Nodes};
 use strongroom_core::operation::{AuditClass, Op};
-use strongroom_core::request::uncopied;
 use strongroom_core::restriction::Restriction;
+use strongroom_core::threads::uncopied;
 use strongroom_service_cloudhsm as cloudhsm;
 use strongroom_store::StoreError;
 

@@ -11,9 +11,10 @@ use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
-use strongroom_core::request::{standby, uncopied};
+use strongroom_core::request::standby;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::following::Following;
+use strongroom_core::threads::uncopied;
 use strongroom_service_vault::{self as vault, Error, Logins, Response};
 
 use super::{Reply, Request, source};

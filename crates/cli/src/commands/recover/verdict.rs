@@ -130,11 +130,11 @@ fn uncopied_changes(server: &Server) -> Option<String> {
     };
     let journal = status.journal?;
     let (keys, revocations) = (journal.uncopied_keys?, journal.uncopied_revocations);
+    let is_restricted = |activity: Activity| status.restrictions.contains_key(activity.name());
     // It counts revocations only since its start.
     if keys + revocations == 0
-        && status
-            .restrictions
-            .contains_key(Activity::RunSchedules.name())
+        && is_restricted(Activity::RunSchedules)
+        && is_restricted(Activity::AddMaterial)
     {
         let doubt =
             "the running server is on hold, so the journal lacks any revocations that it has made";

@@ -10,13 +10,12 @@ use strongroom_store::{
 
 use super::{Changes, Repository};
 use crate::failure::Failure;
-use crate::request::uncopied;
 use crate::restriction::{Activity, Restriction};
 use crate::storage::following::Following;
 use crate::storage::journal::{Journal, holds_access};
 use crate::storage::records::restores::HoldCause;
 use crate::threads::queue::may_refuse;
-use crate::threads::scope;
+use crate::threads::{scope, uncopied};
 
 /// The most commits that [`Repository::uncopied`] returns.
 const UNCOPIED_MAX: usize = 10 * SCAN_ENTRIES_MAX;

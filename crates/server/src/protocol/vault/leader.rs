@@ -8,7 +8,7 @@ use minicbor::{Decode, Encode};
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_core::nodes::{LinkError, Message};
-use strongroom_core::request::uncopied;
+use strongroom_core::threads::uncopied;
 use strongroom_service_vault::{Error, Logins, Response};
 use strongroom_store::StoreError;
 

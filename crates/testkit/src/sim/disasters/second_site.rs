@@ -107,8 +107,11 @@ impl World {
         let status = site.server.backups.journal_status().unwrap();
         let age = Duration::from_secs_f64(status.lag_seconds.unwrap());
         assert!(age <= MAX_AGE, "a standby serves at the age {age:?}");
-        // No worker runs during a call.
-        site.server.backups.following().unwrap().stop_waiting();
+        // No worker runs during a call, so the read that it would wait for fails.
+        let following = site.server.backups.following().unwrap();
+        following.note_running();
+        following.begin_read();
+        following.stop_waiting();
         let now = self.clock.now();
         let is_due = |time| now.since(time) > age + Duration::from_millis(1);
         for (promise, time) in self.ledger.revocations() {
