@@ -139,9 +139,11 @@ impl Backups {
             return Ok(None);
         }
         let archive = store.archive.clone();
-        let own = archive
-            .unless_stalled(WAIT_MAX, self.read_own_past(&store))
-            .await?;
+        let reading = async {
+            self.extend_own(&store, self.read_own(&archive).await?)
+                .await
+        };
+        let own = archive.unless_stalled(WAIT_MAX, reading).await?;
         if store.awaits_operator && own.archive.base.is_none() {
             return Ok(None);
         }
@@ -195,13 +197,21 @@ impl Backups {
         Ok(Some(step))
     }
 
-    /// Returns the journal of `store`, or the files with which this same server has continued it on hold.
-    async fn read_own_past(&self, store: &Subject) -> Result<History, Fault> {
-        let journal = self.read_own(&store.archive).await?;
-        let is_own = |tip: &Tip| store.knows(tip.point.span) || !tip.is_from_elsewhere(self.home);
+    /// Returns `journal`, or the files with which it was continued on hold if `store` must answer for
+    /// them. Only an original in its own folder passes over those of a server elsewhere.
+    pub(crate) async fn extend_own(
+        &self,
+        store: &Subject,
+        journal: History,
+    ) -> Result<History, Fault> {
+        let is_binding = |tip: &Tip| {
+            store.knows(tip.point.span)
+                || !tip.is_from_elsewhere(self.home)
+                || self.provenance() >= Provenance::Moved
+        };
         let held = self.read_held(&journal).await?;
         Ok(held
-            .filter(|held| held.tip.as_ref().is_some_and(is_own))
+            .filter(|held| held.tip.as_ref().is_some_and(is_binding))
             .unwrap_or(journal))
     }
 

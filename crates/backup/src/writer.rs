@@ -253,7 +253,6 @@ impl Writer {
             return Ok(None);
         };
         self.weigh_others(&others).await?;
-        self.backups.check_for_bypassed_holds(&claim.archive).await;
         let reached = self.backups.records_in(term)?.records.progress().await?;
         let session = Session::new(claim, others, reached, start);
         self.confirm(start);
@@ -381,7 +380,6 @@ impl Writer {
         {
             return Err(Fault::Overtaken);
         }
-        self.backups.check_for_bypassed_holds(archive).await;
         session.others_checked = self.now();
         self.weigh_others(&session.others).await
     }
@@ -401,6 +399,7 @@ impl Writer {
                 .await?;
             return Err(Fault::Overtaken);
         }
+        backups.check_for_bypassed_holds(&store).await;
         if deciding.is_ok() {
             let finding = match backups.enter(&store, others).await {
                 Ok(standing) => store.other_history(standing, others),

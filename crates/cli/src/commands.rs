@@ -27,6 +27,7 @@ pub(crate) mod restore;
 pub(crate) mod resume;
 pub(crate) mod s3;
 pub(crate) mod seal;
+mod seal_trial;
 pub(crate) mod serve;
 pub(crate) mod setup;
 pub(crate) mod slot;

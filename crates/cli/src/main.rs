@@ -33,7 +33,6 @@ mod proof;
 mod retention;
 mod rotation_functions;
 mod s3_process;
-mod seal_trial;
 mod secret_source;
 mod seed;
 mod server;

@@ -20,6 +20,7 @@ use crate::schedule::unreadable::SKIPPED_MAX;
 const LISTING_AGE_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// The histories of one domain in a target.
+#[derive(Clone)]
 pub(crate) struct Evidence {
     /// The one that the store belongs to.
     pub(crate) own: History,

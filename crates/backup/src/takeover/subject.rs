@@ -203,7 +203,7 @@ impl Subject {
     }
 
     /// Returns the journals from which it has branched.
-    pub(super) fn left_archives(&self) -> impl Iterator<Item = Archive> {
+    pub(crate) fn left_archives(&self) -> impl Iterator<Item = Archive> {
         self.branch()
             .into_iter()
             .flat_map(|branch| &branch.left)

@@ -103,7 +103,11 @@ impl Backups {
         }
         let role = self.role_after(&archive, interrupted).await?;
         self.snapshots.set_refused(true);
-        let retaken_from = match self.judge(&store, &evidence, role).await {
+        let mut extended = evidence.clone();
+        if role == Role::Newcomer {
+            extended.own = self.extend_own(&store, extended.own).await?;
+        }
+        let retaken_from = match self.judge(&store, &extended, role).await {
             Verdict::Current => None,
             Verdict::Retake(span) => Some(span),
             Verdict::CommitIntents(intents) => {

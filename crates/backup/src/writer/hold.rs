@@ -153,13 +153,18 @@ impl Backups {
         Ok((archive, end))
     }
 
-    /// Reports the changes that another server has accepted on hold while the writer of `journal` was
-    /// away. A server that is resumed begins another history, so they are never its own.
-    pub(super) async fn check_for_bypassed_holds(&self, journal: &Archive) {
-        // The writer reports a target that fails.
-        if let Ok(folders) = journal.run(Archive::all_held).await {
-            self.report().bypassed_hold = folders.last().map(describe_bypassed);
+    /// Reports the changes that another server has accepted on hold while `store` was away. A server
+    /// that is resumed begins another history, so they are never its own.
+    pub(super) async fn check_for_bypassed_holds(&self, store: &Subject) {
+        let mut folders = Vec::new();
+        for journal in store.left_archives().chain([store.archive.clone()]) {
+            // The writer reports a target that fails.
+            let Ok(found) = journal.run(Archive::all_held).await else {
+                return;
+            };
+            folders.extend(found);
         }
+        self.report().bypassed_hold = folders.last().map(describe_bypassed);
     }
 }
 

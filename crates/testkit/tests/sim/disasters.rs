@@ -218,14 +218,14 @@ fn a_start_on_an_empty_target_buries_no_key() {
     check_script(&[CreateStandby, RevertWithoutEvidence, Promote], &[]);
 }
 
-/// With this seed, the last file is damaged at the start, and repaired before `resume`.
+/// With some seeds, the last file is damaged at the start, and repaired before `resume`.
 #[test]
 fn a_recovery_accepts_the_choice_about_a_repaired_journal() {
-    let outcomes = check(&History {
-        seed: 102_273,
-        steps: vec![(2, RevertWithoutEvidence), (3, RecoverLost)],
+    let is_reached = (0..REACHING).any(|seed| {
+        let steps = vec![(2, RevertWithoutEvidence), (3, RecoverLost)];
+        check(&History { seed, steps }) == ["repaired", "--keep store", "losses listed", "restored"]
     });
-    assert_eq!(outcomes, ["--keep store", "losses listed", "restored"]);
+    assert!(is_reached);
 }
 
 /// With this seed, the target loses its record of the copies, and ends with seven journals.

@@ -8,8 +8,8 @@ use strongroom_core::key_process::Program;
 
 use super::scratch::Scratch;
 use crate::Failed;
+pub(crate) use crate::commands::seal_trial::open;
 use crate::findings::Findings;
-pub(crate) use crate::seal_trial::open;
 use crate::table::printable;
 
 pub(crate) const EARLIER_SECRET: &str =

@@ -12,11 +12,12 @@ use strongroom_store::folder_of;
 
 use super::Arguments;
 use super::journal::target;
+use crate::commands::seal_trial;
 use crate::object_backup::copies::Found;
 use crate::operator::quoted;
 use crate::output::Standard;
 use crate::owner::Owner;
-use crate::{Failed, object_backup, seal_trial, terminal};
+use crate::{Failed, object_backup, terminal};
 
 /// Restores the named copy, or else the newest, into `folder`.
 pub(super) fn restore(arguments: &Arguments, folder: &Path) -> Result<(), Failed> {

@@ -107,6 +107,7 @@ impl World {
         }
         if let Some(file) = damaged {
             fs::remove_file(file).unwrap();
+            self.outcomes.push("repaired");
         } else if self.chance.one_in(3) {
             // The operator vouches for the store by mistake.
             self.resume();
