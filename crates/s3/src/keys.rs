@@ -67,6 +67,19 @@ impl Keys {
         self.unwrapped.evict_expired();
     }
 
+    /// Stops wrapping new content keys with `wrapped`, if it is a cached bucket key.
+    pub(crate) fn retire_bucket_key(&self, wrapped: &Wrapped) {
+        if matches!(
+            wrapped,
+            Wrapped::Kms {
+                is_bucket_key: true,
+                ..
+            }
+        ) {
+            self.for_writes.remove_if(|(_, cached)| cached == wrapped);
+        }
+    }
+
     /// Generates the content key of a new object.
     pub(crate) fn generate_content_key(&self) -> ContentKey {
         Arc::new(Secret::new(self.env.random_bytes()))

@@ -74,6 +74,12 @@ impl<T: Clone> KeyCache<T> {
         }
     }
 
+    /// Removes the entries whose values are selected.
+    pub(super) fn remove_if(&self, is_selected: impl Fn(&T) -> bool) {
+        let mut entries = self.entries();
+        entries.by_key.retain(|_, (_, value)| !is_selected(value));
+    }
+
     pub(super) fn evict_expired(&self) {
         let now = self.clock.monotonic();
         let mut entries = self.entries();

@@ -199,6 +199,11 @@ async fn rewrite(
     requested: Algorithm,
 ) -> Result<(WriteResult, Envelope, Option<Checksum>), Error> {
     let (admitted, length) = (&source.admitted, source.stored.size);
+    let original = &source.name_in_request;
+    if (&original.bucket, &original.key) == (&request.bucket, &request.key) {
+        // Otherwise the source's data key could open the new envelope too.
+        gateway.keys.retire_bucket_key(&source.wrapped);
+    }
     let key = gateway.keys.generate_content_key();
     let envelope = gateway
         .keys

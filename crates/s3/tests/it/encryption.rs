@@ -333,3 +333,28 @@ async fn a_copy_to_another_key_or_onto_itself_keeps_none_of_the_ciphertext() {
         assert_eq!(remains, is_shared, "{source} to {target}");
     }
 }
+
+#[tokio::test]
+async fn a_copy_onto_itself_does_not_reuse_the_bucket_key_of_its_source() {
+    let gateway = gateway(Rule::BucketKey).await;
+    let targets = ["/secret/a", "/secret/b"];
+    for target in targets {
+        gateway.put(target, &[], b"content").await;
+    }
+    for target in targets {
+        let headers = [
+            ("x-amz-copy-source", target),
+            ("x-amz-metadata-directive", "REPLACE"),
+        ];
+        gateway.put(target, &headers, b"").await;
+        assert_eq!(gateway.get(target, &[]).await.body, "content");
+    }
+    // The originals share one bucket key, and the copies another.
+    let state = gateway.service.state();
+    let calls: Vec<_> = state
+        .kms_calls
+        .iter()
+        .map(|(operation, ..)| &**operation)
+        .collect();
+    assert_eq!(calls, ["GenerateDataKey"; 2]);
+}
