@@ -320,6 +320,20 @@ def test_no_import_drops_the_protection_of_a_key_or_tag_unasked(me: Workstation,
     assert "the policy of its key alias/theirs has a Deny" in me.refused(command)
 
 
+def test_no_import_drops_the_deny_of_a_former_key_unasked(me: Workstation, other: Workstation) -> None:
+    theirs, key = other.client("secretsmanager"), other.json("key create --alias former")["Arn"]
+    allowed = allow("kms:*", Principal={"AWS": other.account})
+    denied = allowed | {"Effect": "Deny", "Condition": {"StringEquals": {"aws:username": "intern"}}}
+    other.client("kms").put_key_policy(KeyId=key, Policy=policy(allowed, denied))
+    theirs.create_secret(Name="db", SecretString="1", KmsKeyId="alias/former")
+    for text in ["2", "3"]:
+        theirs.put_secret_value(SecretId="db", SecretString=text)
+    assert me.refused("secret import --from-profile aws").count("has a Deny") == 1
+    theirs.update_secret(SecretId="db", KmsKeyId="alias/aws/secretsmanager")
+    assert actions(me, "--from-profile aws --current-only --dry-run") == {"db": "new"}
+    assert f"the policy of its key {key} has a Deny" in me.refused("secret import --from-profile aws")
+
+
 def test_a_path_without_a_readable_version_stops_no_program(me: Workstation, vault_port: str) -> None:
     ours = hvac.Client(vault_port, me.json("vault-token", **me.user("secretsmanager:*"))["token"])
     for name in ["kept", "gone"]:

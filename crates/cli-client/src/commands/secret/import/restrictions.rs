@@ -3,7 +3,7 @@
 //! No policy is copied: its principals and conditions name the source's accounts, so a copied Deny
 //! could look right and match nobody.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use strongroom_client::{NotDone, Service};
@@ -15,6 +15,8 @@ use crate::json::{items, member, text};
 use crate::secrets::Secrets;
 
 const DEFAULT_KEY: &str = "alias/aws/secretsmanager";
+/// The name of that key in the KmsKeyIds of a version.
+const DEFAULT_VERSION_KEY: &str = "DefaultEncryptionKey";
 
 /// The keys of the source that were examined, by the names that its secrets give them.
 #[derive(Default)]
@@ -22,15 +24,28 @@ pub(super) struct Keys(BTreeMap<String, SourceKey>);
 
 #[derive(Clone)]
 struct SourceKey {
+    /// Its ARN, or its name if it cannot be described.
+    arn: String,
     is_customer_managed: bool,
     restriction: Option<String>,
 }
 
-/// Reads the policies of `secret` and its key in the source. Returns whether it has a resource policy.
+/// Returns a customer managed key that protects a listed `version`, unless the default key opens it.
+/// Any of its keys decrypts a version, so whoever is denied the version is denied this key.
+pub(super) fn version_key(version: &Value) -> Option<&str> {
+    let keys = items(version, "KmsKeyIds");
+    let has_default = keys.iter().any(|key| key == DEFAULT_VERSION_KEY);
+    let last = keys.last().and_then(Value::as_str);
+    last.filter(|key| !has_default && !key.ends_with(DEFAULT_KEY))
+}
+
+/// Reads the policies of `secret`, of its key and of `version_keys` in the source. Returns whether
+/// it has a resource policy.
 pub(super) fn read(
     source: &mut Customer,
     keys: &mut Keys,
     secret: &Value,
+    version_keys: &BTreeSet<String>,
     item: &mut Item,
 ) -> Result<bool, Failed> {
     let input = json!({ "SecretId": text(secret, "ARN") });
@@ -38,14 +53,18 @@ pub(super) fn read(
     let policy = output.map(|output| text(&output, "ResourcePolicy").to_owned());
     item.restrictions
         .extend(restriction("its resource policy", &policy));
-    if let Some(name) = own_key(secret) {
+    let names = version_keys.iter().map(String::as_str);
+    let mut seen = BTreeSet::new();
+    for name in own_key(secret).into_iter().chain(names) {
         let key = match keys.0.get(name) {
             Some(known) => known.clone(),
             None => read_key(source, name)?,
         };
         keys.0.insert(name.to_owned(), key.clone());
-        item.has_own_key = key.is_customer_managed;
-        item.restrictions.extend(key.restriction);
+        if seen.insert(key.arn) {
+            item.has_own_key |= key.is_customer_managed;
+            item.restrictions.extend(key.restriction);
+        }
     }
     Ok(policy.is_ok_and(|policy| !policy.is_empty()))
 }
@@ -90,19 +109,25 @@ fn own_key(secret: &Value) -> Option<&str> {
 
 fn read_key(source: &mut Customer, name: &str) -> Result<SourceKey, Failed> {
     source.use_service(Service::KMS)?;
-    let policy = key_policy(source, name).transpose();
+    let described = source.try_call("DescribeKey", &json!({ "KeyId": name }));
+    let arn = match &described {
+        Ok(described) => text(member(described, "KeyMetadata"), "Arn").to_owned(),
+        Err(_) => name.to_owned(),
+    };
+    let policy = described.and_then(|described| key_policy(source, &described));
+    let policy = policy.transpose();
     source.use_service(SECRETS_MANAGER)?;
     let subject = format!("the policy of its key {name}");
     Ok(SourceKey {
+        arn,
         is_customer_managed: policy.is_some(),
         restriction: policy.and_then(|policy| restriction(&subject, &policy)),
     })
 }
 
 /// Returns `None` for an AWS managed key, which admits every reader of the secret.
-fn key_policy(source: &mut Customer, name: &str) -> Result<Option<String>, NotDone> {
-    let described = source.try_call("DescribeKey", &json!({ "KeyId": name }))?;
-    let key = member(&described, "KeyMetadata");
+fn key_policy(source: &mut Customer, described: &Value) -> Result<Option<String>, NotDone> {
+    let key = member(described, "KeyMetadata");
     if text(key, "KeyManager") == "AWS" {
         return Ok(None);
     }

@@ -1,5 +1,7 @@
 //! Reads another Secrets Manager. Versions keep their IDs and staging labels.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use super::batch::{Batch, KEEP_VERSIONS_TAG, NEWEST, Version, is_limit};
@@ -20,8 +22,9 @@ fn read_all(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), Fa
     for secret in source.list(prefix)? {
         let name = text(&secret, "Name");
         batch.add(prefix, name.strip_prefix(prefix).unwrap_or(name), |item| {
+            let mut version_keys = BTreeSet::new();
             item.versions = match keeps_versions {
-                true => history(&mut source, name)?,
+                true => history(&mut source, name, &mut version_keys)?,
                 false => source
                     .find_version(name, None)?
                     .map(Version::only)
@@ -36,7 +39,7 @@ fn read_all(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), Fa
                 .cloned()
                 .collect();
             let mut notes = Vec::from_iter(lift_limit(&mut item.tags));
-            if restrictions::read(&mut source.0, &mut keys, &secret, item)? {
+            if restrictions::read(&mut source.0, &mut keys, &secret, &version_keys, item)? {
                 notes.push("not imported: its resource policy".to_owned());
             }
             if !item.versions.iter().any(Version::is_current) {
@@ -65,12 +68,19 @@ fn lift_limit(tags: &mut Vec<Value>) -> Option<String> {
     ))
 }
 
-fn history(source: &mut Secrets, name: &str) -> Result<Vec<Version>, Failed> {
+/// Returns the versions of a secret, and adds the keys that protect them to `keys`. An earlier
+/// version stays under the key that the secret had then.
+fn history(
+    source: &mut Secrets,
+    name: &str,
+    keys: &mut BTreeSet<String>,
+) -> Result<Vec<Version>, Failed> {
     let mut versions = Vec::new();
     for version in source.versions(name)? {
         let id = text(&version, "VersionId");
         // A rotation creates its version before the value.
         if let Some(content) = source.find_version(name, Some(id))? {
+            keys.extend(restrictions::version_key(&version).map(str::to_owned));
             let labels = items(&version, "VersionStages")
                 .iter()
                 .filter_map(Value::as_str);
