@@ -13,6 +13,7 @@ from pathlib import Path
 import hvac
 import pytest
 import vault_port
+from authorities import Authority
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, utils
 from cryptoki import Rv, fails, mechanism
@@ -144,3 +145,22 @@ def test_the_right_to_tag_does_not_change_the_minimum(tmp_path: Path) -> None:
             assert owner.read_key("orders")["data"]["min_decryption_version"] == minimum
             # Tools repeat the settings that they do not change.
             tagger.update_key_configuration("orders", min_decryption_version=minimum)
+
+
+def test_a_certificate_authority_signs_with_no_retired_version(tmp_path: Path) -> None:
+    with vault_port.running(tmp_path) as port:
+        me = Workstation(tmp_path, port.endpoint)
+        transit, pca = port.client(me, "kms:*").secrets.transit, me.client("acm-pca")
+        transit.create_key("root", key_type="ecdsa-p256")
+        transit.rotate_key("root")
+        key = me.client("kms").describe_key(KeyId="alias/root")["KeyMetadata"]["Arn"]
+        tags = [{"Key": "strongroom:key", "Value": key}]
+        transit.update_key_configuration("root", min_decryption_version=2)
+        with pytest.raises(pca.exceptions.InvalidStateException, match="is retired"):
+            Authority.pending(pca, "Root", Tags=tags)
+        transit.update_key_configuration("root", min_decryption_version=1)
+        authority = Authority.root(pca, Tags=tags)
+        authority.issue()
+        transit.update_key_configuration("root", min_decryption_version=2)
+        with pytest.raises(pca.exceptions.InvalidStateException, match="is retired"):
+            authority.issue()

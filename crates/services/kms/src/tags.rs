@@ -90,6 +90,7 @@ impl Operation for TagResource {
             .map_err(|_| refuse_with(KmsException::Tag, text::TOO_MANY_TAGS))?;
         transit::require_settings_kept(key, &record.tags)?;
         retirement::require_permission(request.call(), key, &record.tags)?;
+        retirement::require_primary_first(&request.kms().records, key, &record.tags)?;
         request
             .commit(Changes::default().put_key(Expect::At(key.version), &record))
             .await?;

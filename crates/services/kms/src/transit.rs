@@ -22,7 +22,7 @@ use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyState, MaterialRecord, TagRecord};
 use strongroom_core::storage::repository::Repository;
 
-use crate::versions::retirement::{own_minimum, require_unretired};
+use crate::versions::retirement::{minimum, own_minimum, require_unretired};
 use crate::versions::{material_of, number_of};
 
 pub use crate::rotation::RotateTransit;
@@ -78,6 +78,12 @@ pub fn is_deleted(key: &Key) -> bool {
     use KeyState::{PendingDeletion, PendingReplicaDeletion};
     matches!(key.record.state, PendingDeletion | PendingReplicaDeletion)
         && Settings::of(key).is_deletion_allowed
+}
+
+/// Returns whether the first version of `key` is retired. A service that signs with
+/// [`Key::material_in_use`] uses that version, and must ask this first.
+pub fn is_first_version_retired(records: &Repository, key: &Key) -> Result<bool, Failure> {
+    Ok(key_versions::first(key) < minimum(records, key)?)
 }
 
 /// Refuses new `tags` that would stop the ciphertexts or signatures of `key`, or allow retired

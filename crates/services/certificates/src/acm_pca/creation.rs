@@ -195,7 +195,7 @@ async fn with_adopted_key(
     let key = request.key_at(KEY_TARGET)?;
     keys::require_signer(request.call(), key)?;
     keys::require_adoptable(request.kms(), key, spec)?;
-    keys::require_enabled(key)?;
+    keys::require_usable(request.kms(), key)?;
     record.key = key.name.id.clone();
     let is_first = key.record.certificate_authority.is_none();
     record.unused_since = is_first.then_some(record.created);

@@ -22,6 +22,7 @@ use strongroom_crypto::signature::{Curve, Hash};
 use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::scheme::SignatureInput;
 use strongroom_pki::{KeyType, SignatureAlgorithm, Unsigned};
+use strongroom_service_kms::transit::is_first_version_retired;
 use strongroom_service_kms::{TokenSigner, token_public_key};
 use strongroom_store::Expect;
 
@@ -116,7 +117,7 @@ pub async fn authority_of_key(kms: &Kms, key: &KeyName) -> Result<Option<String>
     Ok(found.map(|stored| stored.record.name.id))
 }
 
-/// Reads the key of `authority`. Errors: InvalidStateException unless it is enabled.
+/// Reads the key of `authority`. Errors: InvalidStateException unless it may sign.
 pub(crate) fn usable(kms: &Kms, authority: &AuthorityRecord) -> Result<Arc<Key>, Failure> {
     let name = key_name(authority);
     let key = kms.records.key(&name)?;
@@ -125,12 +126,19 @@ pub(crate) fn usable(kms: &Kms, authority: &AuthorityRecord) -> Result<Arc<Key>,
     let key =
         key.ok_or_else(|| invalid_state(format!("The CA's key {} is deleted.", name.arn())))?;
     let key = kms.as_of_now(key);
-    require_enabled(&key)?;
+    require_usable(kms, &key)?;
     Ok(key)
 }
 
 /// Errors: InvalidStateException.
-pub(super) fn require_enabled(key: &Key) -> Result<(), Failure> {
+pub(super) fn require_usable(kms: &Kms, key: &Key) -> Result<(), Failure> {
+    if is_first_version_retired(&kms.records, key)? {
+        return Err(invalid_state(format!(
+            "A CA signs with the first version of its key, and that of {} is retired. Lower the \
+             key's min_decryption_version, or create a CA with another key.",
+            key.arn
+        )));
+    }
     match key.state() {
         KeyState::Enabled => Ok(()),
         state => Err(invalid_state(format!(

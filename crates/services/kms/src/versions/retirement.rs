@@ -83,6 +83,21 @@ pub(crate) fn require_permission(
     Requester::of_call(call)?.require(call, action, target, &|_| {})
 }
 
+/// Refuses `tags` that would retire versions only in a replica, while its related keys go on using
+/// them. Errors: TagException.
+pub(crate) fn require_primary_first(
+    records: &Repository,
+    key: &Key,
+    tags: &[TagRecord],
+) -> Result<(), Failure> {
+    if !key.is_replica() || minimum_in(tags) <= minimum(records, key)? {
+        return Ok(());
+    }
+    let message = "The primary key would go on using these versions. Raise its \
+                   min_decryption_version instead, which also binds its replicas.";
+    Err(refuse_with(KmsException::Tag, message))
+}
+
 /// Refuses to make `replica` the primary key if that would bring back retired versions. Errors:
 /// KMSInvalidStateException.
 pub(crate) fn require_kept_by(replica: &Key, primary: &Key) -> Result<(), Failure> {

@@ -166,6 +166,12 @@ async fn a_replica_obeys_the_minimum_of_its_primary_key() {
         let tags = json!([{"TagKey": MIN_DECRYPTION_VERSION_TAG, "TagValue": minimum}]);
         with(&key, "Tags", tags)
     };
+    let early = with_minimum("2");
+    let refused = bench.call_in("eu-west-1", "TagResource", &early).await;
+    assert_eq!(
+        refused.err().map(|error| error.exception.name()),
+        Some("TagException")
+    );
     for (minimum, refusal) in [("2", RETIRED), ("1", None), ("2", RETIRED)] {
         let tagging = with_minimum(minimum);
         bench.call("TagResource", &tagging).await.unwrap();
