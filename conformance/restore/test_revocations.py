@@ -1,6 +1,7 @@
 """A call that may end access takes effect at once, and is answered when the journal has it."""
 
 import json
+import re
 import subprocess
 import threading
 from collections.abc import Callable
@@ -240,6 +241,16 @@ def test_a_revocation_without_a_copy_takes_effect_but_fails_our_commands(site: S
         assert is_refused(node.connect("sts", user).get_caller_identity, "InvalidClientTokenId")
         assert "could not copy it" in node.command(*guardrail, status=1)
         assert is_refused(kms.list_keys, "AccessDeniedException")
+
+
+def test_the_removal_of_a_slot_without_a_copy_takes_effect_but_fails(site: Site) -> None:
+    main, secret = site.begin(site.single("a")), ("--secret-file", "../new")
+    added = main.command("slot", "add", "new", "--shares", "2", "--threshold", "2", "--secret-file", "../secret")
+    (site.folder / "new").write_text("\n".join(re.findall(r"srshare1-\w+", added)))
+    main.command("slot", "test", "new", *secret)
+    with site.outage():
+        assert "could not copy it" in main.command("slot", "remove", "initial", *secret, status=1)
+        assert "initial" not in main.command("slot", "list")
 
 
 def test_a_revocation_is_in_force_while_its_call_waits_for_the_copy(site: Site, proxy: FaultyProxy) -> None:

@@ -101,7 +101,14 @@ pub(super) async fn change(
 ) -> Result<Vec<String>, Refusal> {
     let change = from_hex::<SlotChange>(change).filter(|it| is_valid_name(it.name()));
     let (change, proof) = change.zip(from_hex(proof)).ok_or(Code::Malformed)?;
-    match apply(server, &ChangeSlots { change, proof }).await {
+    let is_removal = matches!(change, SlotChange::Remove(_));
+    let applied = apply(server, &ChangeSlots { change, proof }).await;
+    // Until the journal has a removal, the slot's secret opens a standby and a recovered server.
+    if let Some(kms) = server.kms().filter(|_| is_removal && applied.is_ok()) {
+        let copied = kms.records.copy_revocation().await;
+        copied.map_err(Refusal::failed)?;
+    }
+    match applied {
         Ok(changed) => Ok(changed.shares.0.iter().map(|it| hex::encode(it)).collect()),
         Err(DomainError::KeyProcess(CallError::Refused(code))) => Err(code.into()),
         Err(error) => Err(Refusal::Uncertain(format!(
