@@ -1,5 +1,6 @@
 """What a restored server accepts on hold survives a second loss, and never harms its original."""
 
+import json
 import shutil
 
 import pytest
@@ -18,7 +19,7 @@ from journal_site import (
 from nodes import Node
 from second_site import error_of, serving
 from snapshots import key_state
-from standbys import create_standby
+from standbys import create_standby, promote
 
 UNATTENDED = ("init", "--unattended", "--secret-file", "../secret")
 
@@ -130,3 +131,14 @@ def test_no_standby_or_earlier_restore_passes_over_the_changes_of_a_hold(site: S
     second_site.configure()
     second_site.start()
     wait(second_site, lambda: "DisabledException" in error_of(lambda: assert_decrypts(second_site, ciphertext)))
+
+
+def test_a_server_on_hold_is_no_longer_ready_once_its_serving_standby_is_promoted(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    second_site = serving(site)
+    recover_unattended(main)
+    assert main.is_ready()
+    promote(second_site)
+    wait(main, lambda: not main.is_ready())
+    assert json.loads(main.monitor("/ready"))["reasons"] == ["may_be_superseded"]
+    assert second_site.is_ready()

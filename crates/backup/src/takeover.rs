@@ -36,6 +36,7 @@ pub(crate) use subject::{Subject, settled_changes};
 
 use crate::Backups;
 use crate::identity::{self, Provenance};
+use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
 use crate::journal::replayed::apply_intents;
 use crate::journal::store_progress;
@@ -362,11 +363,11 @@ impl Backups {
         };
         let evidence = store.archive.unless_stalled(WAIT_MAX, reading).await.ok()?;
         // An empty mount point says nothing about a promotion.
-        if evidence.own.tip.is_some()
-            && evidence.own.end.is_none()
-            && store.promotion(&evidence.others).is_none()
-        {
-            self.rule_out_promotion();
+        if evidence.own.tip.is_some() {
+            let is_promoted =
+                evidence.own.end.is_some() || store.promotion(&evidence.others).is_some();
+            let last = evidence.own.archive.base.unwrap_or(evidence.own.listed);
+            self.note_end_on_hold((!is_promoted).then(|| store.archive.held(last)));
         }
         if let Some(cause) = evidence
             .own
@@ -388,6 +389,18 @@ impl Backups {
             ),
             "`strongroom resume --dry-run` lists them",
         ))
+    }
+
+    /// Takes `None` if the journal shows a promotion. A standby that is being promoted itself has never
+    /// seen the journal without one, so it stays ready.
+    fn note_end_on_hold(&self, unpromoted_end: Option<Archive>) {
+        let is_promoted = unpromoted_end.is_none();
+        let earlier = std::mem::replace(&mut self.report().unpromoted_end, unpromoted_end);
+        if !is_promoted {
+            self.rule_out_promotion();
+        } else if let Some(kms) = earlier.and_then(|_| self.last_kms()) {
+            kms.records.suspect_promotion();
+        }
     }
 
     /// Lets a server with a serving standby be ready.

@@ -67,6 +67,8 @@ pub struct Writer {
     interrupted: Option<Interrupted>,
     /// When the server, on hold, was last compared.
     hold_checked: Option<Moment>,
+    /// When it last looked whether the journal has gone on since.
+    hold_end_checked: Option<Moment>,
     hold: Hold,
 }
 
@@ -104,6 +106,7 @@ impl Backups {
             session: None,
             interrupted: None,
             hold_checked: None,
+            hold_end_checked: None,
             hold: Hold::default(),
         })
     }
@@ -233,9 +236,11 @@ impl Writer {
             .is_some_and(|kms| kms.records.is(Restriction::Restored))
         {
             (self.hold_checked, self.backups.report().comparison) = (None, None);
+            self.backups.report().unpromoted_end = None;
         } else if self
             .hold_checked
             .is_none_or(|time| self.age(time) >= interval)
+            || self.may_have_missed_promotion().await
         {
             // An operator who holds the lock may be ending the hold, so the next round tries again.
             let Ok(deciding) = self.backups.deciding.try_lock() else {

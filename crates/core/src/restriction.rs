@@ -44,7 +44,8 @@ pub enum Restriction {
     Cluster,
     /// A standby has replaced the server.
     Superseded,
-    /// A serving standby may have done so, and the journal could not be read since the unsealing.
+    /// A serving standby may have done so: the journal could not be read since the unsealing, or it
+    /// shows a promotion to a server on hold.
     MayBeSuperseded,
     /// The store lacks changes of its journal, and could not catch up.
     Behind,

@@ -178,7 +178,7 @@ pub const SUPERSEDED: &str =
 
 /// OWN, ServiceUnavailableException, for a check of readiness.
 pub const MAY_BE_SUPERSEDED: &str =
-    "This server cannot read its backup journal, so a standby may have replaced it.";
+    "A standby may have replaced this server. Check the backup journal with `strongroom status`.";
 
 /// OWN, UnsupportedOperationException, from a serving standby.
 pub fn for_main_site(main_site: &str) -> String {

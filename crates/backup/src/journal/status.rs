@@ -10,6 +10,7 @@ use strongroom_core::storage::journal::{Moment, WAIT_MAX};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::{Condition, Finding};
 
+use super::archive::Archive;
 use super::live::LiveRecord;
 use crate::Backups;
 use crate::contents::ReadBack;
@@ -62,6 +63,8 @@ pub(crate) struct Report {
     pub(crate) read_back: ReadBack,
     /// Whether the last unsealing found that a standby was promoted.
     pub(crate) has_found_promotion: bool,
+    /// On hold, the folder that would continue the journal where it last ended without a promotion.
+    pub(crate) unpromoted_end: Option<Archive>,
     /// Asks the writer for a file that names the histories that an operator has just settled.
     pub(crate) has_settled: bool,
     /// Makes a new history live once it has a file.

@@ -5,7 +5,7 @@ use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_health::{Condition, Finding};
 
 use super::claim::Claim;
-use super::{CHANGES_INTERVAL, Session, Writer};
+use super::{CHANGES_INTERVAL, END_CHECK_INTERVAL, Session, Writer};
 use crate::Backups;
 use crate::journal::archive::Archive;
 use crate::journal::doubt::{self, Doubt};
@@ -60,6 +60,25 @@ impl Writer {
         let result = self.advance_on_hold(&mut session, is_awaited).await;
         self.session = Some(session);
         result
+    }
+
+    /// Returns whether a server on hold has a serving standby, and the journal has gone on since the
+    /// last comparison. That costs far less than another comparison.
+    pub(super) async fn may_have_missed_promotion(&mut self) -> bool {
+        let checked = self.hold_end_checked;
+        if checked.is_some_and(|time| self.age(time) < END_CHECK_INTERVAL) {
+            return false;
+        }
+        self.hold_end_checked = Some(self.now());
+        let has_standby = self
+            .backups
+            .kms()
+            .is_some_and(|kms| kms.records.may_have_serving_standby());
+        let end = self.backups.report().unpromoted_end.clone();
+        match end.filter(|_| has_standby) {
+            Some(end) => matches!(end.run(Archive::is_bypassed).await, Ok(true)),
+            None => false,
+        }
     }
 
     /// Returns `None` if no file `is_needed`, and the target has all changes of the store.

@@ -136,6 +136,13 @@ impl Repository {
             .store(true, Ordering::SeqCst);
     }
 
+    /// Begins [`Restriction::MayBeSuperseded`] again, because a server on hold has seen a promotion.
+    pub fn suspect_promotion(&self) {
+        self.gate
+            .has_ruled_out_promotion
+            .store(false, Ordering::SeqCst);
+    }
+
     /// Records whether a server without a journal has found a competing history in its backup target.
     /// After the first call, a leader destroys nothing until a call names its `term`.
     pub fn set_target_check(&self, term: Option<u64>, has_other_history: bool) {
@@ -235,7 +242,8 @@ impl Repository {
         is_ended
     }
 
-    fn may_have_serving_standby(&self) -> bool {
+    /// Returns whether the store lists a serving standby, or that list cannot be read.
+    pub fn may_have_serving_standby(&self) -> bool {
         match self.read::<StandbysRecord>(&StandbysRecord::name()) {
             Ok(stored) => {
                 let mut standbys = stored.into_iter().flat_map(|stored| stored.record.0);
