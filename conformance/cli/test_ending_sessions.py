@@ -130,10 +130,11 @@ def test_only_the_removal_of_a_provider_ends_its_sessions(team: Team) -> None:
     me = team.me
     with mock_issuer.running() as issuer:
 
-        def add(*names: str) -> None:
+        def add(*names: str, options: str = "") -> str:
             issuer.keys = list(names)
-            keys = json.dumps(issuer.document("/keys")).encode()
-            me.run(f"provider add --issuer https://{issuer.host} --audience app --keys - --data data", keys)
+            me.write("keys.json", json.dumps(issuer.document("/keys")))
+            source = f"--issuer https://{issuer.host} --audience app --keys keys.json"
+            return me.notes(f"provider add {source} --data data {options}")
 
         def start_sessions() -> list[Keys | str]:
             sts, token = me.client("sts"), issuer.token("a")
@@ -146,7 +147,8 @@ def test_only_the_removal_of_a_provider_ends_its_sessions(team: Team) -> None:
         me.run("allow job --secret shop/db")
         add("a")
         sessions = start_sessions()
-        add("a", "b")
+        assert "Open sessions" not in add("a", "b")
+        assert "Open sessions stay valid" in add("b", options="--replace")
         assert team.validity(sessions) == "+++"
         assert "sessions have ended" in me.notes(f"provider remove {issuer.host} --yes --data data")
         assert team.validity(sessions) == "---"

@@ -53,7 +53,13 @@ def test_the_page_shows_every_issuer_and_whether_it_admits_sessions(browser: Bro
         check(issuer.host, "Trusted", "own")
         assert (admits("app"), admits("own")) == (False, True)
 
-        account.iam.delete_open_id_connect_provider(OpenIDConnectProviderArn=created["OpenIDConnectProviderArn"])
+        arn = created["OpenIDConnectProviderArn"]
+        account.iam.remove_client_id_from_open_id_connect_provider(OpenIDConnectProviderArn=arn, ClientID="own")
+        console.click("Refresh")
+        check(issuer.host, "No audience")
+        assert (admits("app"), admits("own")) == (False, False)
+
+        account.iam.delete_open_id_connect_provider(OpenIDConnectProviderArn=arn)
         console.click("Refresh")
         check(issuer.host, "Rejected")
         assert (admits("app"), admits("own")) == (False, False)

@@ -141,7 +141,8 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnd
         let is_configured = configured(kms).iter().any(|it| it.issuer == *issuer);
         return Err(refuse(match is_configured {
             true => format!(
-                "{issuer} is in the configuration; remove its [[oidc]] table, and restart each node"
+                "{issuer} is in the configuration; remove its [[oidc]] table, and restart each node\n  \
+                 that leaves its sessions valid, so then run `strongroom role end-sessions` for its roles"
             ),
             false => "no provider has this issuer; see `strongroom provider list`".to_owned(),
         }));

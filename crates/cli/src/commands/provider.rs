@@ -16,6 +16,9 @@ use crate::{Failed, files, input, json, output};
 const GITHUB: &str = "https://token.actions.githubusercontent.com";
 const CLONE: &str = "If this is another cluster, such as a clone, each can assume the other's roles: \
                      give it an issuer and signing keys of its own, and add both with --replace.";
+const FORMER_SESSIONS: &str = "Open sessions stay valid. If a former key has leaked or belongs to \
+                               another cluster, end them: run `strongroom provider remove`, and add \
+                               the provider again with its audiences.";
 const REMOVAL: Confirmation = Confirmation {
     warning: "This ends the sessions of its pods and jobs, and none can sign in afterwards, in any account.",
     question: "Remove it?",
@@ -140,6 +143,9 @@ fn add(arguments: &Add) -> Result<(), Failed> {
             format!("A provider with this issuer and these keys is already trusted. {CLONE}")
         }
     });
+    if arguments.replace && trusted.effect == Effect::Renewed {
+        output::note(FORMER_SESSIONS);
+    }
     Ok(output::print(&format!("{issuer}\n"))?)
 }
 

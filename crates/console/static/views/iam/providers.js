@@ -43,7 +43,10 @@ export function providerList() {
 }
 
 /** @param {IdentityProvider} provider */
-function providerStatus({ State }) {
+function providerStatus({ State, Audiences }) {
+  if (State === "Trusted" && Audiences?.length === 0) {
+    return [status("warning", "No audience"), h("small", {}, "Its tokens are refused until it has an audience.")];
+  }
   const [tone, label, reason] = STATES[State];
   return [status(tone, label), reason && h("small", {}, reason)];
 }
