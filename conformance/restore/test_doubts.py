@@ -2,7 +2,7 @@
 
 import shutil
 
-from journal_site import Site, new_key, recovery, wait_for_copy
+from journal_site import Site, new_key, recovery, unwritable, wait, wait_for_copy
 from moved_clock import MovedClock
 from nodes import Node
 from standbys import create_standby
@@ -72,3 +72,30 @@ def test_an_uncopied_revocation_fails_a_check_only_of_the_live_target(site: Site
     main.command("resume", "--yes")
     wait_for_copy(main)
     assert not recovery(main, "--drill")["may_lack_keys"]
+
+
+def test_a_restart_does_not_hide_an_uncopied_revocation(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    with unwritable(site.files()[-1].parent):
+        main.connect("kms").disable_key(KeyId=key)
+        main.stop()
+        main.start()
+        main.reports("journal_failing")
+        assert_doubted(main, "revocations")
+    wait_for_copy(main)
+    assert not recovery(main, "--drill")["may_lack_keys"]
+
+
+def test_the_journal_of_another_server_in_the_target_passes_no_check(site: Site) -> None:
+    (stopped := site.begin(site.single("a"))).stop()
+    other = site.single("b")
+    site.initialize(other)
+    assert "no journal of this server" in other.command("backup", "verify", status=1)
+    clock = MovedClock(other.folder)
+    stopped.program = other.program = clock.program
+    clock.set_ahead(3 * 86400 + 3600)
+    other.start()
+    wait(other, lambda: other.status()["backup"].get("last"))
+    other.command("backup", "verify")
+    assert "ended 3 days ago" in stopped.command("backup", "verify", status=1)

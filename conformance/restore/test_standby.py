@@ -1,9 +1,7 @@
 """A standby follows the journal, and the drill, the fire and the way back work as the guide prints them."""
 
 import json
-import os
 import shutil
-import subprocess
 import time
 
 import pytest
@@ -11,7 +9,17 @@ from access_api import AccessApi
 from botocore.exceptions import ClientError
 from cluster import Cluster
 from copies import contents
-from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait_for_digest_key
+from journal_site import (
+    Site,
+    assert_decrypts,
+    destroy,
+    encrypt,
+    journal,
+    keys,
+    new_key,
+    unwritable,
+    wait_for_digest_key,
+)
 from standbys import assert_superseded, catch_up, create_standby, promote, start_standby
 from zones import SigningKey, Zones
 
@@ -86,14 +94,8 @@ def test_a_dry_run_fails_if_the_standby_cannot_write_to_the_target(site: Site, l
     main = site.begin(site.single("a"))
     main.stop()
     standby, folder = create_standby(site.single("b")), site.files()[-1].parents[level]
-    # Root ignores the mode of a folder.
-    tool, forbid, permit = ("chattr", "+i", "-i") if os.geteuid() == 0 else ("chmod", "-w", "u+w")
-    if subprocess.run([tool, forbid, folder], check=False).returncode:
-        pytest.skip("the file system has no immutable folders")
-    try:
+    with unwritable(folder):
         assert "cannot write" in standby.command("promote", "--dry-run", status=1)
-    finally:
-        subprocess.run([tool, permit, folder], check=True)
     standby.command("promote", "--dry-run")
 
 

@@ -7,11 +7,13 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 from unittest import mock
 
+import pytest
 from deployment import STORE_KEYS
 from etcd import Etcd
 from nodes import Node, Nodes, partition
@@ -204,6 +206,18 @@ def recovery(node: Node, *options: str, status: int = 0) -> dict[str, Any]:
     """Runs `recover`, and returns its JSON."""
     printed = node.command("recover", *options, "--secret-file", "../secret", "--yes", "--json", status=status)
     return dict(json.JSONDecoder().raw_decode(printed)[0])
+
+
+@contextlib.contextmanager
+def unwritable(folder: pathlib.Path) -> Iterator[None]:
+    # Root ignores the mode of a folder.
+    tool, forbid, permit = ("chattr", "+i", "-i") if os.geteuid() == 0 else ("chmod", "-w", "u+w")
+    if subprocess.run([tool, forbid, folder], check=False).returncode:
+        pytest.skip("the file system has no immutable folders")
+    try:
+        yield
+    finally:
+        subprocess.run([tool, permit, folder], check=True)
 
 
 @contextlib.contextmanager

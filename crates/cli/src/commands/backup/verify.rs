@@ -21,7 +21,7 @@ use crate::findings::Findings;
 use crate::operator::Server;
 use crate::progress::Progress;
 use crate::table::size;
-use crate::{Failed, files, object_backup, terminal};
+use crate::{Failed, config, files, object_backup, terminal};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -95,24 +95,39 @@ fn verify_target(
                 .into(),
         );
     }
+    let subject = Subject::find(server, folder);
+    // Several servers can share a target, and the journal of one says nothing about another.
+    let domain = read_own_domain(server).filter(|_| subject.is_live());
     let Some((newest, Some(reach))) = contents
         .histories
         .iter()
+        .filter(|history| domain.as_ref().is_none_or(|own| history.domain == *own))
         .map(|it| (it, it.reach))
         .max_by_key(|(history, reach)| (history.is_live, *reach))
     else {
-        return Err(format!("{target} has no scheduled backup and no journal\n  name the folder that holds them, or one \
-             backup file").into());
+        let whose = domain.map_or("", |_| " of this server");
+        return Err(format!(
+            "{target} has no scheduled backup and no journal{whose}\n  name the folder that holds \
+             them, or one backup file"
+        )
+        .into());
     };
     out.add("restorable  ", format_args!("up to {}", iso8601(reach)))?;
     let doubts = match newest.journal {
         Some(_) => newest.doubts.clone(),
         None => vec![Doubt::NoJournal],
     };
-    let verdict = Subject::find(server, folder).judge(&doubts, Some(start.since(reach)));
+    let verdict = subject.judge(&doubts, Some(start.since(reach)));
     object_backup::copies::verify(out, &target)?;
     verdict.show_limits(out)?;
     verdict.check(out)
+}
+
+/// Returns the ID of the server's domain, unless its data folder is lost or unreadable.
+fn read_own_domain(server: &Server) -> Option<String> {
+    let data = config::read(server.config()?).ok()?.data;
+    let domain = backup::read_domain(&data).ok()?;
+    Some(hex::encode(&domain))
 }
 
 fn verify_file(out: &mut Findings, file: &Path, secret_file: Option<&Path>) -> Result<(), Failed> {

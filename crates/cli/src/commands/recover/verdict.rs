@@ -56,6 +56,11 @@ impl Subject {
         }
     }
 
+    /// Returns whether it is the target that the server writes to.
+    pub(crate) fn is_live(&self) -> bool {
+        self.live.is_some()
+    }
+
     /// `age` is that of the restored state, unless the operator has asked for an earlier one.
     pub(crate) fn judge(self, doubts: &[Doubt], age: Option<Duration>) -> Verdict {
         let mut verdict = Verdict::default();
@@ -138,6 +143,13 @@ fn uncopied_changes(server: &Server) -> Option<String> {
     {
         let doubt =
             "the running server is on hold, so the journal lacks any revocations that it has made";
+        return Some(doubt.to_owned());
+    }
+    let mut conditions = status.conditions.iter().flatten();
+    let is_failing = conditions.any(|found| found.name == Condition::JournalFailing.name());
+    if keys + revocations == 0 && is_failing && journal.file.is_none() {
+        let doubt = "the running server cannot continue its journal, which may lack revocations \
+                     from before its start; follow `strongroom status`";
         return Some(doubt.to_owned());
     }
     (keys + revocations > 0).then(|| {
