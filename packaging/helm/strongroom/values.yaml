@@ -174,7 +174,8 @@ s3:
   tlsSecretName: ""
   # Domains for virtual-hosted-style requests.
   domains: []
-  # The volume for objects, unless `store.url` is set. Scheduled backups include it.
+  # The volume for objects, unless `store.url` is set. Scheduled backups include it, if their
+  # target is on another disk.
   storage:
     size: 50Gi
     className: ""
