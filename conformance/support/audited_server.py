@@ -118,7 +118,7 @@ class AuditedServer(contextlib.ExitStack):
 
     def forget_end(self) -> None:
         """Removes the note of where the log ends, so that only the chain reveals a change."""
-        (self.data / "audit-end").unlink(missing_ok=True)
+        (self.data / "chain-end").unlink(missing_ok=True)
 
     def log_bytes(self) -> int:
         total = 0

@@ -113,6 +113,15 @@ def test_a_lost_closed_segment_is_a_gap_until_it_returns(server: AuditedServer, 
     assert server.verify().endswith("intact\n")
 
 
+def test_a_wildcard_that_removes_the_log_does_not_hide_the_gap(server: AuditedServer) -> None:
+    server.call()
+    server.stop()
+    assert {*server.data.glob("*audit*"), *server.data.glob("*log*")} == {server.log}
+    shutil.rmtree(server.log)
+    server.start()
+    health.wait_for(server.status, server.metrics, GAP, "earlier run")
+
+
 def test_an_accepted_gap_hides_no_other(server: AuditedServer) -> None:
     for _ in range(4):
         server.call()
@@ -166,7 +175,7 @@ def test_a_moved_data_folder_is_no_gap(server: AuditedServer) -> None:
 
 
 def test_pruning_and_kills_are_no_gap(server: AuditedServer) -> None:
-    witness = server.data / "audit-end"
+    witness = server.data / "chain-end"
     eventually(witness.exists)
     for _ in range(2):
         server.call()

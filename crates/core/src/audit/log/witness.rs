@@ -20,8 +20,8 @@ use super::replacement::{diverged_folder, history, move_segments};
 use super::segments::{LogPosition, segment_path, segments};
 use crate::audit::copies::copy_folder;
 
-/// The name of the file, in the data folder.
-pub const END_FILE: &str = "audit-end";
+/// The name of the file, in the data folder. A wildcard that selects the log must not select it too.
+pub const END_FILE: &str = "chain-end";
 const FORMAT: u8 = 1;
 /// With its hash, the content fits into one sector, so a crash does not tear it.
 const CONTENT_BYTES: usize = 224;

@@ -19,7 +19,7 @@ use super::pruner::Pruner;
 use super::{PAUSE_MIN, running};
 use crate::server::Server;
 
-const END_CHECK: &str = "the file audit-end";
+const END_CHECK: &str = "the file chain-end";
 const CHAIN_CHECK: &str = "the check for missing audit segments";
 
 impl Server {
