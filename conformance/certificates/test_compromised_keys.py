@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from access_api import AccessApi
 from authorities import CRL_HOST, Authority, csr, events, refused
 from cryptography import x509
 from dev_server import Client, client
@@ -69,6 +70,19 @@ def test_a_cross_signed_key_is_revoked_everywhere_or_nowhere(
     assert (root.revoked(crls), other.revoked(crls)) == (set(), set())
     shell.run(revoke)
     assert (root.revoked(crls), other.revoked(crls)) == ({own.serial_number}, {crossed.serial_number})
+
+
+def test_the_history_of_each_issuer_has_the_revocation(
+    root: Authority, api: str, account: str, connect: Callable[[str], Client]
+) -> None:
+    other, unrelated = Authority.root(root.client), Authority.root(root.client)
+    below = root.subordinate()
+    other.issue(below.csr(), SUBORDINATE)
+    root.revoke(below.certificate())
+    events(connect("cloudtrail"), "RevokeCertificate", 1)
+    for issuer, count in [(root, 1), (unrelated, 0), (other, 1)]:
+        page = AccessApi(api, account).search_events(Resource=issuer.arn, Operations=["RevokeCertificate"])
+        assert len(page["Events"]) == count, issuer.arn
 
 
 def test_the_most_certificates_fit_into_one_revocation(root: Authority, crls: str, shell: Shell) -> None:

@@ -1,5 +1,7 @@
 //! RevokeCertificate, and the revoking that ACME shares with it.
 
+use std::collections::BTreeSet;
+
 use strongroom_audit::Value;
 use strongroom_aws::acm_pca::CertificateAuthorityStatus::{Active, Disabled, Expired};
 use strongroom_aws::acm_pca::{RevocationReason, RevokeCertificateRequest};
@@ -176,7 +178,9 @@ async fn revoke_key(
         false => revoke(kms, authority, certificate, reason)?,
     };
     let mut serials = vec![Value::Text(Serial(certificate.serial).to_string())];
+    let mut issuers = BTreeSet::from([authority.arn()]);
     for (issuer, other) in others {
+        issuers.insert(issuer.arn());
         let serial = other.serial.to_vec();
         changes = listing(
             changes,
@@ -185,6 +189,9 @@ async fn revoke_key(
         serials.push(Value::Text(Serial(other.serial).to_string()));
     }
     call.note_additional("serialNumbers", Value::List(serials));
+    // A search for another issuer must find the call that changed its CRL.
+    let issuers = issuers.into_iter().map(Value::Text).collect();
+    call.note_additional("certificateAuthorityArns", Value::List(issuers));
     Ok(changes)
 }
 
