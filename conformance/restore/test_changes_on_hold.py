@@ -142,3 +142,17 @@ def test_a_server_on_hold_is_no_longer_ready_once_its_serving_standby_is_promote
     wait(main, lambda: not main.is_ready())
     assert json.loads(main.monitor("/ready"))["reasons"] == ["may_be_superseded"]
     assert second_site.is_ready()
+
+
+def test_a_former_main_site_that_recovers_by_itself_is_not_ready_once_it_lacks_a_revocation(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key, second_site = new_key(main), serving(site)
+    destroy(main)
+    promote(second_site)
+    main.command(*UNATTENDED)
+    main.spawn()
+    main.reports("restore_hold")
+    second_site.connect("kms").disable_key(KeyId=key)
+    main.reports("restore_hold", "may lack keys and revocations")
+    assert json.loads(main.monitor("/ready")) == {"ready": False, "reasons": ["may_be_superseded"]}
+    assert second_site.is_ready()

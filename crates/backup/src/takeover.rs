@@ -36,7 +36,6 @@ pub(crate) use subject::{Subject, settled_changes};
 
 use crate::Backups;
 use crate::identity::{self, Provenance};
-use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
 use crate::journal::replayed::apply_intents;
 use crate::journal::store_progress;
@@ -104,7 +103,8 @@ impl Backups {
         if let Some(machine) = &site.machine {
             self.set_provenance(identity::examine(&site.data, machine));
         }
-        match self.compare_closed_store().await {
+        // Boxed, as are the other steps of a comparison, because `resume` nests them on one stack.
+        match Box::pin(self.compare_closed_store()).await {
             Ok(None) => {}
             Ok(Some(Step::Hold(cause))) => self.mark_hold(cause)?,
             Ok(Some(Step::CatchUp(copy, cause))) => {
@@ -140,10 +140,10 @@ impl Backups {
             return Ok(None);
         }
         let archive = store.archive.clone();
-        let reading = async {
+        let reading = Box::pin(async {
             self.extend_own(&store, self.read_own(&archive).await?)
                 .await
-        };
+        });
         let own = archive.unless_stalled(WAIT_MAX, reading).await?;
         if store.awaits_operator && own.archive.base.is_none() {
             return Ok(None);
@@ -171,7 +171,7 @@ impl Backups {
         let others = archive
             .unless_stalled(WAIT_MAX, self.read_others(&archive, &[]))
             .await;
-        let evidence = Evidence {
+        let mut evidence = Evidence {
             own,
             others: others.unwrap_or_default(),
         };
@@ -179,7 +179,10 @@ impl Backups {
             self.report().has_found_promotion = true;
             return Ok(None);
         }
-        let step = match self.judge(&store, &evidence, Role::Newcomer).await {
+        archive
+            .unless_stalled(WAIT_MAX, self.extend_later(&mut evidence))
+            .await?;
+        let step = match Box::pin(self.judge(&store, &evidence, Role::Newcomer)).await {
             Verdict::GiveWay(step) => step,
             Verdict::CommitIntents(intents) => {
                 apply_intents(&*self.site.engine, intents).await?;
@@ -362,13 +365,10 @@ impl Backups {
             self.follow_holds(&mut evidence).await.map(|()| evidence)
         };
         let evidence = store.archive.unless_stalled(WAIT_MAX, reading).await.ok()?;
-        // An empty mount point says nothing about a promotion.
-        if evidence.own.tip.is_some() {
-            let is_promoted =
-                evidence.own.end.is_some() || store.promotion(&evidence.others).is_some();
-            let last = evidence.own.archive.base.unwrap_or(evidence.own.listed);
-            self.note_end_on_hold((!is_promoted).then(|| store.archive.held(last)));
-        }
+        let ahead = evidence
+            .all()
+            .find(|history| store.must_answer_for(history));
+        self.update_readiness_on_hold(&store, &evidence, ahead.is_some());
         if let Some(cause) = evidence
             .own
             .unusable_end()
@@ -379,27 +379,33 @@ impl Backups {
                     .found(cause, "put good copies back, then run `strongroom resume`"),
             );
         }
-        let ahead = evidence
-            .all()
-            .find(|history| store.must_answer_for(history))?;
         Some(Condition::RestoreHold.found(
             format!(
                 "{} goes on after this store, which may lack keys and revocations",
-                ahead.archive.name
+                ahead?.archive.name
             ),
             "`strongroom resume --dry-run` lists them",
         ))
     }
 
-    /// Takes `None` if the journal shows a promotion. A standby that is being promoted itself has never
-    /// seen the journal without one, so it stays ready.
-    fn note_end_on_hold(&self, unpromoted_end: Option<Archive>) {
-        let is_promoted = unpromoted_end.is_none();
-        let earlier = std::mem::replace(&mut self.report().unpromoted_end, unpromoted_end);
-        if !is_promoted {
-            self.rule_out_promotion();
-        } else if let Some(kms) = earlier.and_then(|_| self.last_kms()) {
+    /// Where two sites share a load balancer, a server on hold asks for no clients once the journal
+    /// shows that the other site has taken over, or has changes that `store` lacks.
+    fn update_readiness_on_hold(&self, store: &Subject, evidence: &Evidence, is_behind: bool) {
+        let own = &evidence.own;
+        // An empty mount point says nothing about a promotion.
+        let Some(kms) = self.last_kms().filter(|_| own.tip.is_some()) else {
+            return;
+        };
+        let is_promoted = own.end.is_some() || store.promotion(&evidence.others).is_some();
+        let is_outdated = is_promoted || (is_behind && kms.records.journals_hold());
+        // A standby is on hold during its own promotion.
+        if is_outdated && kms.records.has_listed_standby() && self.standby.get().is_none() {
             kms.records.suspect_promotion();
+            self.report().compared_end = None;
+        } else if !is_promoted {
+            kms.records.rule_out_promotion();
+            let last = own.archive.base.unwrap_or(own.listed);
+            self.report().compared_end = Some(store.archive.held(last));
         }
     }
 

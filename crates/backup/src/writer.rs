@@ -150,7 +150,7 @@ impl Writer {
             return Ok(());
         };
         if is_held {
-            return self.attempt_on_hold(term).await;
+            return Box::pin(self.attempt_on_hold(term)).await;
         }
         self.backups
             .report()
@@ -236,7 +236,7 @@ impl Writer {
             .is_some_and(|kms| kms.records.is(Restriction::Restored))
         {
             (self.hold_checked, self.backups.report().comparison) = (None, None);
-            self.backups.report().unpromoted_end = None;
+            self.backups.report().compared_end = None;
         } else if self
             .hold_checked
             .is_none_or(|time| self.age(time) >= interval)

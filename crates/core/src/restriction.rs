@@ -45,7 +45,7 @@ pub enum Restriction {
     /// A standby has replaced the server.
     Superseded,
     /// A serving standby may have done so: the journal could not be read since the unsealing, or it
-    /// shows a promotion to a server on hold.
+    /// shows a server on hold that another one has gone on.
     MayBeSuperseded,
     /// The store lacks changes of its journal, and could not catch up.
     Behind,

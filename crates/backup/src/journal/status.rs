@@ -63,8 +63,8 @@ pub(crate) struct Report {
     pub(crate) read_back: ReadBack,
     /// Whether the last unsealing found that a standby was promoted.
     pub(crate) has_found_promotion: bool,
-    /// On hold, the folder that would continue the journal where it last ended without a promotion.
-    pub(crate) unpromoted_end: Option<Archive>,
+    /// On hold, the folder that would continue the journal where it ended at the last comparison.
+    pub(crate) compared_end: Option<Archive>,
     /// Asks the writer for a file that names the histories that an operator has just settled.
     pub(crate) has_settled: bool,
     /// Makes a new history live once it has a file.

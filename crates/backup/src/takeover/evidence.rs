@@ -167,19 +167,27 @@ impl Backups {
         let base = journal.listed;
         let find = move |archive: &Archive| archive.held_after(base);
         match journal.archive.run(find).await? {
-            Some(held) => self.read_own(&held).await.map(Some),
+            Some(held) => Box::pin(self.read_own(&held)).await.map(Some),
             None => Ok(None),
         }
     }
 
     /// Replaces the own journal and the later ones with such files, which have all their changes.
     pub(super) async fn follow_holds(&self, evidence: &mut Evidence) -> Result<(), Fault> {
+        if let Some(held) = self.read_held(&evidence.own).await? {
+            evidence.own = held;
+        }
+        self.extend_later(evidence).await
+    }
+
+    /// As [`Self::follow_holds`], for only the later journals.
+    pub(crate) async fn extend_later(&self, evidence: &mut Evidence) -> Result<(), Fault> {
         let own = evidence.own.archive.id();
-        let others = evidence.others.iter_mut();
-        let later = others.filter(|other| other.archive.id() > own);
-        for history in later.chain([&mut evidence.own]) {
-            if let Some(held) = self.read_held(history).await? {
-                *history = held;
+        for other in &mut evidence.others {
+            if other.archive.id() > own
+                && let Some(held) = self.read_held(other).await?
+            {
+                *other = held;
             }
         }
         Ok(())
@@ -259,7 +267,7 @@ impl Backups {
     async fn read_history(&self, archive: &Archive, hint: u64) -> (History, Option<Fault>) {
         let mut history = History::empty(archive, Moment::now(&*self.site.env.clock));
         let mut skipped = Vec::new();
-        let result = self.find_tip(&mut history, hint, &mut skipped).await;
+        let result = Box::pin(self.find_tip(&mut history, hint, &mut skipped)).await;
         let fault = skipped.into_iter().next().or(result.err());
         history.failure = fault.as_ref().map(Fault::to_string);
         (history, fault)

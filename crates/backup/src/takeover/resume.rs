@@ -74,7 +74,7 @@ impl Backups {
             last_file,
             bad_end,
             overrules_successor,
-        } = self.plan(keep).await?;
+        } = Box::pin(self.plan(keep)).await?;
         comparison.refusal = bad_end.or(comparison.refusal);
         let catches_up = source.is_some();
         if intent == Intent::Resume {
@@ -106,11 +106,11 @@ impl Backups {
                 } else {
                     OwnChanges::Keep
                 };
-                self.catch_up(copy, cause, own_changes)
+                Box::pin(self.catch_up(copy, cause, own_changes))
                     .await
                     .map_err(not_resumed)?;
                 self.audit_choice(&comparison).await?;
-                let next = self.plan(None).await?;
+                let next = Box::pin(self.plan(None)).await?;
                 if next.source.is_some() || next.comparison.refusal.is_some() {
                     let has_changes = !next.comparison.differences.is_empty();
                     let reason = next.comparison.refusal.filter(|_| !has_changes);

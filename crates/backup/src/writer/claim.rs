@@ -106,8 +106,9 @@ impl Backups {
         let mut extended = evidence.clone();
         if role == Role::Newcomer {
             extended.own = self.extend_own(&store, extended.own).await?;
+            self.extend_later(&mut extended).await?;
         }
-        let retaken_from = match self.judge(&store, &extended, role).await {
+        let retaken_from = match Box::pin(self.judge(&store, &extended, role)).await {
             Verdict::Current => None,
             Verdict::Retake(span) => Some(span),
             Verdict::CommitIntents(intents) => {

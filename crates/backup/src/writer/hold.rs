@@ -62,7 +62,7 @@ impl Writer {
         result
     }
 
-    /// Returns whether a server on hold has a serving standby, and the journal has gone on since the
+    /// Returns whether a server on hold has a second site, and the journal has gone on since the
     /// last comparison. That costs far less than another comparison.
     pub(super) async fn may_have_missed_promotion(&mut self) -> bool {
         let checked = self.hold_end_checked;
@@ -73,8 +73,8 @@ impl Writer {
         let has_standby = self
             .backups
             .kms()
-            .is_some_and(|kms| kms.records.may_have_serving_standby());
-        let end = self.backups.report().unpromoted_end.clone();
+            .is_some_and(|kms| kms.records.has_listed_standby());
+        let end = self.backups.report().compared_end.clone();
         match end.filter(|_| has_standby) {
             Some(end) => matches!(end.run(Archive::is_bypassed).await, Ok(true)),
             None => false,

@@ -127,10 +127,13 @@ pub(super) fn response(reply: Reply) -> Response<Full<Bytes>> {
     response
 }
 
-/// Ends the connection after an error of a server that does not serve, and after any reply of one that
-/// may be superseded. A client that kept it would stay with this server, even through a load balancer.
+/// Ends the connection after an error of a node or a superseded server that does not serve, and after
+/// any reply of a server that may be superseded. A client that kept it would stay with this server, even
+/// through a load balancer.
 pub(super) fn close_if_unavailable<B>(server: &Server, mut response: Response<B>) -> Response<B> {
-    let has_refused = response.status().is_server_error() && server.serving().is_err();
+    let has_refused = response.status().is_server_error()
+        && (server.is_node() || server.has_restriction(Restriction::Superseded))
+        && server.serving().is_err();
     if has_refused || server.has_restriction(Restriction::MayBeSuperseded) {
         response
             .headers_mut()

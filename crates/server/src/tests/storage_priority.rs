@@ -15,9 +15,9 @@ fn every_cancellation_is_an_operation() {
 
 #[test]
 fn a_change_with_a_new_verb_needs_a_decision() {
-    let ordinary = "Add Allow Associate Attach CancelRotate Change Connect Copy Create Enable \
-            Export Import Initialize Issue Modify Put Renew Replicate Request Resync Rotate Set \
-            Start Stop Tag Untag Update Upload";
+    let ordinary = "Add Allow Associate Attach CancelRotate Change Confirm Connect Copy Create \
+            Enable Export Import Initialize Issue Modify Put Renew Replicate Request Resync Rotate \
+            Set Start Stop Tag Untag Update Upload";
     for op in operations().filter(|op| op.audit == AuditClass::Mutation) {
         let is_known = ordinary.split(' ').any(|verb| op.name.starts_with(verb));
         let has_priority =

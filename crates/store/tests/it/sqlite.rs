@@ -155,8 +155,8 @@ fn files_of_others_and_of_other_versions_are_refused() {
     // The fields of SQLite's file header, https://www.sqlite.org/fileformat2.html §1.3.
     check(
         60,
-        &6_u32.to_be_bytes(),
-        "schema 6; this version supports 5",
+        &7_u32.to_be_bytes(),
+        "schema 7; this version supports 6",
     );
     check(60, &1_u32.to_be_bytes(), "before strongroom 0.1.0");
     check(68, &7_u32.to_be_bytes(), "invalid file header");

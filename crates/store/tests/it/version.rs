@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strongroom_base::env::SystemRandom;
 use strongroom_base::{Secret, UnixMillis};
-use strongroom_store::StoreVersion::{V1, V2, V3, V4};
+use strongroom_store::StoreVersion::{V1, V2, V3, V4, V5};
 use strongroom_store::replica::transfer;
 use strongroom_store::{
     BackupReader, BackupWriter, Commit, Engine, Expect, Head, Marker, Memory, MemoryShared, Name,
@@ -132,11 +132,11 @@ async fn a_new_store_keeps_the_newest_version_when_it_is_moved_and_copied() {
         .begin_history(Commit::default())
         .await
         .unwrap();
-    assert_eq!(head_format(&shared, &first).await, 4);
+    assert_eq!(head_format(&shared, &first).await, 5);
 
     let folder = scratch();
     let joined = Node::start(&shared, 2, anchored(open(folder.path())).await);
     joined.catch_up().await.unwrap();
-    assert_eq!(joined.replica.records().version(), Ok(V4));
-    assert_eq!(schema(folder.path()), 5);
+    assert_eq!(joined.replica.records().version(), Ok(V5));
+    assert_eq!(schema(folder.path()), 6);
 }

@@ -39,6 +39,8 @@ pub(crate) struct Gate {
     has_seen_promotion: AtomicBool,
     /// Whether the journal has shown, since the unsealing, that no standby was promoted.
     has_ruled_out_promotion: AtomicBool,
+    /// Whether it has shown a server on hold that another one has gone on.
+    suspects_promotion: AtomicBool,
     /// Present on a server that has a backup target, but no journal.
     target_check: Mutex<Option<TargetCheck>>,
 }
@@ -93,7 +95,8 @@ impl Repository {
             Restriction::MayBeSuperseded => {
                 !self.gate.has_ruled_out_promotion.load(Ordering::SeqCst)
                     && self.has_journal()
-                    && self.may_have_serving_standby()
+                    && (self.gate.suspects_promotion.load(Ordering::SeqCst)
+                        || self.may_have_serving_standby())
             }
             Restriction::Behind => {
                 self.gate.was_behind.load(Ordering::SeqCst) && self.hold() == Some(restriction)
@@ -136,8 +139,10 @@ impl Repository {
             .store(true, Ordering::SeqCst);
     }
 
-    /// Begins [`Restriction::MayBeSuperseded`] again, because a server on hold has seen a promotion.
+    /// Begins [`Restriction::MayBeSuperseded`] again, because another server has gone on with the
+    /// journal of this one, which is on hold.
     pub fn suspect_promotion(&self) {
+        self.gate.suspects_promotion.store(true, Ordering::SeqCst);
         self.gate
             .has_ruled_out_promotion
             .store(false, Ordering::SeqCst);
@@ -242,8 +247,14 @@ impl Repository {
         is_ended
     }
 
+    /// Returns whether the store lists a standby that serves, or has served until its promotion.
+    pub fn has_listed_standby(&self) -> bool {
+        let stored = self.read::<StandbysRecord>(&StandbysRecord::name());
+        stored.is_ok_and(|stored| stored.is_some_and(|stored| !stored.record.0.is_empty()))
+    }
+
     /// Returns whether the store lists a serving standby, or that list cannot be read.
-    pub fn may_have_serving_standby(&self) -> bool {
+    fn may_have_serving_standby(&self) -> bool {
         match self.read::<StandbysRecord>(&StandbysRecord::name()) {
             Ok(stored) => {
                 let mut standbys = stored.into_iter().flat_map(|stored| stored.record.0);
