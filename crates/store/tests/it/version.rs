@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strongroom_base::env::SystemRandom;
 use strongroom_base::{Secret, UnixMillis};
-use strongroom_store::StoreVersion::{V1, V2, V3, V4, V5};
+use strongroom_store::StoreVersion::{V1, V2, V3, V5};
 use strongroom_store::replica::transfer;
 use strongroom_store::{
     BackupReader, BackupWriter, Commit, Engine, Expect, Head, Marker, Memory, MemoryShared, Name,
