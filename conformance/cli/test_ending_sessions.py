@@ -11,7 +11,7 @@ import dev_server
 import mock_issuer
 import pytest
 from botocore.exceptions import ClientError
-from deployment import free_ports
+from pages import free_ports
 from secret_clients import policy
 from workstation import Workstation
 

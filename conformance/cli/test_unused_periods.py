@@ -49,7 +49,7 @@ def test_a_new_permission_gets_no_advice_and_an_old_one_beside_it_does(me: Works
     me.client("iam").update_user(UserName="app", NewUserName="shop")
     run(me, "allow shop --key again")
     advised, withheld = review(me, since)
-    assert (advised, withheld.keys()) == ({"key alias/idle (use)"}, {"key alias/new (use)", "key alias/again (use)"})
+    assert (advised, set(withheld)) == ({"key alias/idle (use)"}, {"key alias/new (use)", "key alias/again (use)"})
     assert all("the audit log first shows it at" in reason for reason in withheld.values())
     assert len(review(me, start_period())[0]) == 3
     script = me.run("access --unused 90d").decode()
@@ -109,7 +109,7 @@ def test_a_new_secret_keeps_a_prefix_unless_that_has_long_been_unused(me: Workst
     assert len(review(me, since)[0]) == 3
     run(me, "secret put used/new", "secret put idle/new", "secret put empty/new")
     advised, withheld = review(me, since)
-    assert (advised, withheld.keys()) == ({"secret idle/* (read)"}, {"secret used/* (read)", "secret empty/* (read)"})
+    assert (advised, set(withheld)) == ({"secret idle/* (read)"}, {"secret used/* (read)", "secret empty/* (read)"})
     assert all(reason.startswith("a secret in it was created") for reason in withheld.values())
 
 

@@ -51,6 +51,7 @@ def test_the_commands_of_a_copy_do_not_reach_the_original(original: NewServer, c
     assert "load it again" in restore(copy, original)
     assert copy.settings()["AWS_ENDPOINT_URL_STS"] == copy.settings()["AWS_ENDPOINT_URL"]
     assert (copy.folder / "admin.env").stat().st_mode & 0o077 == 0
+    copy.operate("resume", "--yes")
     copy.run("sh", "-c", '. kms/admin.env && "$0" key create', copy.program)
     assert [len(server.client("kms").list_keys()["Keys"]) for server in (original, copy)] == [0, 1]
 

@@ -95,7 +95,7 @@ def test_an_original_that_returns_goes_on_and_names_what_a_copy_has_accepted(sit
     assert keys(site.restored("third")) == {key, later}
     remedy = main.reports("history_forked", "a restored server accepted")["next_step"].split("`")[1].split()[1:]
     remedy[remedy.index("KEY")] = copied
-    main.command(*remedy)
+    main.command(*remedy, "--secret-file", "../secret")
     main.connect("kms").enable_key(KeyId=copied)
     assert_decrypts(main, ciphertext)
     [held] = site.target.glob("held-*")

@@ -16,7 +16,7 @@ def test_a_permission_that_is_used_only_at_the_other_site_gets_no_advice(site: S
     app = iam.create_access_key(UserName="app")["AccessKey"]
     main.connect("secretsmanager").create_secret(Name="db", SecretString="a")
     AccessApi(main.endpoint, site.root).allow("app", "secret", "db")
-    request = {"StartTime": datetime.datetime.fromisoformat(start_period()).timestamp()}
+    request: dict[str, object] = {"StartTime": datetime.datetime.fromisoformat(start_period()).timestamp()}
 
     def review(endpoint: str) -> tuple[int, int, str]:
         answer = AccessApi(endpoint, site.root)._call("ListUnusedAccess", request)
