@@ -64,15 +64,13 @@ def test_a_restore_reaches_a_time_or_the_end(site: Site) -> None:
     assert "alias/removed" not in {alias["AliasName"] for alias in kms.list_aliases()["Aliases"]}
 
 
-def test_a_held_copy_writes_nothing_and_a_resumed_one_has_its_own_journal(site: Site) -> None:
+def test_a_held_copy_leaves_the_journal_alone_and_a_resumed_one_has_its_own_journal(site: Site) -> None:
     main = site.begin(site.single("a"))
     first, old = new_key(main), journal(main)["name"]
     destroy(main)
     files = site.files()
     copy = site.restored("b")
     kms = copy.connect("kms")
-    with pytest.raises(kms.exceptions.KMSInternalException, match="backup journal"):
-        kms.create_key()
     kms.disable_key(KeyId=first)
     copy.stop()
     assert site.files() == files
@@ -155,17 +153,14 @@ def test_retention_removes_journal_files_with_their_backup(site: Site, monkeypat
         destroy(main)
 
 
-def test_a_configuration_without_the_setting_has_no_journal_until_it_is_added(site: Site) -> None:
-    main = site.single("a")
-    del main.settings["backup"]["journal"]
-    main.configure()
-    site.begin(main)
+def test_a_journal_that_was_off_begins_when_the_setting_is_removed(site: Site) -> None:
+    main = site.begin(site.single("a", journal="off"))
     first = new_key(main)
     main.stop()
     assert [file.suffix for file in site.target.iterdir()] == [".backup"]
     assert "no journal" in site.single("b").command("restore", "--until", "end", status=1)
 
-    main.settings["backup"]["journal"] = "required"
+    del main.settings["backup"]["journal"]
     main.configure()
     main.start()
     second = new_key(main)

@@ -164,9 +164,27 @@ impl Backups {
 
     /// Returns the files with which a server on hold has continued the end of `journal`.
     pub(crate) async fn read_held(&self, journal: &History) -> Result<Option<History>, Fault> {
-        let base = journal.listed;
+        self.read_held_after(&journal.archive, journal.listed).await
+    }
+
+    /// Replaces a journal that a forced promotion has ended with such files, which it has passed over.
+    pub(super) async fn follow_discarded_hold(&self, own: &mut History) -> Result<(), Fault> {
+        let last = own.tip.as_ref().filter(|_| own.end.is_some());
+        if let Some(base) = last.map(|tip| tip.file.link.number)
+            && let Some(held) = self.read_held_after(&own.archive, base).await?
+        {
+            *own = held;
+        }
+        Ok(())
+    }
+
+    async fn read_held_after(
+        &self,
+        journal: &Archive,
+        base: u64,
+    ) -> Result<Option<History>, Fault> {
         let find = move |archive: &Archive| archive.held_after(base);
-        match journal.archive.run(find).await? {
+        match journal.run(find).await? {
             Some(held) => Box::pin(self.read_own(&held)).await.map(Some),
             None => Ok(None),
         }

@@ -160,6 +160,10 @@ impl Backups {
             archive
                 .unless_stalled(2 * WAIT_MAX, self.follow_holds(&mut evidence))
                 .await?;
+            if store.discards(&evidence.own) {
+                let following = self.follow_discarded_hold(&mut evidence.own);
+                archive.unless_stalled(2 * WAIT_MAX, following).await?;
+            }
         }
         let is_missing = evidence.own.tip.is_none() && evidence.own.failure.is_none();
         if let Some(former) = store.last_target().filter(|_| store.is_held) {

@@ -15,7 +15,7 @@ use crate::takeover::decision::Original;
 use crate::takeover::evidence::History;
 
 const NOT_LIVE: &str = "this server is on hold, and a recovery would not take its history";
-const LACKS_CHANGES: &str = "this server is on hold, and may lack changes that the target has";
+const LACKS_CHANGES: &str = "this server is on hold, and may lack changes of another server";
 const ORIGINAL_RUNS: &str = "this server is on hold, and another server writes the journal";
 
 /// What the writer knows of a hold.
