@@ -99,7 +99,7 @@ def test_s3_in_production(reader: Reader) -> None:
         reader.step("s3", "presign").split("\n", 2)[2],
         reader.step("s3-backup", "backup verify"),
         "kill $gateway; wait $gateway; stop; rm -r srv/objects var/lib/strongroom/data; : > gateway",
-        "{ " + reader.step("s3-backup", "strongroom restore") + "} > restored",
+        "{ " + reader.step("s3-backup", "strongroom restore /backup") + "} > restored",
         f"start; {UNSEAL} || $(tail -n 1 restored)",
         reader.step("s3-backup", "s3 buckets"),
         *gateway,
