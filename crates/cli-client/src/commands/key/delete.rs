@@ -95,7 +95,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     };
     let (time, shown_arn) = (deletion_time(&scheduled), printable(arn));
     // AWS, a development server and earlier versions hold no key, so only the server can tell.
-    let is_held = found.is_ok_and(|found| found["IsHeld"] == true);
+    let is_held = found.is_ok_and(|found| found.get("IsHeld").is_some_and(|it| *it == true));
     let outcome = if *confirm_loss {
         send_confirmation(&mut customer, arn).map_err(|error| {
             format!(

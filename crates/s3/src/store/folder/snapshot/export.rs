@@ -58,7 +58,7 @@ impl Export {
         for table in self.tables().map_err(unreadable)? {
             let select = format!("SELECT * FROM {}", quoted(&table));
             let mut select = self.0.index.prepare(&select).map_err(unreadable)?;
-            let columns = Vec::from_iter(select.column_names().into_iter().map(str::to_owned));
+            let columns = Vec::from_iter(select.column_names().map(str::to_owned));
             let count = columns.len();
             visit(&encoded(&Record::Table(table, columns)))?;
             let mut rows = select.query([]).map_err(unreadable)?;
