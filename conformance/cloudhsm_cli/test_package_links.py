@@ -12,6 +12,9 @@ def run(root: pathlib.Path, script: str, action: str) -> None:
     for name in ("systemd-sysusers", "systemd-tmpfiles"):
         (root / name).write_text("#!/bin/sh\n")
         (root / name).chmod(0o755)
+    for folder in ("etc/strongroom", "usr/share/strongroom"):
+        (root / folder).mkdir(parents=True, exist_ok=True)
+    (root / "usr/share/strongroom/strongroom.toml").touch()
     environment = {"DPKG_ROOT": str(root), "PATH": f"{root}:{os.environ['PATH']}"}
     subprocess.run(["sh", SCRIPTS / script, action], env=environment, check=True, timeout=60)
 

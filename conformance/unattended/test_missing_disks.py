@@ -42,13 +42,13 @@ def test_backups_and_trails_wait_for_their_disk(server: Supervised, evidence: st
     trails = server.client("cloudtrail")
     trails.create_trail(Name="all", S3BucketName="logs")
     trails.start_logging(Name="all")
-    server.client("kms").create_key()
+    server.client("kms").list_keys()
     if evidence == "earlier use":
         wait_for_files()
         stop(process)
         server.run("umount", "disk")
         server.serve()
-        server.client("kms").create_key()
+        server.client("kms").list_keys()
 
     server.watch.wait_for("backup_failed", "no disk is mounted" if disk.exists() else "", "mount its disk")
     server.watch.wait_for("trail_delivery_failing")

@@ -38,6 +38,10 @@ pub(super) fn require_new(data: &Path) -> Result<(), Failed> {
 }
 
 /// Records that the installation has a server. Outside the chart, it does nothing.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "Kubernetes passes the record as a variable"
+)]
 pub(super) async fn record() -> Result<(), Failed> {
     let (Ok(url), None) = (env::var(URL_VARIABLE), env::var_os(RECORD_VARIABLE)) else {
         return Ok(());
