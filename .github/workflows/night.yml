@@ -15,7 +15,7 @@ jobs:
       matrix:
         stage: [release-check, nightly --minutes 180]
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # The tests create namespaces and mount file systems.
       options: --privileged --init
     steps:

@@ -15,7 +15,7 @@ jobs:
       matrix:
         share: [test, ci --shard 1/4, ci --shard 2/4, ci --shard 3/4, ci --shard 4/4]
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # The tests create namespaces and mount file systems.
       options: --privileged --init
     steps:

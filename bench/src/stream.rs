@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
@@ -70,7 +71,9 @@ fn tls(host: &str, roots: Option<&Path>) -> Outcome<(Arc<ClientConfig>, ServerNa
         let certificate = certificate.map_err(fault(path.display()))?;
         store.add(certificate).map_err(fault(path.display()))?;
     }
-    let config = ClientConfig::builder()
+    let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(fault("TLS"))?
         .with_root_certificates(store)
         .with_no_client_auth();
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);

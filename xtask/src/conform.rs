@@ -274,7 +274,7 @@ pub(crate) fn install_node_packages() -> Outcome<()> {
 
 /// Installs the packages of the lock file in `folder`, unless it has them.
 pub(crate) fn replace_node_packages(folder: &Path) -> Outcome<()> {
-    tools::provide_node(&python()?)?;
+    tools::require(tools::FOR_JAVASCRIPT)?;
     let failed = |error| format!("{}: {error}", folder.display());
     let wanted = fs::read(folder.join("package-lock.json")).map_err(failed)?;
     let stamp = folder.join("node_modules/.installed");
@@ -282,7 +282,7 @@ pub(crate) fn replace_node_packages(folder: &Path) -> Outcome<()> {
         return Ok(());
     }
     run_buffered(
-        tools::npm()?
+        Command::new("npm")
             .args(["ci", "--no-audit", "--no-fund"])
             .current_dir(folder),
     )?;

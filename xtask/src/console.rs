@@ -1,17 +1,21 @@
 //! Checks of the web console's JavaScript, with the tools that its lock file pins.
 
 use std::path::PathBuf;
+use std::process::Command;
 use std::sync::OnceLock;
 
 use crate::Outcome;
 use crate::conform::replace_node_packages;
 use crate::run::{root, run_buffered};
-use crate::tools::npm;
 
 /// Checks the formatting, the lints and the types.
 pub(crate) fn lint() -> Outcome<()> {
     install_packages()?;
-    run_buffered(npm()?.args(["run", "lint"]).current_dir(folder()))
+    run_buffered(
+        Command::new("npm")
+            .args(["run", "lint"])
+            .current_dir(folder()),
+    )
 }
 
 /// Installs the linters, and axe-core for the browser tests, once per run.

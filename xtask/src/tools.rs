@@ -3,7 +3,7 @@
 mod unpacked;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -54,7 +54,7 @@ const HELM_VERSION: &str = "4.2.0";
 const OPENTOFU_VERSION: &str = "1.11.5";
 const AWS_PROVIDER_VERSION: &str = "6.46.0";
 const VAULT_PROVIDER_VERSION: &str = "5.9.0";
-const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
+const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 26 ? 0 : 1)";
 
 /// The folder in `target` with the unpacked packages of `ci`.
 pub(crate) const CI_PACKAGES: &str = "packages";
@@ -72,16 +72,10 @@ pub(crate) const BASIC: &[Tool] = &[
     ),
 ];
 /// The lints and many suites use these, so `ci` fails without them.
-pub(crate) const FOR_CI: &[Tool] = &[
-    OPENSSL,
-    OPENSC,
-    STRACE,
-    CURL,
-    JQ,
-    ETCD,
-    ETCDCTL,
-    tool(&["sh", "-c", "command -v npm"], "npm", "npm"),
-];
+pub(crate) const FOR_CI: &[Tool] = &[OPENSSL, OPENSC, STRACE, CURL, JQ, ETCD, ETCDCTL, NODE, NPM];
+pub(crate) const FOR_JAVASCRIPT: &[Tool] = &[NODE, NPM];
+const NPM: Tool = precondition(&["npm", "--version"], "npm");
+const NODE: Tool = precondition(&["node", "-e", NODE_PROBE], "Node.js 26 or newer");
 /// Without one of these, the Rust tests that use it are skipped.
 pub(crate) const FOR_RUST_TESTS: &[Tool] = &[
     OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, ETCD, ETCDCTL, GCORE, STRACE,
@@ -466,31 +460,6 @@ pub(crate) fn can_provide(tools: &[Tool]) -> bool {
     tools
         .iter()
         .all(|tool| tool.package.is_some() || is_there(tool))
-}
-
-/// Makes sure of Node.js 20. Debian 12 has only 18, so this falls back on the one that Playwright
-/// includes in the environment of `python`.
-pub(crate) fn provide_node(python: &Path) -> Outcome<()> {
-    const NODE: Tool = precondition(&["node", "-e", NODE_PROBE], "Node.js 20 or newer");
-    static PROVIDED: OnceLock<Outcome<()>> = OnceLock::new();
-    let provide = || {
-        if !is_there(&NODE) {
-            let locate = "import playwright; print(playwright.__path__[0])";
-            let package = output(Command::new(python).args(["-c", locate]))?;
-            unpacked::link("node", &Path::new(package.trim()).join("driver/node"))?;
-        }
-        require(&[NODE])
-    };
-    PROVIDED.get_or_init(provide).clone()
-}
-
-/// Returns a command that runs npm. Debian's npm finds its modules only with Debian's Node.js.
-pub(crate) fn npm() -> Outcome<Command> {
-    let mut modules = unpacked::folder()?.into_os_string();
-    modules.push("/tree/usr/share/nodejs:/usr/share/nodejs");
-    let mut command = Command::new("npm");
-    command.env("NODE_PATH", modules);
-    Ok(command)
 }
 
 /// Installs what runs a suite in its own network namespace.

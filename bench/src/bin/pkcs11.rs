@@ -236,7 +236,7 @@ fn fill(module: &Pkcs11, objects: u32) -> Outcome<()> {
     let work = || -> Outcome<()> {
         let session = open_session(module)?;
         let next = |left: u32| left.checked_sub(1);
-        while let Ok(number) = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next) {
+        while let Ok(number) = left.try_update(Ordering::Relaxed, Ordering::Relaxed, next) {
             let label = lasting(&format!("more-{number}"));
             let template = [label.as_slice(), &[Attribute::ValueLen(32.into())]].concat();
             session.generate_key(&Mechanism::AesKeyGen, &template)?;

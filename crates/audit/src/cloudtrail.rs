@@ -207,7 +207,7 @@ impl Event<'_> {
 
     /// The identity, unless it is told to another account.
     fn identity(&self) -> Option<&Identity> {
-        Some(&self.record.identity).filter(|_| !self.is_of_owner())
+        (!self.is_of_owner()).then_some(&self.record.identity)
     }
 
     /// Whether an account is told what another did.
@@ -232,7 +232,7 @@ impl Event<'_> {
     fn invoked_by(&self) -> Option<&str> {
         let address = some_text(&self.record.source_address)?;
         let is_address = address.parse::<std::net::IpAddr>().is_ok();
-        Some(address).filter(|_| !is_address)
+        (!is_address).then_some(address)
     }
 }
 

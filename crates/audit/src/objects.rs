@@ -136,7 +136,7 @@ fn formatted(time: UnixMillis, format: &str) -> String {
 
 fn parse_second(text: &str) -> Option<UnixMillis> {
     let time = jiff::civil::DateTime::strptime(DIGEST_TIME, text).ok()?;
-    let zoned = time.to_zoned(jiff::tz::TimeZone::UTC).ok()?;
+    let zoned = time.to_zoned_datetime(jiff::tz::TimeZone::UTC).ok()?;
     Some(UnixMillis(zoned.timestamp().as_millisecond()))
 }
 

@@ -84,18 +84,14 @@ pub(crate) fn lower_pair(pair: &[u8]) -> Option<u8> {
 
 /// The bytes that `text` spells in hexadecimal of either case, or `None` when it spells none.
 pub fn decode(text: &str) -> Option<Vec<u8>> {
-    let digits = text.as_bytes();
-    if !digits.len().is_multiple_of(2) {
+    let (pairs, []) = text.as_bytes().as_chunks() else {
         return None;
-    }
-    digits.chunks_exact(2).map(decode_pair).collect()
+    };
+    pairs.iter().map(decode_pair).collect()
 }
 
-fn decode_pair(pair: &[u8]) -> Option<u8> {
-    match pair {
-        [high, low] => Some(nibble(*high)? << 4 | nibble(*low)?),
-        _ => None,
-    }
+fn decode_pair(&[high, low]: &[u8; 2]) -> Option<u8> {
+    Some(nibble(high)? << 4 | nibble(low)?)
 }
 
 fn nibble(digit: u8) -> Option<u8> {

@@ -410,7 +410,7 @@ fn shamir_combine(answer: Answer) -> bool {
     let values = bytes(known::SHAMIR_SHARES);
     let xs = known::SHAMIR_XS.into_iter().filter_map(NonZeroU8::new);
     let shares: Vec<Share> = xs
-        .zip(values.chunks_exact(shamir::SECRET_BYTES))
+        .zip(values.as_chunks::<{ shamir::SECRET_BYTES }>().0)
         .filter_map(|(x, y)| {
             Some(Share {
                 x,

@@ -319,7 +319,7 @@ impl Hsm {
         if last_available.is_some_and(|then| now.since(then) < AVAILABILITY_CACHE_TIME) {
             return Ok(());
         }
-        *last_available = Some(now).filter(|_| self.greet_all().len() > 1);
+        *last_available = (self.greet_all().len() > 1).then_some(now);
         last_available.map(drop).ok_or(ClientError::TooFewHsms)
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use landlock::{AccessFs, CompatLevel, Compatible, Ruleset, RulesetAttr};
 use rcgen::{KeyPair, generate_simple_self_signed};
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -30,13 +31,17 @@ async fn a_certificate_is_useless_without_its_key() {
     };
     let mut roots = RootCertStore::empty();
     roots.add(own.cert.der().clone()).unwrap();
-    let server = ServerConfig::builder()
+    let server = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_client_cert_verifier(client_verifier())
         .with_cert_resolver(signing_with(&own.signing_key));
     let acceptor = TlsAcceptor::from(Arc::new(server));
     for &version in rustls::ALL_VERSIONS {
         for (key, is_accepted) in [(&own.signing_key, true), (&other_key, false)] {
-            let client = ClientConfig::builder_with_protocol_versions(&[version])
+            let client = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+                .with_protocol_versions(&[version])
+                .unwrap()
                 .with_root_certificates(roots.clone())
                 .with_client_cert_resolver(signing_with(key));
             let (near, far) = duplex(1 << 16);

@@ -187,7 +187,7 @@ impl Parsed<'_> {
             Self::Json { operation, .. } | Self::Cbor { operation, .. } => *operation,
             Self::Query { form, .. } => {
                 let version = service.query.map(|query| query.version);
-                Some(form.action.as_str()).filter(|_| version == Some(&*form.version))?
+                (version == Some(&*form.version)).then_some(form.action.as_str())?
             }
         };
         services::find(service, name)

@@ -786,7 +786,7 @@ impl Server {
     async fn attach(&self, client: &Client) -> Result<(), StartError> {
         let attached = self.store_anchor.attach(client).await;
         self.mismatch.store(match &attached {
-            Err(AnchorError::Mismatch(mismatch)) => Some(Arc::new(*mismatch)),
+            Err(AnchorError::Mismatch(mismatch)) => Some(Arc::new(**mismatch)),
             _ => None,
         });
         attached.map_err(StartError::Anchor)

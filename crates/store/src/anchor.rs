@@ -55,8 +55,8 @@ impl Root {
     /// Its 32 bytes, each lane big endian.
     pub fn to_bytes(self) -> [u8; 32] {
         let mut bytes = [0; 32];
-        for (out, lane) in bytes.chunks_exact_mut(8).zip(self.0) {
-            out.copy_from_slice(&lane.to_be_bytes());
+        for (out, lane) in bytes.as_chunks_mut().0.iter_mut().zip(self.0) {
+            *out = lane.to_be_bytes();
         }
         bytes
     }

@@ -205,7 +205,7 @@ fn path(bytes: &[u8]) -> PathBuf {
 
 /// The bytes that `\x2f…` stands for, up to what is no such thing.
 fn unescaped(text: &[u8]) -> Vec<u8> {
-    let escapes = text.chunks_exact(4).map_while(|escape| match escape {
+    let escapes = text.as_chunks().0.iter().map_while(|escape| match escape {
         [b'\\', b'x', high, low] => Some(nibble(*high)? << 4 | nibble(*low)?),
         _ => None,
     });

@@ -71,7 +71,7 @@ fn from_base_32(text: &str) -> Vec<u8> {
     let bits: Vec<usize> = digits
         .flat_map(|digit| (0..5).rev().map(move |place| digit >> place & 1))
         .collect();
-    let byte = |bits: &[usize]| bits.iter().fold(0, |byte, bit| byte << 1 | bit);
-    let bytes = bits.chunks_exact(8).map(byte);
+    let byte = |bits: &[usize; 8]| bits.iter().fold(0, |byte, bit| byte << 1 | bit);
+    let bytes = bits.as_chunks().0.iter().map(byte);
     bytes.map(|byte| u8::try_from(byte).unwrap()).collect()
 }

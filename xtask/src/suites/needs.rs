@@ -29,7 +29,7 @@ pub(crate) enum Need {
 const MOTO_LIST: &str = "bench/peers/moto.txt";
 const PROWLER_PIN: &str = "prowler==5.46.0";
 
-pub(super) const NODE: Need = Need::Step(|_| tools::provide_node(&python()?));
+pub(super) const NODE: Need = Need::Step(|_| tools::require(tools::FOR_JAVASCRIPT));
 pub(super) const JAVASCRIPT_SDK: Need = Need::Step(|_| install_node_packages());
 pub(super) const CONSOLE_PACKAGES: Need = Need::Step(|_| console::install_packages());
 pub(super) const CRATE_SOURCES: Need = Need::Step(|_| download_crates(root()));

@@ -1,11 +1,9 @@
 //! Debian's packages, unpacked below the target folder by `xtask/debian-packages`. Only a process
 //! that this script starts can see them, so xtask restarts itself through it.
 
-use std::os::unix::fs::symlink;
+use std::env;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs};
 
 use crate::Outcome;
 use crate::run::{exists, root, run, target};
@@ -34,15 +32,6 @@ pub(super) fn restart_with(name: &str, packages: &[&str]) -> Outcome<()> {
     Err(format!("xtask/debian-packages cannot be run: {error}"))
 }
 
-/// Makes `program` the first `name` in the search path of a restarted process.
-pub(super) fn link(name: &str, program: &Path) -> Outcome<()> {
-    let programs = folder()?.join("bin");
-    let link = programs.join(name);
-    let _absent = fs::remove_file(&link);
-    let linked = fs::create_dir_all(&programs).and_then(|()| symlink(program, &link));
-    linked.map_err(|error| format!("{}: {error}", link.display()))
-}
-
 pub(super) fn has_apt() -> bool {
     exists(Command::new("apt-get").arg("--version"))
 }
@@ -51,9 +40,4 @@ pub(super) fn script(action: &str) -> Command {
     let mut command = Command::new(root().join("xtask/debian-packages"));
     command.arg(action);
     command
-}
-
-/// Returns the folder of the packages of `ci`.
-pub(super) fn folder() -> Outcome<PathBuf> {
-    Ok(target()?.join(super::CI_PACKAGES))
 }

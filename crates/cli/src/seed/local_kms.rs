@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use serde::Deserialize;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
@@ -314,10 +314,10 @@ fn instant(date: &str) -> Option<Timestamp> {
         .and_then(|time| Timestamp::from_millisecond(time.0).ok());
     with_offset.or_else(|| {
         let date: DateTime = date.parse().ok()?;
-        date.to_zoned(TimeZone::UTC)
+        date.to_zoned_datetime(TimeZone::UTC)
             .as_ref()
             .ok()
-            .map(Zoned::timestamp)
+            .map(ZonedDateTime::timestamp)
     })
 }
 

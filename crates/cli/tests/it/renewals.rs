@@ -63,7 +63,7 @@ impl Connection {
     fn line(&mut self) -> Option<String> {
         let mut line = String::new();
         let length = self.0.read_line(&mut line).ok()?;
-        Some(line).filter(|_| length > 0)
+        (length > 0).then_some(line)
     }
 }
 

@@ -78,7 +78,7 @@ impl Arguments {
         Response::success(&KeyList {
             total_key_count: keys.len(),
             returned_key_count: matched_keys.len(),
-            next_token: Some(end.to_string()).filter(|_| end < keys.len()),
+            next_token: (end < keys.len()).then(|| end.to_string()),
             matched_keys,
         })
     }

@@ -87,7 +87,7 @@ impl Forwards {
     pub fn find(&self, env: &Env, session: &str) -> Option<Arc<Forward>> {
         let found = self.sessions.get(session)?;
         let age = env.clock.monotonic().since(found.begun);
-        Some(found).filter(|_| age < SESSION_TIME)
+        (age < SESSION_TIME).then_some(found)
     }
 
     /// Keeps what signs the chunks of an upload: the name under which it is found again.
@@ -113,7 +113,7 @@ impl Forwards {
     pub fn upload(&self, env: &Env, name: &str) -> Option<Arc<ChunkKey>> {
         let found = self.uploads.get(name)?;
         let age = env.clock.monotonic().since(found.begun);
-        Some(found).filter(|_| age < UPLOAD_TIME)
+        (age < UPLOAD_TIME).then_some(found)
     }
 }
 

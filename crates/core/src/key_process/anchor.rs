@@ -88,7 +88,7 @@ impl std::fmt::Display for Mismatch {
 #[derive(Debug)]
 pub enum AnchorError {
     /// They do not go together.
-    Mismatch(Mismatch),
+    Mismatch(Box<Mismatch>),
     /// They do: there is nothing to accept.
     Fits,
     /// The store is at another sequence than the operator said.
@@ -256,7 +256,7 @@ impl StoreAnchor {
         let checked = client.call(&CheckAnchor { found }).await?;
         match checked.fit {
             Fit::Fits => self.fasten(checked.statement).await,
-            fit => Err(AnchorError::Mismatch(findings.mismatch(fit))),
+            fit => Err(AnchorError::Mismatch(findings.mismatch(fit).into())),
         }
     }
 
@@ -270,7 +270,7 @@ impl StoreAnchor {
         let found = findings.found();
         match client.call(&CheckAnchor { found }).await?.fit {
             Fit::Fits => Ok(()),
-            fit => Err(AnchorError::Mismatch(findings.mismatch(fit))),
+            fit => Err(AnchorError::Mismatch(findings.mismatch(fit).into())),
         }
     }
 

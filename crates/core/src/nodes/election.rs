@@ -76,9 +76,9 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
                 || !is_recent(vacancy.or(Some(now)), nodes.scaled(ABSTENTION)))
         {
             // If its peers are dead, it must not offer them the lead at once.
-            last_offer = Some(now)
-                .filter(|_| impairment == Some(UNREACHED))
-                .or(last_offer);
+            if impairment == Some(UNREACHED) {
+                last_offer = Some(now);
+            }
             match nodes.replica.take_over().await {
                 Ok(true) => tracing::info!(index = nodes.index(), "this node is the leader"),
                 result => fault = result.err(),

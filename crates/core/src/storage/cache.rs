@@ -31,8 +31,6 @@ struct Entry<V> {
 
 /// The memory of an entry besides its record: its name, and its place in the tables.
 const ENTRY_BYTES: usize = 192;
-/// The expected size of an entry, from which a cache derives how many evicted names it remembers.
-const TYPICAL_BYTES: usize = 1024;
 /// A record must fit its shard, so a smaller cache could not hold large policies.
 const CAPACITY_BYTES_MIN: usize = 2 << 20;
 /// Below this memory limit, the fixed needs of a server leave room for only half the capacity.
@@ -63,7 +61,7 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         };
         let bytes = memory::scale((mib << 20) / divisor).max(CAPACITY_BYTES_MIN) / SHARDS;
         let shard = || Shard {
-            entries: Entries::with_weighter(bytes / TYPICAL_BYTES, bytes as u64, ByEntry),
+            entries: Entries::with_weighter(bytes as u64, ByEntry),
             generation: 0,
         };
         Self {

@@ -173,7 +173,7 @@ pub(super) async fn list_v2(gateway: &Arc<Gateway>, request: &Request) -> Result
         .unwrap_or("false");
     let invalid = || invalid_argument("fetch-owner must be true or false.", "fetch-owner", owner);
     let owner = boolean(owner).ok_or_else(invalid)?;
-    write_entries(&mut xml, &page, encoding, Some(&admitted).filter(|_| owner));
+    write_entries(&mut xml, &page, encoding, owner.then_some(&admitted));
     Ok(reply::result(xml))
 }
 

@@ -415,7 +415,7 @@ impl Operation for ListGrants {
             let grant = with_id(&request, &key.name, id)?;
             let grant = grant.ok_or_else(|| refuse(KmsException::InvalidGrantId))?;
             let is_wanted = grantee.is_none_or(|wanted| wanted == grant.terms.grantee);
-            let grant = Some(grant).filter(|_| is_wanted);
+            let grant = is_wanted.then_some(grant);
             return listed(request.call(), grant.into_iter().collect(), None);
         }
         let records = &request.kms().records;

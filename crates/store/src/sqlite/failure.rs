@@ -84,5 +84,5 @@ fn is_failed_read(failure: &ffi::Error) -> bool {
         SQLITE_IOERR_DATA,
         SQLITE_IOERR_CORRUPTFS,
     ]
-    .contains(&failure.extended_code)
+    .contains(&failure.extended_code.get())
 }

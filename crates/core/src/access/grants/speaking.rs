@@ -66,7 +66,7 @@ pub(crate) fn speaking_for(
 pub(crate) fn retiring(requester: &Requester<'_>, grant: &GrantRecord) -> Option<GrantMatch> {
     let terms = &grant.terms;
     let may_retire = terms.operations.contains(&GrantOperation::RetireGrant);
-    let grantee = Some(&terms.grantee).filter(|_| may_retire);
+    let grantee = may_retire.then_some(&terms.grantee);
     let parties = [terms.retiring.as_ref(), grantee];
     let names = names(&requester.caller).into_iter();
     let speaking = names.filter(|(name, _)| parties.contains(&Some(name)));

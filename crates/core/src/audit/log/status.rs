@@ -105,7 +105,7 @@ impl Cells {
     pub(super) fn enter_queue(&self, places: usize) -> bool {
         let taken = self
             .queue
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |taken| {
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |taken| {
                 (taken < places).then(|| taken.saturating_add(1))
             });
         taken.is_ok()

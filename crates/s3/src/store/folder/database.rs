@@ -269,7 +269,7 @@ impl Readers {
     ) -> Result<T, StoreError> {
         let decrement = |lookups: u32| lookups.checked_sub(1);
         let order = Ordering::Relaxed;
-        if self.offloaded.fetch_update(order, order, decrement).is_ok() {
+        if self.offloaded.try_update(order, order, decrement).is_ok() {
             return self.read(read).await;
         }
         let started = SystemClock.monotonic();

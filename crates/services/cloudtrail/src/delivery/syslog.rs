@@ -152,7 +152,7 @@ impl SyslogSink {
 /// RFC 3164 §4.1, as the C library writes it for a reader on the same machine: the local time, and no host.
 fn local_message(time: UnixMillis, event: &str) -> String {
     let time = Timestamp::from_millisecond(time.0).unwrap_or_default();
-    let time = time.to_zoned(TimeZone::system());
+    let time = time.to_zoned_datetime(TimeZone::system());
     let time = time.strftime("%b %e %H:%M:%S");
     format!("<{PRIORITY}>{time} {APPLICATION}: {event}")
 }

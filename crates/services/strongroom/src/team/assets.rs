@@ -320,7 +320,7 @@ impl Scope {
         let resource = Resource::Own(format!("{stem}{rest}"), Vec::new());
         let rest = rest.replace(&format!("-{UNKNOWN_SUFFIX}"), "");
         let name = format!("{}{rest}", self.name.trim_end_matches('*'));
-        Some(Asset::new(self.kind, name, resource)).filter(|_| !is_covered)
+        (!is_covered).then(|| Asset::new(self.kind, name, resource))
     }
 }
 

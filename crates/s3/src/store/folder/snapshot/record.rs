@@ -2,7 +2,7 @@
 //! unchanged object, and hold no remains of deleted ones.
 
 use minicbor::{Decode, Encode};
-use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::types::{Assign, ValueRef};
 use rusqlite::{Error, ToSql};
 
 #[derive(Debug, PartialEq, Eq, Encode, Decode)]
@@ -41,13 +41,14 @@ impl Cell {
 }
 
 impl ToSql for Cell {
-    fn to_sql(&self) -> Result<ToSqlOutput<'_>, Error> {
-        Ok(ToSqlOutput::Borrowed(match self {
+    fn to_sql(&self, parameter: Assign<'_>) -> Result<(), Error> {
+        let value = match self {
             Self::Null => ValueRef::Null,
             Self::Integer(number) => ValueRef::Integer(*number),
             Self::Text(text) => ValueRef::Text(text),
             Self::Blob(bytes) => ValueRef::Blob(bytes),
-        }))
+        };
+        value.to_sql(parameter)
     }
 }
 
