@@ -10,10 +10,9 @@ LIBRARY = "libstrongroom_pkcs11.so"
 
 
 def module() -> str:
-    """The library, where cargo puts it: beside the program or among what tests are made of; else its name."""
-    program = pathlib.Path(os.environ["STRONGROOM"])
-    places = [program.parent / "deps" / LIBRARY, program.with_name(LIBRARY)]
-    return next((str(place) for place in places if place.exists()), LIBRARY)
+    """Returns the library beside the program, or else its name."""
+    library = pathlib.Path(os.environ["STRONGROOM"]).with_name(LIBRARY)
+    return str(library) if library.exists() else LIBRARY
 
 
 class Hsm:

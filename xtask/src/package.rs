@@ -14,7 +14,7 @@ use crate::licenses::{PACKAGE, write_notices};
 use crate::manual;
 use crate::release::{Programs, refuse_test_hooks};
 use crate::run::{host, output, root, run, target};
-use crate::server::{LIBRARY, TOKEN, build_token, build_tools, empty, library_of};
+use crate::server::{LIBRARY, TOKEN, build_library, build_token, empty};
 use crate::tools;
 
 /// Builds the profile-guided binary, and a package of it.
@@ -29,7 +29,8 @@ pub(crate) fn package() -> Outcome<PathBuf> {
 pub(crate) fn package_binary(built: &Path) -> Outcome<PathBuf> {
     refuse_test_hooks(built)?;
     tools::install_for_package()?;
-    let library = library_of(built).or_else(|_| build_library())?;
+    let library = Some(built.with_file_name(LIBRARY)).filter(|library| library.is_file());
+    let library = library.map_or_else(build_library, Ok)?;
     let token = Some(built.with_file_name(TOKEN)).filter(|token| token.is_file());
     let token = token.map_or_else(build_token, Ok)?;
     let folder = target()?.join("package");
@@ -80,11 +81,6 @@ pub(crate) fn build_command(programs: &Programs, folder: &Path) -> Outcome<Comma
         &documents,
     ]);
     Ok(command)
-}
-
-fn build_library() -> Outcome<PathBuf> {
-    build_tools(&[])?;
-    Ok(target()?.join("dist").join(LIBRARY))
 }
 
 /// The search path, beginning with the pinned AWS CLI of the client suites.

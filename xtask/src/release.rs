@@ -13,7 +13,7 @@ use crate::limit::Watch;
 use crate::roots;
 use crate::run::{host, output, root, run, target};
 use crate::server::{
-    LIBRARY, TOKEN, build, build_token, descendants, empty, first_line, library_of, member,
+    LIBRARY, TOKEN, build, build_library, build_token, descendants, empty, first_line, member,
     resident_kib,
 };
 use crate::tools::{Tool, tool};
@@ -58,7 +58,7 @@ pub(crate) fn try_and_lay_out(built: &Path) -> Outcome<()> {
     let programs = Programs {
         triple: host()?,
         server: built.to_owned(),
-        library: library_of(built)?,
+        library: build_library()?,
         token: build_token()?,
     };
     let binary = write_context(&programs, &container)?;

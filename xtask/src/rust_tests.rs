@@ -119,6 +119,8 @@ pub(crate) fn build() -> Outcome<&'static [Program]> {
     let compile = || {
         // The first call shows its progress, and the second has nothing left to compile.
         crate::run::run(cargo().args(BUILD))?;
+        // Only this command puts the PKCS#11 library beside the program. It compiles nothing.
+        crate::run::run(cargo().args(["build", "--locked", "--quiet"]))?;
         let messages = output(cargo().args(BUILD).arg("--message-format=json"))?;
         let mut programs: Vec<_> = messages.lines().filter_map(Program::read).collect();
         programs.sort_by_key(|program| (program.folder.clone(), program.name.clone()));

@@ -180,16 +180,10 @@ pub(crate) fn build_token() -> Outcome<PathBuf> {
     Ok(target()?.join("dist").join(TOKEN))
 }
 
-/// The PKCS#11 library that was built or laid out with `binary`.
-pub(crate) fn library_of(binary: &Path) -> Outcome<PathBuf> {
-    let places = [
-        binary.with_file_name("deps").join(LIBRARY),
-        binary.with_file_name(LIBRARY),
-    ];
-    places
-        .into_iter()
-        .find(|place| place.is_file())
-        .ok_or_else(|| "the build produced no PKCS#11 library".to_owned())
+/// Builds the PKCS#11 library, and returns its path.
+pub(crate) fn build_library() -> Outcome<PathBuf> {
+    build_tools(&[])?;
+    Ok(target()?.join("dist").join(LIBRARY))
 }
 
 /// What `processes` have in memory, in KiB; code that several map counts for each.

@@ -11,7 +11,7 @@ use super::setup::{self, Port};
 use super::{parameters, pkcs11, secrets, transit};
 use crate::Outcome;
 use crate::run::{build_with_flags, cargo, compiler_detail, host, run, standard_library, target};
-use crate::server::{SERVER, build_tools, building, empty, library_of};
+use crate::server::{SERVER, build_library, build_tools, building, empty};
 use crate::tools::{CURL, has_micromamba, install, install_from_conda_forge};
 
 /// The training load of a server from `setup`: each operation, with its connections and seconds.
@@ -129,7 +129,7 @@ fn work(server: &Path, folder: &Path) -> Outcome<()> {
             .prepare(&program, &subject)?;
         reads.run(&program, &subject, 2)?;
     }
-    let library = library_of(server)?;
+    let library = build_library()?;
     pkcs11::exercise(&programs, library, &work)?;
     subject.stop()
 }

@@ -15,8 +15,8 @@ use super::Test;
 
 /// How long a test may take, in seconds: one that hangs has found nothing.
 const SECONDS_MAX: &str = "240";
-/// Folders of a target folder that hold what other crates were built to.
-const BUILT: &[&str] = &[".fingerprint", "build", "deps"];
+/// The folder in which Cargo keeps the builds of each package.
+const BUILT: &str = "build";
 
 /// Gives the dependencies the features with which they were already compiled.
 const COMMON_FEATURES: &str = "strongroom-common-features";
@@ -121,20 +121,15 @@ impl Copy {
 
     /// What our own crates were built to belongs to the tree it was built from.
     fn take_built(&self, built: &Path) -> Outcome<()> {
-        for folder in BUILT {
-            let (from, to) = (built.join(folder), self.target.join("debug").join(folder));
-            fs::create_dir_all(&to).map_err(|error| format!("{folder}: {error}"))?;
-            let found = fs::read_dir(&from).map_err(|error| format!("{folder}: {error}"))?;
-            let foreign = found
-                .filter_map(Result::ok)
-                .filter(|entry| !is_ours(&entry.file_name().to_string_lossy()))
-                .map(|entry| entry.path());
-            for some in foreign.collect::<Vec<_>>().chunks(500) {
-                let mut copying = Command::new("cp");
-                copying.arg("--archive").args(some).arg(&to);
-                output(&mut copying)?;
-            }
-        }
+        let (from, to) = (built.join(BUILT), self.target.join("debug").join(BUILT));
+        let failed = |error| format!("{BUILT}: {error}");
+        fs::create_dir_all(&to).map_err(failed)?;
+        let foreign = fs::read_dir(&from)
+            .map_err(failed)?
+            .filter_map(Result::ok)
+            .filter(|entry| !is_ours(&entry.file_name().to_string_lossy()))
+            .map(|entry| entry.path());
+        output(Command::new("cp").arg("--archive").args(foreign).arg(&to))?;
         Ok(())
     }
 
@@ -199,7 +194,6 @@ fn ended(printed: &str, test: &str) -> Ended {
 }
 
 fn is_ours(name: &str) -> bool {
-    let name = name.strip_prefix("lib").unwrap_or(name);
     name.starts_with("strongroom") || name.starts_with("xtask")
 }
 

@@ -5,13 +5,16 @@
 mod tests;
 
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use crate::operator::quoted;
 
 const FILE: &str = "libstrongroom_pkcs11.so";
-/// Where to look, relative to the program's folder. Every build of the program updates the library
-/// in `deps`, whereas only some Cargo commands update the copy beside the program.
-const FOLDERS: &[&str] = &["deps", ".", "../lib", "../lib/strongroom"];
+/// Where to look, relative to the program's folder.
+const FOLDERS: &[&str] = &[".", "../lib", "../lib/strongroom"];
+/// Where Cargo keeps its builds of the library. Every build of the program updates one, whereas only
+/// some commands update the copy beside the program, and `cargo run` does not.
+const CARGO_BUILDS: &str = "build/strongroom-pkcs11";
 const MANIFEST: &str = "crates/pkcs11/Cargo.toml";
 /// The record that `cargo install` keeps in its installation root.
 const CARGO_INSTALL_RECORD: &str = ".crates.toml";
@@ -37,9 +40,11 @@ impl Library {
     /// Looks for the library of `program`, which was built from the workspace `sources`.
     fn find_for(program: &Path, sources: &Path) -> Self {
         let (folder, prefix) = (parent(program), parent(parent(program)));
-        let path = FOLDERS
-            .iter()
-            .filter_map(|location| folder.join(location).join(FILE).canonicalize().ok())
+        let installed = FOLDERS.iter().map(|place| folder.join(place).join(FILE));
+        let path = newest_build(folder)
+            .into_iter()
+            .chain(installed)
+            .filter_map(|path| path.canonicalize().ok())
             .find(|path| path.is_file());
         let advice = match &path {
             None => {
@@ -54,6 +59,13 @@ impl Library {
         };
         Self { path, advice }
     }
+}
+
+fn newest_build(folder: &Path) -> Option<PathBuf> {
+    let builds = folder.join(CARGO_BUILDS).read_dir().ok()?.flatten();
+    let files = builds.map(|build| build.path().join("out").join(FILE));
+    let dated = files.filter_map(|file| Some((modified(&file)?, file)));
+    dated.max().map(|(_, file)| file)
 }
 
 fn advise(problem: &str, sources: &Path, destination: &Path) -> String {
@@ -75,8 +87,11 @@ fn advise(problem: &str, sources: &Path, destination: &Path) -> String {
 }
 
 fn is_older(file: &Path, other: &Path) -> bool {
-    let modified = |path: &Path| path.metadata().and_then(|metadata| metadata.modified());
-    matches!((modified(file), modified(other)), (Ok(file), Ok(other)) if file < other)
+    matches!((modified(file), modified(other)), (Some(file), Some(other)) if file < other)
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    path.metadata().ok()?.modified().ok()
 }
 
 fn parent(path: &Path) -> &Path {

@@ -118,13 +118,10 @@ pub(crate) fn count(hsm: &Hsm, flags: &[u32]) -> usize {
 }
 
 fn spawn(folder: &Path) -> Child {
-    let program = std::env::current_exe()
-        .unwrap()
-        .with_file_name("../examples/service");
-    assert!(
-        program.exists(),
-        "`cargo test --workspace --no-run` builds the example of crates/pkcs11"
-    );
+    let tests = std::env::current_exe().unwrap();
+    let mut places = tests.ancestors().map(|it| it.join("examples/service"));
+    // `cargo test --workspace --no-run` builds the example of crates/pkcs11.
+    let program = places.find(|place| place.exists()).unwrap();
     let mut child = Command::new(program)
         .arg(folder)
         .stdin(Stdio::piped())

@@ -22,7 +22,7 @@ impl Prisoner {
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
             .spawn()
-            .expect("examples/jailed is built by `cargo test` without a filter on targets");
+            .unwrap();
         Self {
             child,
             channel: Some(ours),
@@ -74,6 +74,7 @@ fn command() -> Command {
 
 fn program() -> PathBuf {
     let tests = std::env::current_exe().unwrap();
-    let profile = tests.parent().and_then(|deps| deps.parent()).unwrap();
-    profile.join("examples/jailed")
+    let mut places = tests.ancestors().map(|it| it.join("examples/jailed"));
+    let program = places.find(|place| place.exists());
+    program.expect("examples/jailed is built by `cargo test` without a filter on targets")
 }

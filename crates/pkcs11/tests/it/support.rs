@@ -30,9 +30,9 @@ impl Service {
         let lock = lock_library();
         let folder = tempfile::tempdir().unwrap();
         let tests = std::env::current_exe().unwrap();
-        let profile = tests.parent().and_then(|deps| deps.parent()).unwrap();
+        let mut places = tests.ancestors().map(|it| it.join("examples/service"));
         // Cargo builds examples with the tests, unless it is told which targets to build.
-        let mut child = Command::new(profile.join("examples/service"))
+        let mut child = Command::new(places.find(|place| place.exists()).unwrap())
             .arg(folder.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -47,11 +47,24 @@ fn the_library_of_the_same_build_is_preferred() {
     let find = || Library::find_for(&root.join("bin/strongroom"), &root).path;
     write(&root.join("bin/strongroom"), "");
     assert_eq!(find(), None);
-    for location in ["lib/strongroom", "lib", "bin", "bin/deps"] {
+    for location in [
+        "lib/strongroom",
+        "lib",
+        "bin",
+        "bin/build/strongroom-pkcs11/1/out",
+    ] {
         let library = root.join(location).join(FILE);
         write(&library, "");
         assert_eq!(find(), Some(library));
     }
+    let (newest, older) = (
+        find(),
+        root.join("bin/build/strongroom-pkcs11/2/out").join(FILE),
+    );
+    write(&older, "");
+    let file = File::open(&older).unwrap();
+    file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    assert_eq!(find(), newest);
 }
 
 #[test]
