@@ -26,6 +26,9 @@ def test_the_ca_lasts_across_restarts_and_each_url_has_its_scheme(tmp_path: Path
             authorities.append(Path(ready["ca"]).read_text())
             context = ssl.create_default_context(cafile=ready["ca"])
             context.verify_flags |= ssl.VERIFY_X509_STRICT
+            # The oldest clients that the server accepts.
+            context.maximum_version = ssl.TLSVersion.TLSv1_2
+            context.set_ecdh_curve("prime256v1")
             assert ready["crl"].startswith("http://")
             for listener in ("endpoint", "console", "vault", "acme"):
                 scheme, address = ready[listener].split("://")

@@ -10,7 +10,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{
     BasicConstraints, CertificateParams, CidrSubnet, DnType, ExtendedKeyUsagePurpose,
-    GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, date_time_ymd,
+    GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints,
+    PKCS_ECDSA_P256_SHA256, date_time_ymd,
 };
 use rustls::pki_types::{CertificateDer, ServerName};
 use strongroom_base::{Env, Secret, UnixMillis, hex, input};
@@ -30,6 +31,11 @@ const BACKDATING: Duration = Duration::from_secs(DAY_SECONDS);
 /// RFC 7468 §2.
 const PEM_LINE_BYTES: usize = 48;
 
+/// Generates the key of a CA or a server. Every TLS client supports its curve, P-256.
+pub(crate) fn generate_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
+
 /// The name and the private key of a CA.
 pub(crate) struct Authority {
     name: String,
@@ -41,7 +47,7 @@ impl Authority {
         Ok(Self {
             // Browsers confuse CAs that have the same name.
             name: format!("{CA_NAME_PREFIX}{}", hex::encode(&env.random_bytes::<4>())),
-            key: KeyPair::generate()?,
+            key: generate_key()?,
         })
     }
 

@@ -1,9 +1,9 @@
 //! Parses XML request documents strictly, as a stream of events or as a tree. Document type
 //! declarations are rejected.
 
-use quick_xml::Reader;
-use quick_xml::escape::resolve_xml_entity;
+use quick_xml::escape::{EscapeError, ParseCharRefError, resolve_xml_entity};
 use quick_xml::events::{BytesRef, BytesStart, Event as Token};
+use quick_xml::{Error as XmlError, Reader};
 
 use super::{Code, Error};
 
@@ -159,9 +159,14 @@ impl Element {
 
 /// Resolves a character reference or one of XML's five predefined entities.
 fn push_reference(text: &mut String, reference: &BytesRef<'_>) -> Result<(), Malformed> {
-    match reference.resolve_char_ref().map_err(|_| Malformed)? {
-        Some(character) => text.push(character),
-        None => text.push_str(resolve_xml_entity(reference).ok_or(Malformed)?),
+    match reference.resolve_char_ref() {
+        Ok(Some(character)) => text.push(character),
+        Ok(None) => text.push_str(resolve_xml_entity(reference).ok_or(Malformed)?),
+        // XML excludes U+FFFE and U+FFFF, but the key of an object may have them.
+        Err(XmlError::Escape(EscapeError::InvalidCharRef(
+            ParseCharRefError::IllegalCharacter(code @ 1..),
+        ))) => text.push(char::from_u32(code).ok_or(Malformed)?),
+        Err(_) => return Err(Malformed),
     }
     Ok(())
 }

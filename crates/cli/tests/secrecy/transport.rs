@@ -184,8 +184,8 @@ fn tls_is_insisted_on_by_both_sides() {
 /// The first bytes of the answer to a hello of TLS 1.`minor - 1`, with a cipher suite that fits the server's
 /// certificate: only the version can displease.
 fn answer_to_hello(address: SocketAddr, minor: u8) -> [u8; 7] {
-    const SIGNATURE_ALGORITHMS: &[u8] = &[0, 13, 0, 4, 0, 2, 4, 3];
-    const GROUPS: &[u8] = &[0, 10, 0, 4, 0, 2, 0, 23];
+    const SIGNATURE_ALGORITHMS: &[u8] = &[0, 13, 0, 4, 0, 2, 5, 3];
+    const GROUPS: &[u8] = &[0, 10, 0, 4, 0, 2, 0, 24];
     const POINT_FORMATS: &[u8] = &[0, 11, 0, 2, 1, 0];
     let extensions = [SIGNATURE_ALGORITHMS, GROUPS, POINT_FORMATS].concat();
     let mut hello = vec![3, minor];

@@ -34,7 +34,7 @@ pub(super) fn issue(id: &str, hsm_certificate: &str, password: &[u8]) -> Result<
     let hsm_certificate = decode(hsm_certificate).ok_or(INVALID)?;
     let hsm_certificate = Certificate::read(&hsm_certificate).map_err(|_| INVALID)?;
     let key = ClusterKey::of(hsm_certificate.key()).ok_or(INVALID)?;
-    let ca_key = KeyPair::generate()?;
+    let ca_key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
     let mut ca = named(&format!("Owner of {id}"));
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];

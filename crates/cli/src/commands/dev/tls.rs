@@ -6,14 +6,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
-use rcgen::KeyPair;
 use strongroom_base::{Env, Secret};
 use strongroom_server::http::tls::{Acceptor, Certificate};
 use strongroom_server::server::tls_review::CA_FILE;
 use strongroom_store::Folder;
 
 use crate::local_ca::installed::Installed;
-use crate::local_ca::{Authority, CA_KEY_FILE, parse_name};
+use crate::local_ca::{Authority, CA_KEY_FILE, generate_key, parse_name};
 use crate::operator::quoted;
 use crate::{Failed, input};
 
@@ -91,7 +90,7 @@ impl TlsArguments {
 }
 
 fn create(env: &Env, folder: &Folder, names: &[String]) -> Result<(), Failed> {
-    let (authority, key) = (Authority::generate(env)?, KeyPair::generate()?);
+    let (authority, key) = (Authority::generate(env)?, generate_key()?);
     let root = authority.root(env, names)?;
     let chain = authority.issue(env, names, &key)? + &root;
     let key = Secret::new(key.serialize_pem());

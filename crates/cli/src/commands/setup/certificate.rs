@@ -3,7 +3,6 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use rcgen::KeyPair;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::{CertificateError, Error as TlsError};
 use strongroom_base::{Env, Secret, UnixMillis};
@@ -16,7 +15,7 @@ use super::arguments::Arguments;
 use super::plan::{CHAIN_FILE, KEY_FILE, Plan};
 use super::staging::{Access, Staging};
 use crate::Failed;
-use crate::local_ca::{Authority, CA_KEY_FILE, pem};
+use crate::local_ca::{Authority, CA_KEY_FILE, generate_key, pem};
 
 /// Drafts the TLS files. Returns whether clients need the CA file.
 pub(super) fn draft(
@@ -83,7 +82,7 @@ fn create(names: &[String], plan: &Plan, staging: &Staging, env: &Env) -> Result
             names.push(name);
         }
     }
-    let (ca, key) = (Authority::generate(env)?, KeyPair::generate()?);
+    let (ca, key) = (Authority::generate(env)?, generate_key()?);
     let key_pem = Secret::new(key.serialize_pem());
     let (root, own) = (ca.root(env, &names)?, ca.issue(env, &names, &key)?);
     staging.write(CHAIN_FILE, &format!("{own}{root}"), Access::Public)?;
