@@ -8,7 +8,13 @@ use super::load::{Load, RATE, Run, middle};
 use super::{parameters, secrets};
 use crate::Outcome;
 
-const OPERATIONS: [&str; 3] = ["Encrypt", "Sign-ECC_NIST_P256", "Sign-RSA_2048"];
+const OPERATIONS: [&str; 5] = [
+    "Encrypt",
+    "Decrypt",
+    "CreateKey",
+    "Sign-ECC_NIST_P256",
+    "Sign-RSA_2048",
+];
 pub(super) const CONNECTIONS: u64 = 64;
 /// The secrets or parameters of each server.
 const VALUES: u64 = 50;
