@@ -1,7 +1,6 @@
-"""What a restored server accepts on hold survives a second loss, and never harms its original."""
+"""What a server accepts on hold after it has recovered by itself survives, and a copy never harms its original."""
 
 import json
-import shutil
 
 import pytest
 from journal_site import (
@@ -32,6 +31,15 @@ def recover_unattended(node: Node) -> None:
     node.reports("restore_hold")
 
 
+def recovered_elsewhere(site: Site, name: str) -> Node:
+    """Starts another server with the same target, as the Helm chart does."""
+    node = site.single(name)
+    node.command(*UNATTENDED)
+    node.start()
+    node.reports("restore_hold")
+    return node
+
+
 def conditions(node: Node) -> set[str]:
     return {condition["name"] for condition in node.status()["conditions"]}
 
@@ -51,6 +59,8 @@ def test_a_server_that_recovers_by_itself_twice_loses_nothing(site: Site) -> Non
     main.connect("kms").cancel_key_deletion(KeyId=doomed)
     main.connect("iam").delete_access_key(UserName="leaver", AccessKeyId=user["AccessKeyId"])
     assert "journal_failing" not in conditions(main)
+    assert "on hold    held-" in main.command("backup", "list")
+    main.command("backup", "verify")
 
     recover_unattended(main)
     assert key_state(main, doomed) == "Disabled"
@@ -69,7 +79,7 @@ def test_a_copy_beside_its_original_revokes_but_takes_no_key_even_while_that_res
     key = new_key(main)
     wait_for_digest_key(main)
     wait_for_copy(main)
-    copy = site.restored("copy")
+    copy = recovered_elsewhere(site, "copy")
     assert "backup journal" in error_of(lambda: new_key(copy))
     copy.reports("journal_failing", "another server writes the journal")
     main.stop()
@@ -80,30 +90,51 @@ def test_a_copy_beside_its_original_revokes_but_takes_no_key_even_while_that_res
     assert key_state(main, key) == "Enabled" and not list(site.target.glob("held-*"))
 
 
-def test_an_original_that_returns_goes_on_and_names_what_a_copy_has_accepted(site: Site) -> None:
+def test_a_copy_that_an_operator_has_restored_leaves_nothing_in_the_target_of_a_stopped_original(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
     main.stop()
     copy = site.restored("copy")
-    copy.connect("kms").disable_key(KeyId=key)
-    ciphertext = encrypt(copy, copied := new_key(copy))
-
-    main.start()
-    later = new_key(main)
-    assert key_state(main, key) == "Enabled"
     assert "backup journal" in error_of(lambda: new_key(copy))
-    assert keys(site.restored("third")) == {key, later}
-    remedy = main.reports("history_forked", "a restored server accepted")["next_step"].split("`")[1].split()[1:]
-    remedy[remedy.index("KEY")] = copied
-    main.command(*remedy, "--secret-file", "../secret")
-    main.connect("kms").enable_key(KeyId=copied)
-    assert_decrypts(main, ciphertext)
-    [held] = site.target.glob("held-*")
-    shutil.move(held, site.folder)
-    main.stop()
+    answer = copy.connect("kms").disable_key(KeyId=key)
+    assert answer["ResponseMetadata"]["HTTPHeaders"]["x-strongroom-uncopied"] == "true"
+    assert not list(site.target.glob("held-*"))
+    assert key_state(site.restored("third"), key) == "Enabled"
     main.start()
-    new_key(main)
+    assert key_state(main, key) == "Enabled" and "history_forked" not in conditions(main)
+
+
+@pytest.mark.parametrize("side", ["journal", "store"])
+def test_an_original_that_returns_after_a_recovery_elsewhere_serves_nothing_until_you_choose(
+    site: Site, side: str
+) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    main.stop()
+    recovered = recovered_elsewhere(site, "recovered")
+    recovered.connect("kms").disable_key(KeyId=key)
+    later = new_key(recovered)
+    destroy(recovered)
+
+    main.spawn()
+    main.reports("store_behind")
+    assert "ServiceUnavailable" in error_of(lambda: encrypt(main, key))
+    main.command("resume", "--keep", side, "--yes")
+    wait(main, main.is_ready)
+    expected = {key, new_key(main)} | ({later} if side == "journal" else set())
+    assert key_state(main, key) == ("Disabled" if side == "journal" else "Enabled")
+    assert keys(site.restored("third")) == expected
     assert "history_forked" not in conditions(main)
+
+
+def test_verify_finds_a_damaged_file_of_a_hold(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    recover_unattended(main)
+    new_key(main)
+    main.stop()
+    first = min(site.target.glob("held-*/*.journal"))
+    first.write_bytes(first.read_bytes()[:-1])
+    assert "files are missing or unusable" in main.command("backup", "verify", status=1)
 
 
 def test_no_standby_or_earlier_restore_passes_over_the_changes_of_a_hold(site: Site) -> None:
@@ -111,7 +142,7 @@ def test_no_standby_or_earlier_restore_passes_over_the_changes_of_a_hold(site: S
     ciphertext = encrypt(main, key := new_key(main))
     second_site, standby = serving(site), create_standby(site.single("b"))
     destroy(main)
-    earlier, held = site.restored("earlier"), site.restored("held")
+    earlier, held = site.restored("earlier"), recovered_elsewhere(site, "held")
     held.connect("kms").disable_key(KeyId=key)
     destroy(held)
 
@@ -133,18 +164,32 @@ def test_no_standby_or_earlier_restore_passes_over_the_changes_of_a_hold(site: S
     wait(second_site, lambda: "DisabledException" in error_of(lambda: assert_decrypts(second_site, ciphertext)))
 
 
-def test_a_server_on_hold_is_no_longer_ready_once_its_serving_standby_is_promoted(site: Site) -> None:
+def test_a_restored_server_is_no_longer_ready_once_its_serving_standby_is_promoted(site: Site) -> None:
     main = site.begin(site.single("a"))
     second_site = serving(site)
+    destroy(main)
+    restored = site.restored("restored")
+    assert restored.is_ready()
+    promote(second_site)
+    wait(restored, lambda: not restored.is_ready())
+    assert json.loads(restored.monitor("/ready"))["reasons"] == ["may_be_superseded"]
+
+
+def test_a_server_that_has_recovered_by_itself_serves_nothing_once_its_standby_is_promoted(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    ciphertext, second_site = encrypt(main, new_key(main)), serving(site)
     recover_unattended(main)
     assert main.is_ready()
     promote(second_site)
-    wait(main, lambda: not main.is_ready())
-    assert json.loads(main.monitor("/ready"))["reasons"] == ["may_be_superseded"]
+    for _ in ("running", "restarted"):
+        main.reports("superseded")
+        assert "ServiceUnavailable" in error_of(lambda: assert_decrypts(main, ciphertext))
+        main.stop()
+        main.spawn()
     assert second_site.is_ready()
 
 
-def test_a_former_main_site_that_recovers_by_itself_is_not_ready_once_it_lacks_a_revocation(site: Site) -> None:
+def test_a_former_main_site_that_recovers_by_itself_serves_nothing_once_it_lacks_a_revocation(site: Site) -> None:
     main = site.begin(site.single("a"))
     key, second_site = new_key(main), serving(site)
     destroy(main)
@@ -153,6 +198,6 @@ def test_a_former_main_site_that_recovers_by_itself_is_not_ready_once_it_lacks_a
     main.spawn()
     main.reports("restore_hold")
     second_site.connect("kms").disable_key(KeyId=key)
-    main.reports("restore_hold", "may lack keys and revocations")
-    assert json.loads(main.monitor("/ready")) == {"ready": False, "reasons": ["may_be_superseded"]}
+    main.reports("superseded")
+    assert "ServiceUnavailable" in error_of(lambda: encrypt(main, key))
     assert second_site.is_ready()

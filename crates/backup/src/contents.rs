@@ -57,6 +57,8 @@ pub struct History {
     pub backups: Vec<StoredBackup>,
     /// The periods in which any second can be restored.
     pub restorable: Vec<Period>,
+    /// The folder in which a server on hold has continued its journal.
+    pub held: Option<Held>,
     /// Whether a recovery takes its journal by default.
     pub is_live: bool,
     /// Whether a copy of the server wrote it.
@@ -70,6 +72,15 @@ pub struct History {
     /// The latest time that can be restored.
     #[serde(skip)]
     pub reach: Option<UnixMillis>,
+}
+
+/// The files that a server on hold has written after the end of a journal.
+#[derive(Serialize)]
+pub struct Held {
+    /// The name of their folder.
+    pub name: String,
+    /// The periods in which any second can be restored.
+    pub restorable: Vec<Period>,
 }
 
 /// A scheduled backup.
@@ -282,33 +293,48 @@ impl Contents {
             name: name.as_str().to_owned(),
             time: iso8601(name.time()),
         });
-        let periods = survey
-            .ranges
-            .iter()
-            .map(|&((first_file, from), (last_file, to))| Period {
-                from: iso8601(from),
-                to: iso8601(to),
-                first_file,
-                last_file,
-            });
+        let held = match archive.held_after(survey.listed)? {
+            Some(folder) => Some((Survey::of(&folder, scope, None, None)?, folder)),
+            None => None,
+        };
+        // A recovery ends there.
+        let (end, last_folder) = match &held {
+            Some((held, folder)) if held.last.is_some() => (held, folder),
+            _ => (&survey, archive),
+        };
         self.histories.push(History {
             domain: hex::encode(&archive.series.domain),
             id: archive.series.history.map(|history| history.to_string()),
             journal: (survey.listed > 0).then(|| archive.name.clone()),
             backups: backups.collect(),
-            restorable: periods.collect(),
+            restorable: list_periods(&survey),
+            held: held.as_ref().map(|(held, folder)| Held {
+                name: folder.name.clone(),
+                restorable: list_periods(held),
+            }),
             is_live: false,
             is_copy: false,
-            doubts: match &survey.last {
-                Some(file) => doubt::read(archive, &file.link, file.summary.made, None)?,
+            doubts: match &end.last {
+                Some(file) => doubt::read(last_folder, &file.link, file.summary.made, None)?,
                 None => Vec::new(),
             },
             is_ended: survey.is_ended,
             moved_to: relocation::new_target(archive, survey.listed)?,
-            reach: survey.reach(),
+            reach: end.reach(),
         });
-        self.faults
-            .extend(survey.faults.iter().map(Fault::to_string));
+        let held_faults = held.iter().flat_map(|(held, _)| &held.faults);
+        let faults = survey.faults.iter().chain(held_faults);
+        self.faults.extend(faults.map(Fault::to_string));
         Ok(())
     }
+}
+
+fn list_periods(survey: &Survey) -> Vec<Period> {
+    let describe = |&((first_file, from), (last_file, to))| Period {
+        from: iso8601(from),
+        to: iso8601(to),
+        first_file,
+        last_file,
+    };
+    survey.ranges.iter().map(describe).collect()
 }

@@ -23,7 +23,7 @@ pub(crate) mod store_progress;
 pub use doubt::Doubt;
 pub use follower::{STAGED_FILE, Until};
 pub use replayed::{Replayed, apply_intents};
-pub use restoring::{Request, Restored, fill};
+pub use restoring::{Request, Restored, fill, mark_unattended};
 pub use rows::{Written, read_rows};
 pub use standby::{Lag, StandbyWorker};
 pub use status::JournalStatus;

@@ -36,12 +36,13 @@ pub(crate) use subject::{Subject, settled_changes};
 
 use crate::Backups;
 use crate::identity::{self, Provenance};
+use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
 use crate::journal::replayed::apply_intents;
 use crate::journal::store_progress;
 use copy::JournalCopy;
 use decision::{Facts, Outcome, Rival, Role, Rows, Standing};
-use evidence::{Evidence, History, Tip};
+use evidence::{Evidence, History};
 
 /// The result of a comparison.
 pub(crate) enum Verdict {
@@ -136,22 +137,14 @@ impl Backups {
             return Ok(None);
         }
         let mut store = self.describe_closed_store().await?;
-        if store.awaits_operator && !(store.is_held && store.cause == Some(HoldCause::Following)) {
+        if store.awaits_operator {
             return Ok(None);
         }
         let archive = store.archive.clone();
-        let reading = Box::pin(async {
-            self.extend_own(&store, self.read_own(&archive).await?)
-                .await
-        });
+        let reading = Box::pin(self.read_own(&archive));
         let own = archive.unless_stalled(WAIT_MAX, reading).await?;
-        if store.awaits_operator && own.archive.base.is_none() {
-            return Ok(None);
-        }
-        if let Some(tip) = own
-            .tip
-            .as_ref()
-            .filter(|tip| store.may_have_stopped_during(tip))
+        if let Some(tip) = &store.continued(&own).tip
+            && store.may_have_stopped_during(tip)
         {
             let site = &self.site;
             apply_intents(&*site.engine, tip.intents.clone()).await?;
@@ -160,28 +153,23 @@ impl Backups {
             }
             store = self.describe_closed_store().await?;
         }
-        if store.awaits_operator {
-            return Ok(None);
-        }
-        // The writer records that a standby has taken over.
-        if own.end.is_some() && !store.is_held {
+        // The writer records that a standby has taken over, unless the server is on hold.
+        let may_be_superseded = !store.is_held || self.takes_place_of_original(&store);
+        if own.end.is_some() && may_be_superseded {
             self.report().has_found_promotion = true;
             return Ok(None);
         }
         let others = archive
             .unless_stalled(WAIT_MAX, self.read_others(&archive, &[]))
             .await;
-        let mut evidence = Evidence {
+        let evidence = Evidence {
             own,
             others: others.unwrap_or_default(),
         };
-        if !store.is_held && store.promotion(&evidence.others).is_some() {
+        if may_be_superseded && store.promotion(&evidence.others).is_some() {
             self.report().has_found_promotion = true;
             return Ok(None);
         }
-        archive
-            .unless_stalled(WAIT_MAX, self.extend_later(&mut evidence))
-            .await?;
         let step = match Box::pin(self.judge(&store, &evidence, Role::Newcomer)).await {
             Verdict::GiveWay(step) => step,
             Verdict::CommitIntents(intents) => {
@@ -191,7 +179,8 @@ impl Backups {
             Verdict::Current | Verdict::Retake(_) => return Ok(None),
         };
         // The store lacks no change, but the log lacks the calls that made none.
-        if let (Step::Hold(HoldCause::CaughtUp), Some(tip)) = (&step, &evidence.own.tip)
+        if let (Step::Hold(HoldCause::CaughtUp), Some(tip)) =
+            (&step, &store.continued(&evidence.own).tip)
             && let Err(fault) = self.replace_audit_log(&tip.file.link).await
         {
             // `resume` replaces the log of a store that is behind.
@@ -201,31 +190,23 @@ impl Backups {
         Ok(Some(step))
     }
 
-    /// Returns `journal`, or the files with which it was continued on hold if `store` must answer for
-    /// them. Only an original in its own folder passes over those of a server elsewhere.
-    pub(crate) async fn extend_own(
-        &self,
-        store: &Subject,
-        journal: History,
-    ) -> Result<History, Fault> {
-        let is_binding = |tip: &Tip| {
-            store.knows(tip.point.span)
-                || !tip.is_from_elsewhere(self.home)
-                || self.provenance() >= Provenance::Moved
-        };
-        let held = self.read_held(&journal).await?;
-        Ok(held
-            .filter(|held| held.tip.as_ref().is_some_and(is_binding))
-            .unwrap_or(journal))
+    /// Returns whether `store` is on a hold that it began by itself at the end of its journal, in a
+    /// folder that is not known to be a copy.
+    pub(crate) fn takes_place_of_original(&self, store: &Subject) -> bool {
+        store.is_held
+            && store.cause == Some(HoldCause::CaughtUp)
+            && self.provenance() < Provenance::Moved
     }
 
     /// Gathers the facts for [`decision::compare`], and attaches what its outcome needs.
     pub(crate) async fn judge(&self, store: &Subject, evidence: &Evidence, role: Role) -> Verdict {
-        let mut histories = Vec::from_iter(
-            evidence
-                .all()
-                .filter(|history| store.must_answer_for(history)),
-        );
+        // No server on hold stops a running writer.
+        let end_of = |journal| match role {
+            Role::Newcomer => store.continued(journal),
+            Role::Writer => journal,
+        };
+        let ends = evidence.all().map(end_of);
+        let mut histories = Vec::from_iter(ends.filter(|history| store.must_answer_for(history)));
         let (own, mut standing) = (store.archive.id(), None);
         if !histories.is_empty() {
             standing = self.recorded_standing(store).await;
@@ -235,9 +216,12 @@ impl Backups {
             histories.retain(|history| history.archive.id() == own);
         }
         // A server that contests has run beside the other, and reports that.
-        let is_replaced = role == Role::Newcomer
-            && standing.is_none()
-            && histories.iter().any(|history| history.archive.id() > own);
+        let replaces = |other: &Archive| match other.id() == own {
+            true => other.base.is_some(),
+            false => other.id() > own && standing.is_none(),
+        };
+        let is_replaced =
+            role == Role::Newcomer && histories.iter().any(|history| replaces(&history.archive));
         let rivals = histories.iter().map(|history| Rival {
             kin: store.kin(&history.archive, history.tip.as_ref()),
             rows: Rows::Unexamined,
@@ -245,7 +229,7 @@ impl Backups {
         let mut facts = Facts {
             role,
             provenance: self.provenance(),
-            last_file: store.last_file(&evidence.own),
+            last_file: store.last_file(end_of(&evidence.own)),
             has_end: evidence.own.ends_at_or_after(store.last_stored),
             is_outdated: (!is_replaced).then_some(false),
             rivals: rivals.collect(),
@@ -256,12 +240,12 @@ impl Backups {
         }
         if facts.is_outdated.is_none() {
             let mut is_outdated = false;
-            for copy in copies.values().filter(|copy| copy.archive.id() > own) {
+            for copy in copies.values().filter(|copy| replaces(&copy.archive)) {
                 is_outdated |= self.has_all_changes(copy, store, &evidence.own).await;
             }
             facts.is_outdated = Some(is_outdated);
         }
-        let tip = evidence.own.tip.as_ref();
+        let tip = end_of(&evidence.own).tip.as_ref();
         let verdict = match decision::compare(&facts) {
             Outcome::Current => Some(Verdict::Current),
             Outcome::Retake => tip.map(|tip| Verdict::Retake(tip.point.span)),
@@ -360,20 +344,13 @@ impl Backups {
             self.rule_out_promotion();
             return None;
         }
-        let reading = async {
-            let mut evidence = self.read_evidence(&store.archive).await?;
-            self.follow_holds(&mut evidence).await.map(|()| evidence)
-        };
+        let reading = self.read_evidence(&store.archive);
         let evidence = store.archive.unless_stalled(WAIT_MAX, reading).await.ok()?;
-        let ahead = evidence
-            .all()
-            .find(|history| store.must_answer_for(history));
-        self.update_readiness_on_hold(&store, &evidence, ahead.is_some());
-        if let Some(cause) = evidence
-            .own
-            .unusable_end()
-            .filter(|_| !store.discards(&evidence.own))
-        {
+        let mut ends = evidence.all().map(|journal| store.continued(journal));
+        let ahead = ends.find(|history| store.must_answer_for(history));
+        self.restrict_on_hold(&store, &evidence, ahead.is_some());
+        let own = store.continued(&evidence.own);
+        if let Some(cause) = own.unusable_end().filter(|_| !store.discards(own)) {
             return Some(
                 Condition::RestoreHold
                     .found(cause, "put good copies back, then run `strongroom resume`"),
@@ -388,24 +365,26 @@ impl Backups {
         ))
     }
 
-    /// Where two sites share a load balancer, a server on hold asks for no clients once the journal
-    /// shows that the other site has taken over, or has changes that `store` lacks.
-    fn update_readiness_on_hold(&self, store: &Subject, evidence: &Evidence, is_behind: bool) {
+    /// A server that took the place of its original serves nothing once the other site has taken
+    /// over. Any other server on hold may be a test copy, so it only stops asking for clients.
+    fn restrict_on_hold(&self, store: &Subject, evidence: &Evidence, is_behind: bool) {
         let own = &evidence.own;
         // An empty mount point says nothing about a promotion.
         let Some(kms) = self.last_kms().filter(|_| own.tip.is_some()) else {
             return;
         };
         let is_promoted = own.end.is_some() || store.promotion(&evidence.others).is_some();
-        let is_outdated = is_promoted || (is_behind && kms.records.journals_hold());
-        // A standby is on hold during its own promotion.
-        if is_outdated && kms.records.has_listed_standby() && self.standby.get().is_none() {
+        let is_original = self.takes_place_of_original(store) && !store.is_node();
+        let is_outdated = is_promoted || (is_behind && is_original);
+        self.report().compared_end = None;
+        if is_outdated && is_original && (is_promoted || store.began_with_promotion()) {
+            kms.records.note_promotion();
+        } else if is_outdated && kms.records.has_listed_standby() && self.standby.get().is_none() {
+            // A standby is on hold during its own promotion.
             kms.records.suspect_promotion();
-            self.report().compared_end = None;
         } else if !is_promoted {
             kms.records.rule_out_promotion();
-            let last = own.archive.base.unwrap_or(own.listed);
-            self.report().compared_end = Some(store.archive.held(last));
+            self.report().compared_end = Some(store.archive.held(own.listed));
         }
     }
 

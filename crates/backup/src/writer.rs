@@ -426,7 +426,7 @@ impl Writer {
         }));
         // A branch has not seen the end of the journal that a standby follows.
         if let Some(kms) = self.backups.last_kms()
-            && !kms.records.is(Restriction::Uncompared)
+            && matches!(kms.records.lacks_journal_end(), Ok(false))
         {
             kms.records.rule_out_promotion();
         }

@@ -9,7 +9,7 @@ use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_core::state::hold;
-use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_core::storage::records::restores::{HoldCause, HoldRequest};
 use strongroom_store::{FolderDraft, make_folder, replace_file};
 
 use super::archive::Archive;
@@ -120,6 +120,17 @@ pub fn fill(
         doubts,
         copies,
     }))
+}
+
+/// Notes that no operator is present at the folder `data`, which was filled up to the end of its journal.
+/// Its server then takes the place of the original, and copies the changes that it accepts on hold.
+pub fn mark_unattended(data: &Path) -> io::Result<()> {
+    match hold::read_marker(&data.join(hold::MARKER_FILE)) {
+        Some(HoldRequest::Begin(Some(HoldCause::Following))) => {
+            hold::mark_as(data, HoldCause::CaughtUp)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Returns the folder in which a server on hold has continued `journal`, if `request` reaches into it.

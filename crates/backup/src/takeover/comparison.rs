@@ -27,6 +27,9 @@ pub struct Comparison {
     pub has_other_history: bool,
     /// Whether the server, or the one that it was restored from, has started without the end of its journal.
     pub is_unconfirmed: bool,
+    /// Whether the data folder was moved, and no operator has confirmed that it is not a copy.
+    #[serde(default)]
+    pub is_moved: bool,
     /// Whether resuming concerns a server that is not on hold.
     pub needs_settling: bool,
     /// Why the target does not have the store of the resumed server yet. The store lacks nothing

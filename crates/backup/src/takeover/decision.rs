@@ -276,9 +276,9 @@ pub(crate) enum Original {
 pub(crate) enum Start {
     Ask,
     Continue,
-    /// Begin a history that needs no operator.
+    /// Begin a history that has the end of the former one. An operator must confirm that it is no copy.
     Move,
-    /// Begin a history that an operator must confirm.
+    /// Begin a history that competes with the former one, and that an operator must confirm.
     Branch,
     Hold(HoldCause),
     /// Write nothing until an operator names the former folder again.

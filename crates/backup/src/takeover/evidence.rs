@@ -20,7 +20,6 @@ use crate::schedule::unreadable::SKIPPED_MAX;
 const LISTING_AGE_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// The histories of one domain in a target.
-#[derive(Clone)]
 pub(crate) struct Evidence {
     /// The one that the store belongs to.
     pub(crate) own: History,
@@ -44,6 +43,8 @@ pub(crate) struct History {
     pub(crate) failure: Option<String>,
     /// The target in which it continues, according to its own writer.
     pub(super) moved_to: Option<String>,
+    /// The files with which a server on hold has continued it. See [`super::Subject::continued`].
+    pub(super) held: Option<Box<History>>,
     time: Moment,
 }
 
@@ -112,6 +113,7 @@ impl History {
             end: None,
             failure: None,
             moved_to: None,
+            held: None,
             time,
         }
     }
@@ -160,55 +162,6 @@ impl Backups {
             .read_history(archive, self.last_stored_in(archive))
             .await;
         fault.map_or(Ok(history), Err)
-    }
-
-    /// Returns the files with which a server on hold has continued the end of `journal`.
-    pub(crate) async fn read_held(&self, journal: &History) -> Result<Option<History>, Fault> {
-        self.read_held_after(&journal.archive, journal.listed).await
-    }
-
-    /// Replaces a journal that a forced promotion has ended with such files, which it has passed over.
-    pub(super) async fn follow_discarded_hold(&self, own: &mut History) -> Result<(), Fault> {
-        let last = own.tip.as_ref().filter(|_| own.end.is_some());
-        if let Some(base) = last.map(|tip| tip.file.link.number)
-            && let Some(held) = self.read_held_after(&own.archive, base).await?
-        {
-            *own = held;
-        }
-        Ok(())
-    }
-
-    async fn read_held_after(
-        &self,
-        journal: &Archive,
-        base: u64,
-    ) -> Result<Option<History>, Fault> {
-        let find = move |archive: &Archive| archive.held_after(base);
-        match journal.run(find).await? {
-            Some(held) => Box::pin(self.read_own(&held)).await.map(Some),
-            None => Ok(None),
-        }
-    }
-
-    /// Replaces the own journal and the later ones with such files, which have all their changes.
-    pub(super) async fn follow_holds(&self, evidence: &mut Evidence) -> Result<(), Fault> {
-        if let Some(held) = self.read_held(&evidence.own).await? {
-            evidence.own = held;
-        }
-        self.extend_later(evidence).await
-    }
-
-    /// As [`Self::follow_holds`], for only the later journals.
-    pub(crate) async fn extend_later(&self, evidence: &mut Evidence) -> Result<(), Fault> {
-        let own = evidence.own.archive.id();
-        for other in &mut evidence.others {
-            if other.archive.id() > own
-                && let Some(held) = self.read_held(other).await?
-            {
-                *other = held;
-            }
-        }
-        Ok(())
     }
 
     fn last_stored_in(&self, archive: &Archive) -> u64 {
@@ -283,6 +236,20 @@ impl Backups {
 
     /// Returns as much of a history as can be read, and the first fault that hides the rest.
     async fn read_history(&self, archive: &Archive, hint: u64) -> (History, Option<Fault>) {
+        let (mut history, fault) = Box::pin(self.read_folder(archive, hint)).await;
+        let base = match (&history.tip, &history.end) {
+            (None, _) => return (history, fault),
+            (Some(tip), Some(_)) => tip.file.link.number,
+            (Some(_), None) => history.listed,
+        };
+        let (held, held_fault) = Box::pin(self.read_folder(&archive.held(base), 0)).await;
+        if held.listed > 0 || held.failure.is_some() {
+            history.held = Some(Box::new(held));
+        }
+        (history, fault.or(held_fault))
+    }
+
+    async fn read_folder(&self, archive: &Archive, hint: u64) -> (History, Option<Fault>) {
         let mut history = History::empty(archive, Moment::now(&*self.site.env.clock));
         let mut skipped = Vec::new();
         let result = Box::pin(self.find_tip(&mut history, hint, &mut skipped)).await;

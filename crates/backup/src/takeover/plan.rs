@@ -74,7 +74,9 @@ impl Backups {
         let cause = kms.records.hold_cause();
         let is_held = kms.records.is(Restriction::Restored);
         let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
-        plan.comparison.is_unconfirmed = is_unconfirmed;
+        let lacks_end = kms.records.lacks_journal_end().unwrap_or(false);
+        plan.comparison.is_unconfirmed = lacks_end;
+        plan.comparison.is_moved = is_unconfirmed && !lacks_end && !is_held;
         let lineage = kms.records.lineage().await?.unwrap_or_default();
         let is_forked = lineage.fork_found.is_some()
             || (self.journal.is_none() && self.report().comparison.is_some());
@@ -115,7 +117,7 @@ impl Backups {
             matches!(
                 cause,
                 Some(HoldCause::Behind | HoldCause::CaughtUp | HoldCause::Forked)
-            ) || plan.comparison.needs_settling,
+            ) || (plan.comparison.needs_settling && !plan.comparison.is_moved),
             |side| side == Side::Journal,
         );
         if !is_compared && needs_journal {
@@ -150,21 +152,12 @@ impl Backups {
     async fn compare(&self, plan: &mut Plan, keep: Option<Side>) -> Result<bool, Fault> {
         let store = self.describe_open_store().await?;
         let (archive, comparison) = (&store.archive, &mut plan.comparison);
-        let mut evidence = archive
+        let evidence = archive
             .unless_stalled(2 * WAIT_MAX, self.read_evidence(archive))
             .await?;
         let compared = usize::from(!store.is_held);
         plan.settled
             .extend(evidence.all().skip(compared).map(History::settled));
-        if store.is_held {
-            archive
-                .unless_stalled(2 * WAIT_MAX, self.follow_holds(&mut evidence))
-                .await?;
-            if store.discards(&evidence.own) {
-                let following = self.follow_discarded_hold(&mut evidence.own);
-                archive.unless_stalled(2 * WAIT_MAX, following).await?;
-            }
-        }
         let is_missing = evidence.own.tip.is_none() && evidence.own.failure.is_none();
         if let Some(former) = store.last_target().filter(|_| store.is_held) {
             let target = archive.target.to_string();
@@ -196,13 +189,14 @@ impl Backups {
                 .others
                 .iter()
                 .any(|other| other.archive.id() > archive.id());
-        plan.last_file = match &evidence.own.tip {
+        plan.last_file = match &store.continued(&evidence.own).tip {
             Some(tip) if store.has_file(tip) => OwnEnd::Known(tip.file.link.clone()),
             Some(tip) => OwnEnd::Lacked(tip.file.link.clone()),
             None => OwnEnd::Unread,
         };
         let mut undecided = Vec::new();
-        for history in evidence.all().skip(compared) {
+        for journal in evidence.all().skip(compared) {
+            let history = store.continued(journal);
             if let Some(cause) = history.unusable_end() {
                 if keep.is_none() && store.needs_end_of(history) {
                     let remedy = if history.tip.is_some() {
@@ -218,9 +212,11 @@ impl Backups {
             undecided.extend(self.weigh(&store, history, keep, comparison).await);
         }
         if store.is_held {
-            comparison.warnings.extend(read_doubts(&evidence).await);
+            comparison
+                .warnings
+                .extend(read_doubts(&store, &evidence).await);
         }
-        if store.is_unconfirmed() {
+        if store.lacks_journal_end() {
             let doubt = describe_doubt(&store, &evidence);
             let is_restored = store.is_held
                 && matches!(
@@ -335,10 +331,11 @@ impl Plan {
 }
 
 /// Describes why even the newest journal, from the store's own on, may lack keys.
-async fn read_doubts(evidence: &Evidence) -> Vec<String> {
+async fn read_doubts(store: &Subject, evidence: &Evidence) -> Vec<String> {
     let newest = evidence
         .all()
         .filter(|history| history.archive.id() >= evidence.own.archive.id())
+        .map(|journal| store.continued(journal))
         .filter_map(|history| Some((&history.archive, &history.tip.as_ref()?.file)))
         .max_by_key(|(archive, _)| archive.id());
     let Some((archive, file)) = newest else {

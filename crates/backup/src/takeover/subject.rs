@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strongroom_core::failure::skip_damage;
 use strongroom_core::state::hold;
-use strongroom_core::storage::records::lineage::{Branch, BranchState, Point, Settled};
+use strongroom_core::storage::records::lineage::{Branch, Point, Settled};
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use strongroom_health::{Condition, Finding};
 use strongroom_store::replica::{Relation, Replica};
@@ -125,6 +125,15 @@ impl Backups {
 }
 
 impl Subject {
+    /// Returns the files that end `journal` for this store: those of a server on hold, if there are
+    /// any. A later history has settled them, and only a forced promotion ends a journal that has some.
+    pub(crate) fn continued<'h>(&self, journal: &'h History) -> &'h History {
+        let is_open = journal.archive.id() >= self.archive.id()
+            && (journal.end.is_none() || self.discards(journal));
+        let held = journal.held.as_deref().filter(|_| is_open);
+        held.unwrap_or(journal)
+    }
+
     pub(super) fn is_node(&self) -> bool {
         self.replica.is_some()
     }
@@ -197,9 +206,8 @@ impl Subject {
     }
 
     /// Returns whether it has started without the end of a journal, and nobody has vouched for it.
-    pub(crate) fn is_unconfirmed(&self) -> bool {
-        self.branch()
-            .is_some_and(|branch| branch.state == BranchState::Unconfirmed)
+    pub(crate) fn lacks_journal_end(&self) -> bool {
+        self.branch().is_some_and(Branch::lacks_journal_end)
     }
 
     /// Returns the journals from which it has branched.
@@ -295,6 +303,13 @@ impl Subject {
             let replaced = file.link.replaced.filter(|id| *id < other.archive.id())?;
             (replaced == self.archive.id() || self.has_left(replaced)).then_some(file)
         })
+    }
+
+    /// Returns whether its history is that of a promoted standby.
+    pub(super) fn began_with_promotion(&self) -> bool {
+        self.lineage
+            .as_ref()
+            .is_some_and(|lineage| lineage.replaced.is_some())
     }
 
     pub(super) fn is_settled(&self, id: [u8; 8]) -> bool {

@@ -121,14 +121,15 @@ impl Backups {
         let history @ HistoryId(id) = next_history(&self.site.env, known);
         let begin = |record: &mut JournalRecord| {
             record.begin_branch(store.archive.id(), id);
-            if start == Start::Move && !store.is_unconfirmed() {
+            if start == Start::Move && !store.lacks_journal_end() {
                 // The former journal outlasts the span that shows that the store has its changes.
                 record.settle(adopted.as_slice());
-                // It may be a copy, so later changes of the former history must not stop it.
+                // It may be a copy: it destroys nothing, and later changes of the former history
+                // must not stop it.
                 record.branch = Some(Branch {
                     history: id,
                     left: Vec::new(),
-                    state: BranchState::Confirmed,
+                    state: BranchState::Unconfirmed,
                 });
             }
         };
@@ -191,11 +192,22 @@ impl Backups {
         let target = self
             .journal_target()
             .map_or_else(|| "the backup target".to_owned(), ToString::to_string);
-        kms.records.is_unconfirmed().ok()?.then(|| Condition::DeletionHeld.found(
-            format!("{target} lacked the end of the journal when the server started, so a reverted \
-                     snapshot would go unnoticed"),
-            "copy any earlier journal files back, and run `strongroom resume`, which compares them; \
-             if the server was not reverted, `strongroom resume --keep store` suffices",
-        ))
+        let branch = kms.records.branch().ok()??;
+        if branch.lacks_journal_end() {
+            return Some(Condition::DeletionHeld.found(
+                format!(
+                    "{target} lacked the end of the journal when the server started, so a reverted \
+                     snapshot would go unnoticed"
+                ),
+                "copy any earlier journal files back, and run `strongroom resume`, which compares \
+                 them; if the server was not reverted, `strongroom resume --keep store` suffices",
+            ));
+        }
+        (branch.state == BranchState::Unconfirmed).then(|| {
+            Condition::DeletionHeld.found(
+                "the data folder was moved or copied, so this server may be a copy",
+                "if it replaces the original, run `strongroom resume`; never resume a test copy",
+            )
+        })
     }
 }

@@ -103,12 +103,7 @@ impl Backups {
         }
         let role = self.role_after(&archive, interrupted).await?;
         self.snapshots.set_refused(true);
-        let mut extended = evidence.clone();
-        if role == Role::Newcomer {
-            extended.own = self.extend_own(&store, extended.own).await?;
-            self.extend_later(&mut extended).await?;
-        }
-        let retaken_from = match Box::pin(self.judge(&store, &extended, role)).await {
+        let retaken_from = match Box::pin(self.judge(&store, &evidence, role)).await {
             Verdict::Current => None,
             Verdict::Retake(span) => Some(span),
             Verdict::CommitIntents(intents) => {

@@ -1,5 +1,5 @@
-//! Copies the changes of a server on hold that has the end of the live journal, unless another server
-//! writes that. It leaves no trace in the target before its first change.
+//! Copies the changes of a server on hold that took the end of the live journal by itself, unless another
+//! server writes that. It leaves no trace in the target before its first change.
 
 use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_health::{Condition, Finding};
@@ -14,6 +14,7 @@ use crate::takeover::Subject;
 use crate::takeover::decision::Original;
 use crate::takeover::evidence::History;
 
+const IS_COPY: &str = "this server is on hold, and its data folder was moved or copied";
 const NOT_LIVE: &str = "this server is on hold, and a recovery would not take its history";
 const LACKS_CHANGES: &str = "this server is on hold, and may lack changes of another server";
 const ORIGINAL_RUNS: &str = "this server is on hold, and another server writes the journal";
@@ -62,20 +63,20 @@ impl Writer {
         result
     }
 
-    /// Returns whether a server on hold has a second site, and the journal has gone on since the
-    /// last comparison. That costs far less than another comparison.
+    /// Returns whether a promotion would concern a server on hold, and the journal has gone on since
+    /// the last comparison. That costs far less than another comparison.
     pub(super) async fn may_have_missed_promotion(&mut self) -> bool {
         let checked = self.hold_end_checked;
         if checked.is_some_and(|time| self.age(time) < END_CHECK_INTERVAL) {
             return false;
         }
         self.hold_end_checked = Some(self.now());
-        let has_standby = self
+        let is_concerned = self
             .backups
             .kms()
-            .is_some_and(|kms| kms.records.has_listed_standby());
+            .is_some_and(|kms| kms.records.has_listed_standby() || kms.records.journals_hold());
         let end = self.backups.report().compared_end.clone();
-        match end.filter(|_| has_standby) {
+        match end.filter(|_| is_concerned) {
             Some(end) => matches!(end.run(Archive::is_bypassed).await, Ok(true)),
             None => false,
         }
@@ -89,6 +90,9 @@ impl Writer {
             return Ok(None);
         }
         let store = backups.describe_open_store().await?;
+        if !backups.takes_place_of_original(&store) {
+            return Err(Fault::OnHold(IS_COPY));
+        }
         let (archive, end) = backups.find_place_on_hold(&store).await?;
         let last_span = end.tip.as_ref().map(|tip| tip.point.span);
         let own_point = store.lineage.as_ref().and_then(JournalRecord::last_point);
@@ -165,11 +169,11 @@ impl Backups {
             store.archive.held(journal.listed),
             journal.ends_at_or_after(0),
         );
-        let end = self.read_held(&journal).await?.unwrap_or(journal);
-        if !is_whole || !end.ends_at_or_after(0) || store.lacks_changes_of(&end) {
+        let end = store.continued(&journal);
+        if !is_whole || !end.ends_at_or_after(0) || store.lacks_changes_of(end) {
             return Err(Fault::OnHold(LACKS_CHANGES));
         }
-        Ok((archive, end))
+        Ok((archive, end.clone()))
     }
 
     /// Reports the changes that another server has accepted on hold while `store` was away. A server

@@ -260,8 +260,9 @@ fn of_hold(kms: &Kms) -> Option<Finding> {
                 (Err(failure), _) => {
                     format!("the server cannot read whether it was restored ({failure})")
                 }
-                (_, Some(HoldCause::CaughtUp)) => "the server is a copy or a reverted snapshot, \
-                                                   and has caught up with its journal"
+                (_, Some(HoldCause::CaughtUp)) => "the server has recovered by itself, or is a \
+                                                   copy or a reverted snapshot that has caught up \
+                                                   with its journal"
                     .to_owned(),
                 _ => "the server was restored or is a copy".to_owned(),
             };

@@ -70,7 +70,9 @@ pub enum Step {
     Stage,
     /// The disk is lost, and the journal is restored to its end.
     LoseDisk,
-    /// The restored server takes keys and revocations on hold, and its disk is lost too.
+    /// The disk of a healthy server is lost, and it recovers by itself, as with the Helm chart.
+    RecoverUnattended,
+    /// The recovered server takes keys and revocations on hold, and its disk is lost too.
     LoseDiskOnHold,
     /// A healthy server is lost, and the steps of `strongroom recover` need no choice.
     RecoverLost,

@@ -363,7 +363,7 @@ fn what_a_server_accepts_on_hold_survives_a_second_loss() {
 #[test]
 fn a_forced_promotion_lists_what_a_server_on_hold_has_accepted() {
     check_script(
-        &[CreateStandby, LoseDisk, CreateKey, Promote],
+        &[CreateStandby, RecoverUnattended, CreateKey, Promote],
         &["restored", "forced", "losses listed"],
     );
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use strongroom_backup::contents::{Contents, History, Scope};
+use strongroom_backup::contents::{Contents, History, Period, Scope};
 use strongroom_base::Env;
 
 use crate::Failed;
@@ -106,15 +106,21 @@ fn show_history(history: &History) -> io::Result<()> {
         "  journal    {}{end}",
         history.journal.as_deref().unwrap_or("none")
     )?;
-    for period in &history.restorable {
-        writeln!(
-            Standard,
-            "  restorable {} to {}, files {} to {}",
-            period.from, period.to, period.first_file, period.last_file
-        )?;
+    history.restorable.iter().try_for_each(show_period)?;
+    if let Some(held) = &history.held {
+        writeln!(Standard, "  on hold    {}", held.name)?;
+        held.restorable.iter().try_for_each(show_period)?;
     }
     match &history.moved_to {
         Some(target) => writeln!(Standard, "  continued  in {target}"),
         None => Ok(()),
     }
+}
+
+fn show_period(period: &Period) -> io::Result<()> {
+    writeln!(
+        Standard,
+        "  restorable {} to {}, files {} to {}",
+        period.from, period.to, period.first_file, period.last_file
+    )
 }

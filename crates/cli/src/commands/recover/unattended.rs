@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use strongroom_backup::contents;
+use strongroom_backup::{contents, journal};
 use strongroom_base::Env;
 use strongroom_core::state::hold;
 use strongroom_store::{FolderDraft, remove_file};
@@ -82,6 +82,7 @@ fn recover(path: &Path, config: &Config, secret_file: &Path) -> Result<(), Faile
         Owner::of_new(&config.data),
     );
     let restored = arguments.restore(&mut out, config, owner)?;
+    owner.run(|| Ok(journal::mark_unattended(&config.data)?))?;
     encrypt_secret_again(config, secret_file)?;
     let mut process = Process::spawn(path, owner)?;
     takeover::open_on_hold(&arguments.server, &mut process, &restored.secrets)?;

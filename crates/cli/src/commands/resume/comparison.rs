@@ -28,6 +28,13 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
              reverted, and lets its deletions run."
         )?;
     }
+    if comparison.is_moved {
+        writeln!(
+            Standard,
+            "The data folder was moved or copied. Resuming confirms that this server replaces its \
+             original, and lets its deletions run."
+        )?;
+    }
     for difference in &comparison.differences {
         let Difference {
             journal,

@@ -48,7 +48,7 @@ pub struct Settled {
     pub change: Option<Point>,
 }
 
-/// The history that began when the server started without the end of its journal.
+/// The history that began when the server started without the end of its journal, or in a moved folder.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Branch {
     /// Its ID.
@@ -66,12 +66,20 @@ pub struct Branch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum BranchState {
-    /// The missing files may have changes that the store lacks.
+    /// Missing files may have changes that the store lacks, or the server may be a copy.
     #[n(0)]
     Unconfirmed,
     /// An operator has kept the store.
     #[n(1)]
     Confirmed,
+}
+
+impl Branch {
+    /// Returns whether it began without the end of a journal, and nobody has vouched for the store. The
+    /// history of a moved server also awaits an operator, but has left none behind.
+    pub fn lacks_journal_end(&self) -> bool {
+        self.state == BranchState::Unconfirmed && !self.left.is_empty()
+    }
 }
 
 impl Progress {

@@ -36,7 +36,7 @@ pub enum HoldCause {
         #[cbor(n(1), with = "minicbor::bytes")]
         newest: [u8; 8],
     },
-    /// The store was behind its journal, and now has all of its changes.
+    /// The store was behind its journal, or lost, and has taken all of its changes without an operator.
     #[n(1)]
     CaughtUp,
     /// It is behind, and could not catch up.

@@ -124,11 +124,10 @@ impl Repository {
         !is_restricted && self.is_finalized()
     }
 
-    /// Returns whether this is a single server whose hold began at the end of its journal. It continues
-    /// the journal in a folder of its own, unless another server does.
+    /// Returns whether this is a single server that took the end of its journal without an operator.
+    /// It continues the journal in a folder of its own, unless it is a copy or another server does.
     pub fn journals_hold(&self) -> bool {
-        let cause = self.hold_cause();
-        matches!(cause, Some(HoldCause::Following | HoldCause::CaughtUp))
+        self.hold_cause() == Some(HoldCause::CaughtUp)
             && self.has_journal()
             && self.nodes().is_none()
             && !self.is(Restriction::ReadOnly)

@@ -187,6 +187,11 @@ impl Repository {
             .is_some_and(|branch| branch.state == BranchState::Unconfirmed))
     }
 
+    /// See [`Branch::lacks_journal_end`].
+    pub fn lacks_journal_end(&self) -> Result<bool, Failure> {
+        Ok(self.branch()?.is_some_and(|it| it.lacks_journal_end()))
+    }
+
     /// Returns the kind of the hold. A server that has never been able to read its record is on hold.
     pub(crate) fn hold(&self) -> Option<Restriction> {
         let read = self.read_hold();

@@ -9,8 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_admin::socket::request;
-use strongroom_backup::journal::Until;
-use strongroom_backup::journal::note_move;
+use strongroom_backup::journal::{Until, mark_unattended, note_move};
 use strongroom_backup::takeover::Side;
 use strongroom_core::domain::SEAL_FILE;
 use strongroom_core::nodes::files::NodeFile;
@@ -146,7 +145,7 @@ impl World {
     pub(super) fn lose_disk_on_hold(&mut self) {
         self.recover();
         self.copy();
-        self.lose_disk();
+        self.recover_unattended();
         for _ in 0..=self.chance.below(2) {
             assert!(self.create_key(), "a server on hold refuses a key");
             if self.chance.one_in(2) {
@@ -158,10 +157,17 @@ impl World {
             self.disable_key();
             let status = self.main().server.backups.journal_status().unwrap();
             assert_eq!(status.uncopied_revocations, 0, "a hold has no journal");
-            self.lose_disk();
+            self.recover_unattended();
             assert_eq!(self.broken(), []);
         }
         self.outcomes.push("restored on hold");
+    }
+
+    pub(super) fn recover_unattended(&mut self) {
+        let data = self.restore(Until::End, false).unwrap();
+        mark_unattended(&data).unwrap();
+        self.replace_main(&data);
+        self.outcomes.push("restored");
     }
 
     pub(super) fn move_machine(&mut self) {
@@ -186,6 +192,8 @@ impl World {
         fs::remove_dir_all(former).unwrap();
         self.start(&data);
         self.restart(|main, _| main.stop());
+        assert!(!self.may(Activity::Destroy), "a clone runs deletions");
+        self.main().ask(request::Resume {}).unwrap();
         let main = self.main();
         let kms = main.server.kms().unwrap();
         let forget = kms
@@ -205,10 +213,15 @@ impl World {
         if self.chance.one_in(2) {
             self.create_key();
         }
-        self.restart(|main, world| {
-            main.stop();
-            world.setup.machine.id = Some(vec![2]);
-        });
+        let data = self.main().data();
+        self.main.take().unwrap().stop();
+        self.setup.machine.id = Some(vec![2]);
+        self.start(&data);
+        self.copy();
+        assert!(!self.may(Activity::Destroy), "a clone runs deletions");
+        if self.chance.one_in(2) {
+            self.main().ask(request::Resume {}).unwrap();
+        }
         self.revoke(number);
         self.setup.machine.id = self.chance.pick(&[former, Some(vec![3])]).clone();
         let data = self.duplicate(&snapshot);

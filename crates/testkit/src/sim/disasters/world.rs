@@ -148,6 +148,7 @@ impl World {
             Step::RecoverLost => self.recover_lost(),
             Step::ChangeTarget => self.change_target(),
             Step::LoseDisk => self.lose_disk(),
+            Step::RecoverUnattended => self.recover_unattended(),
             Step::LoseDiskOnHold => self.lose_disk_on_hold(),
             Step::Move => self.move_machine(),
             Step::MoveFolder => self.move_folder(),
