@@ -429,13 +429,17 @@ def test_a_clone_that_looks_like_a_reboot_is_stopped_by_the_answer_of_its_origin
 
 
 @pytest.mark.parametrize("mode", ["required", "off"])
-def test_a_move_needs_no_operator_and_writes_a_history_of_its_own(site: Site, mode: str) -> None:
+def test_a_moved_server_writes_a_history_of_its_own_and_destroys_nothing_until_it_is_resumed(site: Site, mode: str) -> None:
     (main := site.begin(site.single("a", journal=mode))).stop()
     moved, before = copy_of(site, main, journal=mode), contents(site.target)
     shutil.rmtree(main.data)
     moved.start()
     new_key(moved)
-    wait(moved, lambda: list(site.target.glob("*-r*.backup")) and not moved.status()["restrictions"])
+    wait(moved, lambda: list(site.target.glob("*-r*.backup")))
+    moved.reports("deletion_held", "moved or copied")
+    assert moved.status()["restrictions"] == {"destroy": "uncompared"}
+    assert "The data folder was moved or copied" in moved.command("resume", "--yes")
+    wait(moved, lambda: not moved.status()["restrictions"])
     moved.stop()
     assert before.items() <= contents(site.target).items()
     assert recovery(moved, "--drill")["may_lack_keys"] == (mode == "off")

@@ -61,7 +61,7 @@ def test_a_second_server_cannot_write_the_journal(site: Site) -> None:
     main = site.begin(site.single("a"))
     copy = clone(site, main)
     assert_refuses_keys(copy)
-    copy.reports("journal_failing", "another server")
+    copy.reports("journal_failing", "was moved or copied")
     new_key(main)
     assert keys(site.restored("b")) == keys(main)
 

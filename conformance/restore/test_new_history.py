@@ -73,6 +73,8 @@ def test_keep_counts_the_backups_from_before_each_move(site: Site) -> None:
         wait(main, lambda: set(site.target.glob("*.backup")) - backups)
         [newest] = set(site.target.glob("*.backup")) - backups
         backups.add(newest)
+        assert all(backup.exists() for backup in kept)
+        main.command("resume", "--yes")
         kept[:] = [kept[-1], newest]
         wait(main, lambda: set(site.target.glob("*.backup")) == set(kept))
         wait_for_copy(main)
