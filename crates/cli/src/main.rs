@@ -327,6 +327,9 @@ fn main() -> ExitCode {
     {
         supervision::defer_reloads();
     }
+    // mimalloc turns huge pages off for the process, which the programs of `strongroom run` would inherit.
+    // It asks for none itself in any case.
+    let _unsupported = rustix::thread::disable_transparent_huge_pages(false);
     name_lookups::stay_inside();
     if is_started_as(secret_source::errand::COMMAND) {
         return secret_source::errand::run();
