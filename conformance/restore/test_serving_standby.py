@@ -252,6 +252,7 @@ def test_it_follows_a_promotion_but_a_recovered_copy_only_by_choice(site: Site) 
     assert journal(standby)["name"] == production
     refusal = standby.command("promote", "--yes", status=1)
     assert name in refusal and "set `follow` in [standby]" in refusal
+    assert "continuing in a new log" not in standby.log()
     standby.stop()
     with site.outage():
         standby.spawn()

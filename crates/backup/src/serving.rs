@@ -122,13 +122,14 @@ impl Serving {
     }
 
     /// Notes the end of a pass by the standby `id`. Only one that has `listed` a history sees every obstacle.
+    /// Returns whether the pass has found a new one.
     pub(crate) fn note_pass(
         &self,
         outcome: &Result<Stop, Fault>,
         listed: Option<[u8; 8]>,
         id: u64,
         target: &dyn Target,
-    ) {
+    ) -> bool {
         let obstacle = match outcome {
             Ok(Stop::Ended(writer)) if *writer != id => Some(Some((
                 "another standby was promoted".to_owned(),
@@ -142,6 +143,7 @@ impl Serving {
             Err(Fault::Target(_) | Fault::Overtaken) => None,
             Err(fault) => Some(Some((fault.to_string(), fault.remedy(target).to_owned()))),
         };
+        let mut is_new = false;
         self.change_state(|state| {
             state.has_looked |= !matches!(outcome, Err(Fault::Overtaken));
             if matches!(outcome, Ok(Stop::Exhausted) | Err(Fault::Doubtful(_))) {
@@ -151,9 +153,11 @@ impl Serving {
                 if obstacle.is_none() {
                     state.checked = listed;
                 }
+                is_new = obstacle.is_some() && obstacle != state.obstacle;
                 state.obstacle = obstacle;
             }
         });
+        is_new
     }
 
     /// Returns the age of the answers, once a file vouches for the store.
@@ -226,7 +230,7 @@ impl Serving {
     }
 
     /// Stores what a restart must not forget. Blocks.
-    fn keep_time(&self) -> std::io::Result<()> {
+    pub(crate) fn keep_time(&self) -> std::io::Result<()> {
         let mut stored = locked(&self.stored);
         let mut notes = stored.clone();
         self.change_state(|state| {

@@ -324,9 +324,15 @@ impl Standby {
             Err(fault) => (false, Err(fault), Ok(()), None),
         };
         if let Some(serving) = &backups.serving {
-            match origin {
+            let is_new_obstacle = match origin {
                 Ok(()) => serving.note_pass(&stop, listed, id, &*archive.target),
                 Err(fault) => serving.note_pass(&Err(fault), listed, id, &*archive.target),
+            };
+            if is_new_obstacle {
+                // A restart must not forget it. The keeper repeats this, and reports a failure.
+                let serving = Arc::clone(serving);
+                let _retried =
+                    strongroom_workers::spawn_blocking(move || serving.keep_time()).await;
             }
         }
         if has_run && backups.is_unsealed_standby() {
@@ -353,7 +359,11 @@ impl Standby {
     async fn promote(&self, backups: &Backups, force: bool) -> Result<Lag, String> {
         // Before the main server is stopped for a store that cannot be opened.
         let read = self.read_to_end(backups, true).await;
-        self.freeze_for_promotion(backups).await?;
+        match read.is_ok() || force {
+            true => self.freeze_for_promotion(backups).await?,
+            // It will be refused, and the main site knows a serving standby by its audit log.
+            false => self.freeze_and_check(backups).await?,
+        }
         self.set_frozen(false).await?;
         let host = backups.host().map_err(|fault| fault.to_string())?;
         host.prepare_promotion().await.map_err(|cause| {
