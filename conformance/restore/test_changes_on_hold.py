@@ -6,6 +6,7 @@ import pytest
 from journal_site import (
     Site,
     assert_decrypts,
+    copy_of,
     destroy,
     encrypt,
     keys,
@@ -181,12 +182,102 @@ def test_a_server_that_has_recovered_by_itself_serves_nothing_once_its_standby_i
     recover_unattended(main)
     assert main.is_ready()
     promote(second_site)
-    for _ in ("running", "restarted"):
+    main.reports("superseded")
+    assert "ServiceUnavailable" in error_of(lambda: assert_decrypts(main, ciphertext))
+    wait(main, lambda: "SupersedeServer" in main.command("audit", "list"))
+    assert second_site.is_ready()
+    main.stop()
+    with site.outage():
+        main.spawn()
         main.reports("superseded")
         assert "ServiceUnavailable" in error_of(lambda: assert_decrypts(main, ciphertext))
-        main.stop()
-        main.spawn()
-    assert second_site.is_ready()
+
+
+def test_a_recovered_server_that_starts_without_its_target_finds_a_promotion_when_that_returns(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    standby = create_standby(site.single("b"))
+    recover_unattended(main)
+    main.stop()
+    promote(standby)
+    with site.outage():
+        main.start()
+        main.reports("journal_failing")
+    main.reports("superseded")
+
+
+@pytest.mark.parametrize("successor", ["original", "recovered"])
+def test_a_recovered_server_serves_nothing_once_another_goes_on(site: Site, successor: str) -> None:
+    other = site.begin(site.single("a"))
+    key = new_key(other)
+    other.kill()
+    first = recovered_elsewhere(site, "first")
+    if successor == "original":
+        other.start()
+    else:
+        other = recovered_elsewhere(site, "second")
+    other.connect("kms").disable_key(KeyId=key)
+    first.reports("store_behind")
+    assert "ServiceUnavailable" in error_of(lambda: encrypt(first, key))
+    new_key(other)
+
+
+def test_an_original_that_was_paused_during_a_recovery_serves_nothing(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    wait_for_digest_key(main)
+    wait_for_copy(main)
+    with main.paused():
+        recovered = recovered_elsewhere(site, "recovered")
+        recovered.connect("kms").disable_key(KeyId=key)
+        later = new_key(recovered)
+    main.reports("store_behind")
+    assert "ServiceUnavailable" in error_of(lambda: encrypt(main, key))
+    assert keys(site.restored("third")) == {key, later}
+
+
+def test_a_journal_that_went_on_without_the_changes_of_a_hold_fails_the_checks(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    main.stop()
+    recovered = recovered_elsewhere(site, "recovered")
+    ciphertext = encrypt(recovered, lost := new_key(recovered))
+    destroy(recovered)
+    # As if the original had been paused in the middle of a file, or ran version 0.7.0.
+    [held] = site.target.glob("held-*")
+    aside = held.rename(site.folder / held.name)
+    main.start()
+    new_key(main)
+    aside.rename(held)
+    assert held.name in main.command("backup", "verify", status=1)
+    assert held.name in main.command("recover", "--drill", "--secret-file", "../secret", status=1)
+
+    remedy = main.reports("history_forked", "a restored server accepted")["next_step"].split("`")[1].split()[1:]
+    remedy[remedy.index("KEY")] = lost
+    main.command(*remedy, "--secret-file", "../secret")
+    main.connect("kms").enable_key(KeyId=lost)
+    assert_decrypts(main, ciphertext)
+    held.rename(aside)
+    main.command("backup", "verify")
+
+
+def test_a_clone_that_has_found_its_original_never_takes_its_place(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    wait_for_digest_key(main)
+    wait_for_copy(main)
+    with main.paused():
+        clone = copy_of(site, main)
+    # As in the clone of a whole disk, nothing in the folder shows that it is a copy.
+    (clone.data / "identity").unlink()
+    (clone.data / "journal-last").touch()
+    clone.start()
+    clone.reports("restore_hold")
+    main.stop()
+    clone.stop()
+    clone.start()
+    clone.connect("kms").disable_key(KeyId=key)
+    assert not list(site.target.glob("held-*"))
+    main.start()
+    assert key_state(main, key) == "Enabled"
 
 
 def test_a_former_main_site_that_recovers_by_itself_serves_nothing_once_it_lacks_a_revocation(site: Site) -> None:
@@ -198,6 +289,6 @@ def test_a_former_main_site_that_recovers_by_itself_serves_nothing_once_it_lacks
     main.spawn()
     main.reports("restore_hold")
     second_site.connect("kms").disable_key(KeyId=key)
-    main.reports("superseded")
+    main.reports("store_behind")
     assert "ServiceUnavailable" in error_of(lambda: encrypt(main, key))
     assert second_site.is_ready()

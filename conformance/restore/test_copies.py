@@ -1,4 +1,4 @@
-"""A copy is never taken for its original, and a move needs no operator."""
+"""A copy is never taken for its original, and a moved server serves without an operator."""
 
 import json
 import re
@@ -429,7 +429,7 @@ def test_a_clone_that_looks_like_a_reboot_is_stopped_by_the_answer_of_its_origin
 
 
 @pytest.mark.parametrize("mode", ["required", "off"])
-def test_a_moved_server_writes_a_history_of_its_own_and_destroys_nothing_until_it_is_resumed(site: Site, mode: str) -> None:
+def test_a_moved_server_begins_a_history_and_destroys_nothing_until_it_is_resumed(site: Site, mode: str) -> None:
     (main := site.begin(site.single("a", journal=mode))).stop()
     moved, before = copy_of(site, main, journal=mode), contents(site.target)
     shutil.rmtree(main.data)

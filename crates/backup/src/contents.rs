@@ -293,13 +293,15 @@ impl Contents {
             name: name.as_str().to_owned(),
             time: iso8601(name.time()),
         });
-        let held = match archive.held_after(survey.listed)? {
+        // A forced promotion ends a journal without them.
+        let ended = survey.last.as_ref().filter(|_| survey.is_ended);
+        let held = match archive.held_after(ended.map_or(survey.listed, |it| it.link.number))? {
             Some(folder) => Some((Survey::of(&folder, scope, None, None)?, folder)),
             None => None,
         };
         // A recovery ends there.
         let (end, last_folder) = match &held {
-            Some((held, folder)) if held.last.is_some() => (held, folder),
+            Some((held, folder)) if held.last.is_some() && !survey.is_ended => (held, folder),
             _ => (&survey, archive),
         };
         self.histories.push(History {

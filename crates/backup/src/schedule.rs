@@ -92,6 +92,7 @@ impl Backups {
             requests,
             request: None,
             unpruned: None,
+            unabsorbed: None,
             series: None,
             entered: None,
         })
@@ -122,6 +123,8 @@ pub struct Scheduler {
     journal: Option<Arc<SnapshotRequest>>,
     /// The last backup, until the older ones are removed.
     unpruned: Option<Name>,
+    /// Its series, until the backups of earlier histories are removed too.
+    unabsorbed: Option<Series>,
     /// The series of this server, once it has been unsealed and not on hold.
     series: Option<Series>,
     /// When it last looked at the live record, if it has since it began to lead and since the last backup.
@@ -193,9 +196,17 @@ impl Scheduler {
         }
         if let Some(name) = &self.unpruned {
             self.prune(name).await?;
-            self.prune_absorbed(*name.series()).await?;
+            self.unabsorbed = Some(*name.series());
         }
         self.unpruned = None;
+        // After a move, that waits for an operator.
+        let may_destroy = |kms: Arc<Kms>| kms.may(Activity::Destroy);
+        if let Some(series) = self.unabsorbed.filter(|it| self.series == Some(*it))
+            && self.backups.kms().is_some_and(may_destroy)
+        {
+            self.prune_absorbed(series).await?;
+            self.unabsorbed = None;
+        }
         Ok(())
     }
 

@@ -234,6 +234,9 @@ impl Backups {
     /// Also notes it in the data folder. If that fails, the next start finds the same difference.
     pub(crate) fn set_provenance(&self, provenance: Provenance) {
         *locked(&self.provenance) = provenance;
+        if let Some(kms) = self.last_kms() {
+            kms.records.set_moved(provenance >= Provenance::Moved);
+        }
         if let Some(machine) = &self.site.machine
             && let Err(error) = identity::note(&self.site.data, machine, provenance)
         {

@@ -6,6 +6,7 @@ mod comparison;
 mod copy;
 pub(crate) mod decision;
 pub(crate) mod evidence;
+mod held_store;
 mod losses;
 mod plan;
 pub(crate) mod question;
@@ -15,16 +16,17 @@ mod subject;
 
 use std::collections::BTreeMap;
 
-use strongroom_core::audit::server_events::put_hold;
+use strongroom_audit::{Record, Value};
+use strongroom_aws::time::iso8601;
+use strongroom_core::audit::server_events::{encoded, of_server, put_hold};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::state::hold;
 use strongroom_core::storage::journal::WAIT_MAX;
-use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_core::storage::records::restores::{HoldCause, JournalRecord};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::spans::PendingEnd;
-use strongroom_health::{Condition, Finding};
 use strongroom_store::Commit;
-use tokio::sync::MutexGuard;
 
 pub use catch_up::CATCH_UP_FILE;
 pub use comparison::{Comparison, Difference, Side};
@@ -38,6 +40,7 @@ use crate::Backups;
 use crate::identity::{self, Provenance};
 use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
+use crate::journal::file::JournalFile;
 use crate::journal::replayed::apply_intents;
 use crate::journal::store_progress;
 use copy::JournalCopy;
@@ -79,6 +82,8 @@ impl Backups {
         if self.schedule.is_some() && self.journal.is_none() {
             kms.records.set_target_check(None, false);
         }
+        kms.records
+            .set_moved(self.provenance() >= Provenance::Moved);
         if std::mem::take(&mut self.report().has_found_promotion) {
             kms.records.note_promotion();
         }
@@ -190,22 +195,9 @@ impl Backups {
         Ok(Some(step))
     }
 
-    /// Returns whether `store` is on a hold that it began by itself at the end of its journal, in a
-    /// folder that is not known to be a copy.
-    pub(crate) fn takes_place_of_original(&self, store: &Subject) -> bool {
-        store.is_held
-            && store.cause == Some(HoldCause::CaughtUp)
-            && self.provenance() < Provenance::Moved
-    }
-
     /// Gathers the facts for [`decision::compare`], and attaches what its outcome needs.
     pub(crate) async fn judge(&self, store: &Subject, evidence: &Evidence, role: Role) -> Verdict {
-        // No server on hold stops a running writer.
-        let end_of = |journal| match role {
-            Role::Newcomer => store.continued(journal),
-            Role::Writer => journal,
-        };
-        let ends = evidence.all().map(end_of);
+        let ends = evidence.all().map(|journal| store.continued(journal));
         let mut histories = Vec::from_iter(ends.filter(|history| store.must_answer_for(history)));
         let (own, mut standing) = (store.archive.id(), None);
         if !histories.is_empty() {
@@ -229,7 +221,7 @@ impl Backups {
         let mut facts = Facts {
             role,
             provenance: self.provenance(),
-            last_file: store.last_file(end_of(&evidence.own)),
+            last_file: store.last_file(store.continued(&evidence.own)),
             has_end: evidence.own.ends_at_or_after(store.last_stored),
             is_outdated: (!is_replaced).then_some(false),
             rivals: rivals.collect(),
@@ -245,7 +237,7 @@ impl Backups {
             }
             facts.is_outdated = Some(is_outdated);
         }
-        let tip = end_of(&evidence.own).tip.as_ref();
+        let tip = store.continued(&evidence.own).tip.as_ref();
         let verdict = match decision::compare(&facts) {
             Outcome::Current => Some(Verdict::Current),
             Outcome::Retake => tip.map(|tip| Verdict::Retake(tip.point.span)),
@@ -331,63 +323,6 @@ impl Backups {
         }
     }
 
-    /// Reports a journal with changes that a restored store lacks, and that nobody has discarded. A
-    /// forked store has a condition of its own, and contests the live history instead.
-    pub(crate) async fn check_held_store(&self, deciding: MutexGuard<'_, ()>) -> Option<Finding> {
-        let store = self.describe_open_store().await.ok()?;
-        // The cause outlasts the hold, and the history that `resume` begins must not contest.
-        if store.is_held && store.cause == Some(HoldCause::Forked) {
-            self.contest(&store).await;
-        }
-        drop(deciding);
-        if matches!(store.cause, Some(HoldCause::Behind | HoldCause::Forked)) {
-            self.rule_out_promotion();
-            return None;
-        }
-        let reading = self.read_evidence(&store.archive);
-        let evidence = store.archive.unless_stalled(WAIT_MAX, reading).await.ok()?;
-        let mut ends = evidence.all().map(|journal| store.continued(journal));
-        let ahead = ends.find(|history| store.must_answer_for(history));
-        self.restrict_on_hold(&store, &evidence, ahead.is_some());
-        let own = store.continued(&evidence.own);
-        if let Some(cause) = own.unusable_end().filter(|_| !store.discards(own)) {
-            return Some(
-                Condition::RestoreHold
-                    .found(cause, "put good copies back, then run `strongroom resume`"),
-            );
-        }
-        Some(Condition::RestoreHold.found(
-            format!(
-                "{} goes on after this store, which may lack keys and revocations",
-                ahead?.archive.name
-            ),
-            "`strongroom resume --dry-run` lists them",
-        ))
-    }
-
-    /// A server that took the place of its original serves nothing once the other site has taken
-    /// over. Any other server on hold may be a test copy, so it only stops asking for clients.
-    fn restrict_on_hold(&self, store: &Subject, evidence: &Evidence, is_behind: bool) {
-        let own = &evidence.own;
-        // An empty mount point says nothing about a promotion.
-        let Some(kms) = self.last_kms().filter(|_| own.tip.is_some()) else {
-            return;
-        };
-        let is_promoted = own.end.is_some() || store.promotion(&evidence.others).is_some();
-        let is_original = self.takes_place_of_original(store) && !store.is_node();
-        let is_outdated = is_promoted || (is_behind && is_original);
-        self.report().compared_end = None;
-        if is_outdated && is_original && (is_promoted || store.began_with_promotion()) {
-            kms.records.note_promotion();
-        } else if is_outdated && kms.records.has_listed_standby() && self.standby.get().is_none() {
-            // A standby is on hold during its own promotion.
-            kms.records.suspect_promotion();
-        } else if !is_promoted {
-            kms.records.rule_out_promotion();
-            self.report().compared_end = Some(store.archive.held(own.listed));
-        }
-    }
-
     /// Lets a server with a serving standby be ready.
     pub(crate) fn rule_out_promotion(&self) {
         if let Some(kms) = self.last_kms() {
@@ -407,4 +342,20 @@ impl Backups {
         hold::mark_as(&self.site.data, cause)
             .map_err(|error| Cause::File(hold::MARKER_FILE, error.kind()).into())
     }
+}
+
+/// Stops the server for good, because the file `end` shows that a standby was promoted.
+pub(crate) async fn record_end(kms: &Kms, end: &JournalFile) -> Result<(), Failure> {
+    kms.records.note_promotion();
+    let time = iso8601(end.summary.made);
+    let event = Record {
+        details: Some(Value::texts([("promotionTime", time.as_str())])),
+        ..of_server(&kms.env, "SupersedeServer")?
+    };
+    let changes = Changes::default().put_outbox(&event.event_id, &encoded(&event)?);
+    let supersede =
+        |record: &mut JournalRecord| (record.ended, record.replaced) = (Some(end.id.time), None);
+    kms.records
+        .commit_with_journal_record(changes.using_reserve(), supersede)
+        .await
 }

@@ -240,7 +240,7 @@ impl Writer {
         } else if self
             .hold_checked
             .is_none_or(|time| self.age(time) >= interval)
-            || self.may_have_missed_promotion().await
+            || self.may_have_been_passed().await
         {
             // An operator who holds the lock may be ending the hold, so the next round tries again.
             let Ok(deciding) = self.backups.deciding.try_lock() else {
@@ -345,7 +345,8 @@ impl Writer {
         Ok(sharing::of_next_file(&kms, claim.last_sharing()))
     }
 
-    /// Checks that the journal still ends where the claim expects it to.
+    /// Checks that the journal still ends where the claim expects it to, and that no server on hold has
+    /// continued it.
     async fn check_end(&self, session: &mut Session) -> Result<(), Fault> {
         let (start, claim) = (self.now(), &session.claim);
         let progress = self
@@ -356,7 +357,9 @@ impl Writer {
             .await?;
         let (next, last) = (claim.next, claim.last.as_ref().map(|file| file.link.number));
         let is_end = move |archive: &Archive| match last {
-            Some(last) => Ok(!archive.has(next)? && archive.has(last)?),
+            Some(last) => {
+                Ok(!archive.has(next)? && archive.has(last)? && !archive.held(last).has(1)?)
+            }
             None => Ok(archive.numbers(next)?.is_empty()),
         };
         if !claim.archive.run(is_end).await? {

@@ -26,6 +26,8 @@ pub enum Doubt {
     Successor(String, [u8; 8]),
     /// A server on hold has continued the journal in this folder.
     Held(String),
+    /// The journal went on without the changes that a server on hold had written to this folder.
+    Bypassed(String),
     /// The record names another history as live, is contested, or is damaged.
     NotLive,
     /// A promotion has ended the journal, and the target has no later one.
@@ -48,6 +50,7 @@ struct Facts {
     newer_backup: Option<String>,
     successor: Option<(String, [u8; 8])>,
     held: Option<String>,
+    bypassed: Option<String>,
 }
 
 /// Returns the doubts of a reader that stops at the file `link`, which was made at `time`. It ignores
@@ -75,6 +78,8 @@ pub(crate) fn read(
         .backup_after(time, limit.unwrap_or(UnixMillis(i64::MAX)))
         .map_err(Fault::Target)?;
     let successor = live::successors(archive)?.pop();
+    let mut earlier_holds = archive.all_held()?.into_iter();
+    let bypassed = earlier_holds.find(|held| held.base < Some(number));
     Ok(judge(Facts {
         link: link.clone(),
         is_in_folder: archive.target.folder().is_some(),
@@ -83,6 +88,7 @@ pub(crate) fn read(
         newer_backup: backup.map(|name| name.as_str().to_owned()),
         successor: successor.map(|later| (later.name.clone(), later.id())),
         held: held.map(|held| held.name),
+        bypassed: bypassed.map(|held| held.name),
     }))
 }
 
@@ -97,6 +103,7 @@ fn judge(facts: Facts) -> Vec<Doubt> {
             None if facts.is_live => facts.held.map(Doubt::Held),
             None => Some(Doubt::NotLive),
         },
+        facts.bypassed.map(Doubt::Bypassed),
         match link.sharing {
             Some(Sharing::Proven(_)) => None,
             Some(Sharing::Unproven) => Some(Doubt::Unshared),
@@ -128,6 +135,10 @@ impl fmt::Display for Doubt {
             Self::Held(name) => write!(
                 out,
                 "a restored server on hold has written later changes to {name}"
+            ),
+            Self::Bypassed(name) => write!(
+                out,
+                "the journal went on without the changes that a server on hold had written to {name}"
             ),
             Self::NotLive => out.write_str(
                 "the journal is not known to be the live one, so another may have later keys",
@@ -168,7 +179,7 @@ mod tests {
     fn each_sign_of_later_keys_is_a_doubt() {
         type Change = fn(&mut Facts);
         let name = || "x".to_owned();
-        let cases: [(Change, Option<Doubt>); 11] = [
+        let cases: [(Change, Option<Doubt>); 12] = [
             (|_| {}, None),
             (|it| it.new_target = Some("x".into()), Some(Moved(name()))),
             (
@@ -180,6 +191,7 @@ mod tests {
                 Some(Successor(name(), [7; 8])),
             ),
             (|it| it.held = Some("x".into()), Some(Held(name()))),
+            (|it| it.bypassed = Some("x".into()), Some(Bypassed(name()))),
             (|it| it.is_live = false, Some(NotLive)),
             (
                 |it| it.link.sharing = Some(Sharing::Unproven),

@@ -63,8 +63,9 @@ pub(crate) struct Report {
     pub(crate) read_back: ReadBack,
     /// Whether the last unsealing found that a standby was promoted.
     pub(crate) has_found_promotion: bool,
-    /// On hold, the folder that would continue the journal where it ended at the last comparison.
-    pub(crate) compared_end: Option<Archive>,
+    /// On hold, the folder that would continue the journal where it ended at the last comparison,
+    /// and the number of its last file. Absent if that comparison failed.
+    pub(crate) compared_end: Option<(Archive, u64)>,
     /// Asks the writer for a file that names the histories that an operator has just settled.
     pub(crate) has_settled: bool,
     /// Makes a new history live once it has a file.

@@ -44,7 +44,7 @@ pub(crate) struct History {
     /// The target in which it continues, according to its own writer.
     pub(super) moved_to: Option<String>,
     /// The files with which a server on hold has continued it. See [`super::Subject::continued`].
-    pub(super) held: Option<Box<History>>,
+    pub(crate) held: Option<Box<History>>,
     time: Moment,
 }
 

@@ -15,6 +15,7 @@ use super::losses::Listing;
 use super::subject::{Subject, continues_all};
 use crate::Backups;
 use crate::history::own_history;
+use crate::identity::Provenance;
 use crate::journal::doubt;
 use crate::journal::fault::Fault;
 use crate::link::Link;
@@ -39,6 +40,9 @@ const NODE: &str = "a node cannot take the journal's records; stop all nodes, th
 const NO_CHANGES: &str = "the backup target shows no changes of the other history; if the target is \
                           away or lacks files, fix that and repeat the command, or go on without \
                           them: `strongroom resume --keep store`";
+const UNRECORDED_MOVE: &str = "the data folder was moved or copied, and the server has not yet \
+                               compared it with the backup target; wait a few seconds, or repair \
+                               the target, and then run `strongroom resume` again";
 const UNLISTED: &str = "the backup target shows no changes of the other history, so the store may \
                         lack its keys and revocations; if the target is only away, the fork is \
                         reported again after its return";
@@ -73,10 +77,17 @@ impl Backups {
         let (kms, mut plan) = (self.unsealed()?, Plan::default());
         let cause = kms.records.hold_cause();
         let is_held = kms.records.is(Restriction::Restored);
-        let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
+        let is_moved = kms.records.is_moved() && !is_held;
+        if is_moved && self.provenance() >= Provenance::Moved {
+            plan.comparison.is_moved = true;
+            plan.comparison.needs_settling = true;
+            // With a target, the server first looks for its original, and begins a history.
+            plan.comparison.refusal = self.schedule.as_ref().map(|_| UNRECORDED_MOVE.to_owned());
+            return Ok(plan);
+        }
         let lacks_end = kms.records.lacks_journal_end().unwrap_or(false);
         plan.comparison.is_unconfirmed = lacks_end;
-        plan.comparison.is_moved = is_unconfirmed && !lacks_end && !is_held;
+        plan.comparison.is_moved = is_moved && !lacks_end;
         let lineage = kms.records.lineage().await?.unwrap_or_default();
         let is_forked = lineage.fork_found.is_some()
             || (self.journal.is_none() && self.report().comparison.is_some());
@@ -84,8 +95,8 @@ impl Backups {
             drop(kms);
             return Ok(self.plan_end_of_fork(plan, keep).await);
         }
-        plan.comparison.needs_settling = is_unconfirmed && !is_held;
-        let needs_operator = is_held || is_unconfirmed;
+        plan.comparison.needs_settling = is_moved || (lacks_end && !is_held);
+        let needs_operator = is_held || is_moved || lacks_end;
         if self.journal.is_none() && !needs_operator && keep != Some(Side::Journal) {
             return Ok(plan);
         }

@@ -132,13 +132,13 @@ impl Backups {
             }
         }
         let mut work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
-        if intent == Intent::Resume && work.is_some() {
-            // It has begun a history of its own.
-            self.set_provenance(Provenance::Same);
-            comparison.stopped_standbys = self.describe_stopped_standbys().await;
-        }
+        let has_new_history = work.is_some() || comparison.is_moved;
         if work.is_none() && comparison.needs_settling {
             work = Some(self.settle(intent, &settled).await?);
+        }
+        if intent == Intent::Resume && has_new_history {
+            self.set_provenance(Provenance::Same);
+            comparison.stopped_standbys = self.describe_stopped_standbys().await;
         }
         if intent == Intent::Resume && work.is_some() {
             if !catches_up && self.audit_choice(&comparison).await.is_err() {

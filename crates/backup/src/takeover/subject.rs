@@ -154,6 +154,12 @@ impl Subject {
             .is_none_or(|lineage| lineage.has(point))
     }
 
+    /// Returns whether `tip` is from the span that the store's last commit belongs to.
+    pub(super) fn is_in_last_span(&self, tip: &Tip) -> bool {
+        let last = self.lineage.as_ref().and_then(JournalRecord::last_point);
+        last.is_some_and(|last| last.span == tip.point.span)
+    }
+
     pub(super) fn knows(&self, span: u64) -> bool {
         self.lineage
             .as_ref()
@@ -303,13 +309,6 @@ impl Subject {
             let replaced = file.link.replaced.filter(|id| *id < other.archive.id())?;
             (replaced == self.archive.id() || self.has_left(replaced)).then_some(file)
         })
-    }
-
-    /// Returns whether its history is that of a promoted standby.
-    pub(super) fn began_with_promotion(&self) -> bool {
-        self.lineage
-            .as_ref()
-            .is_some_and(|lineage| lineage.replaced.is_some())
     }
 
     pub(super) fn is_settled(&self, id: [u8; 8]) -> bool {

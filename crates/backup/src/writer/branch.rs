@@ -50,6 +50,8 @@ impl Backups {
                     return Err(Fault::FormerAhead(history.archive.target.to_string()));
                 }
                 Start::Hold(cause) => {
+                    // It is a copy, and must not take the place of its original after a restart.
+                    self.set_provenance(Provenance::Moved);
                     return self
                         .give_way(store, Step::Hold(cause))
                         .await
@@ -192,8 +194,7 @@ impl Backups {
         let target = self
             .journal_target()
             .map_or_else(|| "the backup target".to_owned(), ToString::to_string);
-        let branch = kms.records.branch().ok()??;
-        if branch.lacks_journal_end() {
+        if kms.records.lacks_journal_end().ok()? {
             return Some(Condition::DeletionHeld.found(
                 format!(
                     "{target} lacked the end of the journal when the server started, so a reverted \
@@ -203,7 +204,7 @@ impl Backups {
                  them; if the server was not reverted, `strongroom resume --keep store` suffices",
             ));
         }
-        (branch.state == BranchState::Unconfirmed).then(|| {
+        (kms.may(Activity::RunSchedules) && kms.records.is_moved()).then(|| {
             Condition::DeletionHeld.found(
                 "the data folder was moved or copied, so this server may be a copy",
                 "if it replaces the original, run `strongroom resume`; never resume a test copy",

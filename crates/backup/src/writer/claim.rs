@@ -2,14 +2,9 @@
 
 use std::sync::Arc;
 
-use strongroom_audit::{Record, Value};
-use strongroom_aws::time::iso8601;
-use strongroom_core::audit::server_events::{encoded, of_server};
-use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::lineage::Point;
 use strongroom_core::storage::records::restores::JournalRecord;
-use strongroom_core::storage::repository::Changes;
 
 use super::probe;
 use crate::Backups;
@@ -19,9 +14,9 @@ use crate::journal::file::JournalFile;
 use crate::journal::numbering;
 use crate::journal::replayed::apply_intents;
 use crate::link::Sharing;
-use crate::takeover::Verdict;
 use crate::takeover::decision::Role;
 use crate::takeover::evidence::{Evidence, History};
+use crate::takeover::{Verdict, record_end};
 
 /// The right to write a journal, for one span.
 pub(super) struct Claim {
@@ -101,7 +96,11 @@ impl Backups {
             record_end(&*self.records_in(term)?, end).await?;
             return Ok(None);
         }
-        let role = self.role_after(&archive, interrupted).await?;
+        let role = match evidence.own.held {
+            // Another server took its place when it did not answer.
+            Some(_) => Role::Newcomer,
+            None => self.role_after(&archive, interrupted).await?,
+        };
         self.snapshots.set_refused(true);
         let retaken_from = match Box::pin(self.judge(&store, &evidence, role)).await {
             Verdict::Current => None,
@@ -200,19 +199,4 @@ impl Backups {
             _ => Role::Writer,
         })
     }
-}
-
-async fn record_end(kms: &Kms, end: &JournalFile) -> Result<(), Failure> {
-    kms.records.note_promotion();
-    let time = iso8601(end.summary.made);
-    let event = Record {
-        details: Some(Value::texts([("promotionTime", time.as_str())])),
-        ..of_server(&kms.env, "SupersedeServer")?
-    };
-    let changes = Changes::default().put_outbox(&event.event_id, &encoded(&event)?);
-    let supersede =
-        |record: &mut JournalRecord| (record.ended, record.replaced) = (Some(end.id.time), None);
-    kms.records
-        .commit_with_journal_record(changes.using_reserve(), supersede)
-        .await
 }

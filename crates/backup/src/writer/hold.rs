@@ -1,6 +1,9 @@
 //! Copies the changes of a server on hold that took the end of the live journal by itself, unless another
 //! server writes that. It leaves no trace in the target before its first change.
 
+use std::sync::Arc;
+
+use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_health::{Condition, Finding};
 
@@ -63,23 +66,27 @@ impl Writer {
         result
     }
 
-    /// Returns whether a promotion would concern a server on hold, and the journal has gone on since
-    /// the last comparison. That costs far less than another comparison.
-    pub(super) async fn may_have_missed_promotion(&mut self) -> bool {
+    /// Returns whether the later files of another server would stop this one, and the journal may have
+    /// gone on since the last comparison. That costs far less than another comparison.
+    pub(super) async fn may_have_been_passed(&mut self) -> bool {
         let checked = self.hold_end_checked;
         if checked.is_some_and(|time| self.age(time) < END_CHECK_INTERVAL) {
             return false;
         }
         self.hold_end_checked = Some(self.now());
-        let is_concerned = self
-            .backups
-            .kms()
-            .is_some_and(|kms| kms.records.has_listed_standby() || kms.records.journals_hold());
+        let read = |kms: Arc<Kms>| {
+            (
+                kms.records.journals_hold(),
+                kms.records.has_listed_standby(),
+            )
+        };
+        let (is_journaled, has_standby) = self.backups.kms().map(read).unwrap_or_default();
         let end = self.backups.report().compared_end.clone();
-        match end.filter(|_| is_concerned) {
-            Some(end) => matches!(end.run(Archive::is_bypassed).await, Ok(true)),
-            None => false,
-        }
+        let Some((held, last)) = end.filter(|_| is_journaled || has_standby) else {
+            return is_journaled;
+        };
+        let has_grown = move |held: &Archive| Ok(held.is_bypassed()? || held.has(last + 1)?);
+        matches!(held.run(has_grown).await, Ok(true))
     }
 
     /// Returns `None` if no file `is_needed`, and the target has all changes of the store.

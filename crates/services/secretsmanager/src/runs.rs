@@ -34,10 +34,11 @@ pub(super) fn current(record: &SecretRecord) -> Option<&RunRecord> {
     record.rotation.as_ref()?.run.as_ref()
 }
 
-/// Returns whether `run` was restored from a backup, and waits for the end of the hold.
+/// Returns whether `run` waits for an operator, because the server was restored or moved.
 pub(super) fn is_held(kms: &Kms, run: &RunRecord) -> bool {
     let is_requested = |start: Option<Millis>| start.is_some() && start == run.requested_in_hold;
-    !kms.may(Activity::RunSchedules) && !kms.hold_start().is_ok_and(is_requested)
+    let waits = !kms.may(Activity::RunSchedules) || kms.records.is_moved();
+    waits && !kms.hold_start().is_ok_and(is_requested)
 }
 
 /// Starts the rotation to the version `id`, or restarts it. A step that is open goes on.

@@ -41,6 +41,8 @@ pub(crate) struct Gate {
     has_ruled_out_promotion: AtomicBool,
     /// Whether it has shown a server on hold that another one has gone on.
     suspects_promotion: AtomicBool,
+    /// Whether the data folder was moved or copied, and the store has not recorded that.
+    is_moved: AtomicBool,
     /// Present on a server that has a backup target, but no journal.
     target_check: Mutex<Option<TargetCheck>>,
 }
@@ -187,6 +189,21 @@ impl Repository {
             .is_some_and(|branch| branch.state == BranchState::Unconfirmed))
     }
 
+    /// Notes whether the data folder was moved or copied, until its store has begun a history.
+    pub fn set_moved(&self, is_moved: bool) {
+        self.gate.is_moved.store(is_moved, Ordering::SeqCst);
+    }
+
+    /// Returns whether the data folder was moved or copied, and no operator has confirmed that this
+    /// server replaces the original. Such a server destroys nothing, and changes no other system.
+    pub fn is_moved(&self) -> bool {
+        let is_move = |it: Branch| it.state == BranchState::Unconfirmed && it.left.is_empty();
+        self.gate.is_moved.load(Ordering::SeqCst)
+            || self
+                .branch()
+                .is_ok_and(|branch| branch.is_some_and(is_move))
+    }
+
     /// See [`Branch::lacks_journal_end`].
     pub fn lacks_journal_end(&self) -> Result<bool, Failure> {
         Ok(self.branch()?.is_some_and(|it| it.lacks_journal_end()))
@@ -285,6 +302,6 @@ impl Repository {
             // Only the journal's writer would replace a damaged record.
             None => is_unconfirmed.unwrap_or(false) || self.awaits_target_check(),
         };
-        is_in_doubt && self.leading_term().is_some() && self.is_finalized()
+        (is_in_doubt || self.is_moved()) && self.leading_term().is_some() && self.is_finalized()
     }
 }

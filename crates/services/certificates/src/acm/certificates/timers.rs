@@ -173,7 +173,8 @@ fn is_due(kms: &Kms, record: &ManagedRecord) -> Result<bool, Failure> {
 /// On the leader, renews a certificate or records why that failed. Returns its record if it changed.
 async fn renew(kms: &Kms, name: &ResourceName) -> Result<Option<ManagedRecord>, Failure> {
     // A renewal replaces the private key.
-    let Some(_lead) = kms.lead().filter(|_| kms.may(Activity::RunSchedules)) else {
+    let may_renew = kms.may(Activity::RunSchedules) && !kms.records.is_moved();
+    let Some(_lead) = kms.lead().filter(|_| may_renew) else {
         return Ok(None);
     };
     let Some(stored) = kms.records.keyed::<ManagedRecord>(&name.parts())? else {
