@@ -1,6 +1,10 @@
 """What a server accepts on hold after it has recovered by itself survives, and a copy never harms its original."""
 
 import json
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import pytest
 from journal_site import (
@@ -22,6 +26,7 @@ from snapshots import key_state
 from standbys import create_standby, promote
 
 UNATTENDED = ("init", "--unattended", "--secret-file", "../secret")
+BOOKKEEPING_SECONDS = 3
 
 
 def recover_unattended(node: Node) -> None:
@@ -219,6 +224,48 @@ def test_a_recovered_server_serves_nothing_once_another_goes_on(site: Site, succ
     first.reports("store_behind")
     assert "ServiceUnavailable" in error_of(lambda: encrypt(first, key))
     new_key(other)
+
+
+def test_a_server_that_is_busy_on_hold_is_resumed_without_a_choice(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    recover_unattended(main)
+    created, done = {new_key(main)}, threading.Event()
+    clients = [main.connect("kms") for _ in range(3)]
+
+    def create_keys(kms: Any) -> None:
+        while not done.is_set():
+            created.add(kms.create_key()["KeyMetadata"]["Arn"])
+
+    with ThreadPoolExecutor() as pool:
+        calls = [pool.submit(create_keys, kms) for kms in clients]
+        try:
+            for _ in range(10):
+                assert "this store lacks" not in main.command("resume", "--dry-run")
+            main.command("resume", "--yes")
+        finally:
+            done.set()
+    for call in calls:
+        call.result()
+    pages = site.restored("b").connect("kms").get_paginator("list_keys").paginate()
+    assert {key["KeyArn"] for page in pages for key in page["Keys"]} == created
+
+
+def test_a_server_that_was_killed_on_hold_is_behind_its_successor(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    recover_unattended(main)
+    new_key(main)
+    wait_for_digest_key(main)
+    # Its use is stored without a journal file.
+    assert_decrypts(main, encrypt(main, key))
+    time.sleep(BOOKKEEPING_SECONDS)
+    main.kill()
+    recovery(successor := site.single("b"))
+    successor.start()
+    successor.connect("kms").disable_key(KeyId=key)
+    main.spawn()
+    main.reports("store_behind")
+    assert "ServiceUnavailable" in error_of(lambda: encrypt(main, key))
 
 
 def test_an_original_that_was_paused_during_a_recovery_serves_nothing(site: Site) -> None:

@@ -6,6 +6,7 @@ import time
 import pytest
 from audited_server import ACCOUNT
 from journal_site import Site, move, wait
+from nodes import Node
 from rotation_runner import Response, webhook
 
 FUNCTION = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:rotate"
@@ -15,22 +16,26 @@ QUIET_SECONDS = 3
 
 @pytest.mark.parametrize("has_target", [True, False])
 def test_it_continues_no_rotation_until_it_is_resumed(site: Site, has_target: bool) -> None:
+    def configured(node: Node) -> Node:
+        if not has_target:
+            node.settings["backup"] = {}
+            node.configure()
+        return node
+
     token = site.folder / "token"
     token.touch(mode=0o600)
     token.write_text(secrets.token_hex(24))
-    if not has_target:
-        del site.tables["backup"]
     with webhook() as function:
         site.more_configuration = (
             f'[[rotation]]\nfunction = "{FUNCTION}"\nurl = "{function.url}"\ntoken_file = "{token}"\n'
         )
-        site.admit(main := site.single("a"))
+        site.admit(main := configured(site.single("a")))
         client = main.connect("secretsmanager")
         secret = client.create_secret(Name="database", SecretString="first")["ARN"]
         function.behaviours[secret] = lambda *_: Response(body=b"{}", function_error="Unhandled")
         client.rotate_secret(SecretId=secret, RotationLambdaARN=FUNCTION)
         wait(main, lambda: function.steps(secret))
-        moved = move(site, main)
+        moved = configured(move(site, main))
         before = len(function.steps(secret))
         moved.start()
         moved.reports("deletion_held", "moved or copied")

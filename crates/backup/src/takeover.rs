@@ -138,7 +138,7 @@ impl Backups {
     }
 
     async fn compare_closed_store(&self) -> Result<Option<Step>, Fault> {
-        if self.journal_target().is_none() {
+        if std::mem::take(&mut self.report().stays_behind) || self.journal_target().is_none() {
             return Ok(None);
         }
         let mut store = self.describe_closed_store().await?;
@@ -231,9 +231,9 @@ impl Backups {
             copies = self.examine(store, &histories, &mut facts).await;
         }
         if facts.is_outdated.is_none() {
-            let mut is_outdated = false;
+            let (mut is_outdated, written) = (false, store.own_part(&evidence.own));
             for copy in copies.values().filter(|copy| replaces(&copy.archive)) {
-                is_outdated |= self.has_all_changes(copy, store, &evidence.own).await;
+                is_outdated |= self.has_all_changes(copy, store, written).await;
             }
             facts.is_outdated = Some(is_outdated);
         }

@@ -63,6 +63,8 @@ pub(crate) struct Report {
     pub(crate) read_back: ReadBack,
     /// Whether the last unsealing found that a standby was promoted.
     pub(crate) has_found_promotion: bool,
+    /// Keeps the next opening from catching up, because another server is writing the journal.
+    pub(crate) stays_behind: bool,
     /// On hold, the folder that would continue the journal where it ended at the last comparison,
     /// and the number of its last file. Absent if that comparison failed.
     pub(crate) compared_end: Option<(Archive, u64)>,

@@ -51,24 +51,10 @@ impl Backups {
         Some(Condition::RestoreHold.found(
             format!(
                 "{} goes on after this store, which may lack keys and revocations",
-                self.find_ahead(&store, &evidence)?.archive.name
+                find_ahead(&store, &evidence)?.archive.name
             ),
             "`strongroom resume --dry-run` lists them",
         ))
-    }
-
-    fn find_ahead<'e>(&self, store: &Subject, evidence: &'e Evidence) -> Option<&'e History> {
-        let owns_span = self.last_kms()?.records.owns_span();
-        // The commits of its own last file may still be under way.
-        let is_own = |history: &History| {
-            owns_span
-                && history
-                    .tip
-                    .as_ref()
-                    .is_some_and(|it| store.is_in_last_span(it))
-        };
-        let mut ends = evidence.all().map(|journal| store.continued(journal));
-        ends.find(|history| !is_own(history) && store.must_answer_for(history))
     }
 
     /// Stops a server that took the place of its original, if another one has gone on. Returns whether
@@ -85,7 +71,7 @@ impl Backups {
             record_end(&*self.last_kms().ok_or(Fault::Overtaken)?, end).await?;
             return Ok(true);
         }
-        if self.find_ahead(&store, evidence).is_none() {
+        if find_ahead(&store, evidence).is_none() {
             return Ok(false);
         }
         let step = match Box::pin(self.judge(&store, evidence, Role::Newcomer)).await {
@@ -99,6 +85,7 @@ impl Backups {
             | Verdict::CommitIntents(_) => return Ok(false),
             Verdict::GiveWay(step) => step,
         };
+        self.report().stays_behind = matches!(step, Step::Hold(HoldCause::Behind));
         Box::pin(self.give_way(&store, step)).await.map(|()| true)
     }
 
@@ -119,4 +106,9 @@ impl Backups {
             kms.records.suspect_promotion();
         }
     }
+}
+
+fn find_ahead<'e>(store: &Subject, evidence: &'e Evidence) -> Option<&'e History> {
+    let mut ends = evidence.all().map(|journal| store.continued(journal));
+    ends.find(|history| store.must_answer_for(history))
 }

@@ -39,6 +39,8 @@ pub(crate) struct Subject {
     pub(super) awaits_operator: bool,
     /// Whether nothing has been committed since the process of its last span ended.
     is_untouched: bool,
+    /// Whether the running process began its last span.
+    owns_span: bool,
     has_uncopied_keys: bool,
     engine: Arc<dyn Engine>,
     replica: Option<std::sync::Weak<Replica>>,
@@ -66,8 +68,10 @@ impl Backups {
         let kms = self
             .last_kms()
             .ok_or_else(|| Fault::local("the server is sealed"))?;
+        let owns_span = kms.records.owns_span();
         let lineage = kms.records.lineage().await?;
         Ok(Subject {
+            owns_span,
             replica: kms.nodes().map(|nodes| Arc::downgrade(nodes.replica())),
             ..self.describe(kms.records.journal_keys(), lineage)?
         })
@@ -115,6 +119,7 @@ impl Backups {
             awaits_operator: is_superseded
                 || (is_held && !matches!(cause, Some(HoldCause::Behind | HoldCause::CaughtUp))),
             is_untouched: false,
+            owns_span: false,
             has_uncopied_keys: !store
                 .scan_each(Table::Uncopied, &[], None, 1)
                 .is_ok_and(|page| page.records.is_empty()),
@@ -154,10 +159,20 @@ impl Subject {
             .is_none_or(|lineage| lineage.has(point))
     }
 
-    /// Returns whether `tip` is from the span that the store's last commit belongs to.
-    pub(super) fn is_in_last_span(&self, tip: &Tip) -> bool {
+    /// Returns whether this process wrote `tip` on hold. It goes on writing during a comparison, so such
+    /// a file can be newer than [`Self::lineage`].
+    fn is_writing(&self, tip: &Tip) -> bool {
         let last = self.lineage.as_ref().and_then(JournalRecord::last_point);
-        last.is_some_and(|last| last.span == tip.point.span)
+        self.is_held && self.owns_span && last.is_some_and(|last| last.span == tip.point.span)
+    }
+
+    /// Returns the folder of `journal` that has the last file of this store.
+    pub(super) fn own_part<'h>(&self, journal: &'h History) -> &'h History {
+        let end = self.continued(journal);
+        match &end.tip {
+            Some(tip) if self.knows(tip.point.span) => end,
+            _ => journal,
+        }
     }
 
     pub(super) fn knows(&self, span: u64) -> bool {
@@ -171,7 +186,8 @@ impl Subject {
         let has_intents = || {
             self.has(tip.snapshot()) && tip.intents.iter().all(|intent| self.has_committed(intent))
         };
-        (self.has(tip.point) || has_intents()) && !self.is_contradicted_by(tip)
+        (self.is_writing(tip) || self.has(tip.point) || has_intents())
+            && !self.is_contradicted_by(tip)
     }
 
     /// Returns whether committing the intents of `tip` would make the store current.
@@ -208,7 +224,7 @@ impl Subject {
             && (tip.file.link.change.is_none() || lineage.settled.is_none())
             && lineage.settlement(id).is_none();
         let is_contradicted = id == self.archive.id() && self.is_contradicted_by(tip);
-        is_contradicted || !(is_forgotten || accounts_for(lineage, id, tip))
+        is_contradicted || !(is_forgotten || self.is_writing(tip) || accounts_for(lineage, id, tip))
     }
 
     /// Returns whether it has started without the end of a journal, and nobody has vouched for it.
