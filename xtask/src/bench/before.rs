@@ -37,8 +37,10 @@ type Prepare<'p> = &'p dyn Fn(&Path, &Subject, &Path) -> Outcome<Load>;
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let findings = OPERATIONS.into_iter().map(|operation| {
         measure_one(lab, operation, &|generator, server, folder| {
-            let load = Load::new(operation, CONNECTIONS)
-                .with("--keys-file", folder.join("keys").display());
+            let mut load = Load::new(operation, CONNECTIONS);
+            if operation != "CreateKey" {
+                load = load.with("--keys-file", folder.join("keys").display());
+            }
             let first_calls = load.clone().with("--calls", CONNECTIONS);
             first_calls.prepare(generator, server)?;
             Ok(load)
