@@ -80,15 +80,17 @@ def test_a_server_that_recovers_by_itself_twice_loses_nothing(site: Site) -> Non
     assert_decrypts(main, *ciphertexts)
 
 
-def test_a_copy_beside_its_original_revokes_but_takes_no_key_even_while_that_restarts(site: Site) -> None:
+def test_a_copy_beside_its_original_revokes_but_takes_no_key_even_after_both_restart(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
     wait_for_digest_key(main)
     wait_for_copy(main)
     copy = recovered_elsewhere(site, "copy")
     assert "backup journal" in error_of(lambda: new_key(copy))
-    copy.reports("journal_failing", "another server writes the journal")
+    copy.reports("journal_failing", "this hold has no journal")
     main.stop()
+    copy.stop()
+    copy.start()
     answer = copy.connect("kms").disable_key(KeyId=key)
     assert answer["ResponseMetadata"]["HTTPHeaders"]["x-strongroom-uncopied"] == "true"
     assert key_state(copy, key) == "Disabled"

@@ -7,6 +7,7 @@ mod probe;
 mod sharing;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak, mpsc};
 use std::time::Duration;
 
@@ -470,6 +471,7 @@ impl Writer {
             draft.finish(backups.records_in(term)?.records.journal_keys(), &commits)?;
 
         let (number, data) = (file.link.number, backups.site.data.clone());
+        backups.report().attempted.store(number, Ordering::SeqCst);
         let create = move |archive: &Archive| {
             archive.create(number, content)?;
             if archive.base.is_none() {

@@ -1,5 +1,7 @@
 //! The status and health conditions of the backup journal.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -49,6 +51,8 @@ pub struct JournalStatus {
 pub(crate) struct Report {
     /// The journal's name, with the number and time of the last file.
     pub(crate) last: Option<(String, u64, UnixMillis)>,
+    /// The number of the last file that this process has begun to store.
+    pub(crate) attempted: Arc<AtomicU64>,
     /// The number of the last full file that this process has written, or 0.
     pub(crate) full_file: u64,
     /// When the first round began that has not succeeded yet.

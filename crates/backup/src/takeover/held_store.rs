@@ -1,5 +1,6 @@
 //! Compares a store on hold with the journals, while its server runs.
 
+use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::WAIT_MAX;
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::{Condition, Finding};
@@ -38,9 +39,13 @@ impl Backups {
         }
         let reading = Box::pin(self.read_evidence(&store.archive));
         let evidence = store.archive.unless_stalled(WAIT_MAX, reading).await.ok()?;
-        if !Box::pin(self.give_place_back(&evidence)).await.ok()? {
-            self.update_readiness(&store, &evidence);
+        // Its own condition then has the remedy.
+        if Box::pin(self.give_place_back(&evidence)).await.ok()?
+            || self.last_kms()?.records.is(Restriction::Superseded)
+        {
+            return None;
         }
+        self.update_readiness(&store, &evidence);
         let own = store.continued(&evidence.own);
         if let Some(cause) = own.unusable_end().filter(|_| !store.discards(own)) {
             return Some(

@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::{self, AtomicU64};
 
 use strongroom_core::failure::skip_damage;
 use strongroom_core::state::hold;
@@ -41,6 +42,8 @@ pub(crate) struct Subject {
     is_untouched: bool,
     /// Whether the running process began its last span.
     owns_span: bool,
+    /// The number of the last file that this process has begun to store, which keeps growing.
+    attempted: Arc<AtomicU64>,
     has_uncopied_keys: bool,
     engine: Arc<dyn Engine>,
     replica: Option<std::sync::Weak<Replica>>,
@@ -120,6 +123,7 @@ impl Backups {
                 || (is_held && !matches!(cause, Some(HoldCause::Behind | HoldCause::CaughtUp))),
             is_untouched: false,
             owns_span: false,
+            attempted: Arc::clone(&self.report().attempted),
             has_uncopied_keys: !store
                 .scan_each(Table::Uncopied, &[], None, 1)
                 .is_ok_and(|page| page.records.is_empty()),
@@ -163,7 +167,11 @@ impl Subject {
     /// a file can be newer than [`Self::lineage`].
     fn is_writing(&self, tip: &Tip) -> bool {
         let last = self.lineage.as_ref().and_then(JournalRecord::last_point);
-        self.is_held && self.owns_span && last.is_some_and(|last| last.span == tip.point.span)
+        self.is_held
+            && self.owns_span
+            && last.is_some_and(|last| last.span == tip.point.span)
+            // A later number shows that its memory was reverted.
+            && tip.file.link.number <= self.attempted.load(atomic::Ordering::SeqCst)
     }
 
     /// Returns the folder of `journal` that has the last file of this store.

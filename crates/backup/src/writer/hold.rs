@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
+use strongroom_core::audit::server_events::put_hold;
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::restores::JournalRecord;
+use strongroom_core::storage::records::restores::{HoldCause, JournalRecord};
 use strongroom_health::{Condition, Finding};
 
 use super::claim::Claim;
@@ -107,6 +108,9 @@ impl Writer {
             return Ok(None);
         }
         if self.interrupted.is_none() && backups.ask(&end).await? == Original::Running {
+            // It is a copy, and must not take the place of its original after a restart.
+            let kms = backups.records_in(term)?;
+            kms.begin_hold(HoldCause::Following, put_hold).await?;
             return Err(Fault::OnHold(ORIGINAL_RUNS));
         }
         archive.run(Archive::prepare).await?;
