@@ -2,7 +2,7 @@
 //! it is a separate service, which shows that it is alive by connecting to its service socket.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -41,6 +41,15 @@ pub enum StoreLocation {
     Remote,
 }
 
+impl StoreLocation {
+    fn path(&self) -> Option<&Path> {
+        match self {
+            Self::Folder { path, .. } => Some(path),
+            Self::Remote => None,
+        }
+    }
+}
+
 impl Message for StoreLocation {
     const PATH: &'static str = "/strongroom/s3/store-location";
     type Reply = ();
@@ -75,8 +84,8 @@ struct Observed {
     files: Option<(LoadedFiles, Instant)>,
     /// When each fault of its store was last reported.
     store_faults: BTreeMap<StoreFault, Instant>,
-    /// When each store was last reported.
-    locations: BTreeMap<StoreLocation, Instant>,
+    /// When each store was first and last reported.
+    locations: BTreeMap<StoreLocation, (Instant, Instant)>,
 }
 
 impl GatewayHealth {
@@ -129,17 +138,25 @@ impl GatewayHealth {
     /// Records where a separate gateway keeps its objects.
     pub(crate) fn record_location(&self, location: StoreLocation) {
         let locations = &mut self.observed().locations;
-        locations.retain(|_, time| time.elapsed() < HEARTBEAT_TIMEOUT);
+        locations.retain(|_, (_, last)| last.elapsed() < HEARTBEAT_TIMEOUT);
         if locations.len() < STORES_MAX {
-            locations.insert(location, Instant::now());
+            let now = Instant::now();
+            locations.entry(location).or_insert((now, now)).1 = now;
         }
     }
 
     /// Returns the stores of the separate gateways that are running.
     pub fn locations(&self) -> Vec<StoreLocation> {
-        let locations = self.observed().locations.clone().into_iter();
-        let recent = locations.filter(|(_, time)| time.elapsed() < HEARTBEAT_TIMEOUT);
-        recent.map(|(location, _)| location).collect()
+        let locations = self.observed().locations.clone();
+        // After a restore, a gateway has another folder at the path of one that has only just stopped.
+        let is_replaced = |location: &StoreLocation, last: Instant| {
+            let mut others = locations.iter();
+            others.any(|(other, (first, _))| *first > last && other.path() == location.path())
+        };
+        let current = locations.iter().filter(|(location, (_, last))| {
+            last.elapsed() < HEARTBEAT_TIMEOUT && !is_replaced(location, *last)
+        });
+        current.map(|(location, _)| location.clone()).collect()
     }
 
     /// Returns the gateway's state and its recent failures.
@@ -186,4 +203,25 @@ fn store_finding(fault: StoreFault) -> Finding {
         format!("the S3 gateway's object store {problem}"),
         next_step,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_folder_is_replaced_by_a_later_one_at_its_path_unless_its_gateway_still_reports() {
+        let health = GatewayHealth::default();
+        let [lost, restored] = ["1", "2"].map(|id| StoreLocation::Folder {
+            id: id.to_owned(),
+            path: "/srv/objects".into(),
+        });
+        for location in [&lost, &restored] {
+            health.record_location(location.clone());
+            tokio::time::advance(HEARTBEAT_INTERVAL).await;
+        }
+        assert_eq!(health.locations(), std::slice::from_ref(&restored));
+        health.record_location(lost.clone());
+        assert_eq!(health.locations(), [lost, restored]);
+    }
 }
