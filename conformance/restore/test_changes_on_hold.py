@@ -4,7 +4,6 @@ import json
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
 
 import pytest
 from journal_site import (
@@ -234,12 +233,12 @@ def test_a_server_that_is_busy_on_hold_is_resumed_without_a_choice(site: Site) -
     created, done = {new_key(main)}, threading.Event()
     clients = [main.connect("kms") for _ in range(3)]
 
-    def create_keys(kms: Any) -> None:
+    def create_keys(client: int) -> None:
         while not done.is_set():
-            created.add(kms.create_key()["KeyMetadata"]["Arn"])
+            created.add(clients[client].create_key()["KeyMetadata"]["Arn"])
 
     with ThreadPoolExecutor() as pool:
-        calls = [pool.submit(create_keys, kms) for kms in clients]
+        calls = [pool.submit(create_keys, client) for client in range(len(clients))]
         try:
             for _ in range(10):
                 assert "this store lacks" not in main.command("resume", "--dry-run")
