@@ -85,7 +85,8 @@ def test_a_forked_server_becomes_live_only_when_the_other_has_stopped(site: Site
     main.reports("store_forked")
     assert keys(main) == {key}
     wait(main, lambda: not live_journals(main))
-    assert "needs --journal" in main.command("backup", "verify", status=1)
+    refusal = main.command("backup", "verify", status=1)
+    assert "needs --journal" in refusal and "choose with --keep" in refusal and "copies back" not in refusal
     assert "this server is a copy" in main.command("resume", "--keep", "store", "--yes")
     new_key(main)
     assert not live_journals(main)

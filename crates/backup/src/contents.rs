@@ -33,6 +33,8 @@ use crate::schedule::unreadable::Unreadable;
 use crate::schedule::{Name, Series, Target};
 use survey::Survey;
 
+const CONTESTED: &str = "no journal is known to continue all others, so a recovery needs --journal";
+
 /// The contents of a target.
 #[derive(Serialize)]
 pub struct Contents {
@@ -267,6 +269,24 @@ impl Contents {
         Ok(contents)
     }
 
+    /// Fails if it has faults.
+    pub fn check(&self) -> Result<(), &'static str> {
+        if self.faults.iter().any(|fault| fault != CONTESTED) {
+            return Err(
+                "files are missing or unusable, so only the listed times can be restored\n  put \
+                 good copies back, or finish the copy",
+            );
+        }
+        match self.faults.is_empty() {
+            true => Ok(()),
+            false => Err(
+                "two servers may have gone on side by side, and nobody has chosen one\n  stop the \
+                 server that should not go on; on the other, run `strongroom resume --dry-run`, and \
+                 choose with --keep",
+            ),
+        }
+    }
+
     fn add_roles(&mut self, candidates: &Candidates) {
         let (live, copies) = (candidates.choose(None, Until::End), candidates.copies());
         for history in &mut self.histories {
@@ -278,11 +298,7 @@ impl Contents {
         match live {
             Err(Undecided::BadRecord(cause)) => self.faults.push(cause),
             Err(Undecided::Lacks(name)) => self.faults.push(format!("{name} is missing")),
-            Err(Undecided::Contested) => self.faults.push(
-                "no journal is known to continue all others, so a recovery needs --journal; \
-                 follow `strongroom status` on the server that should go on"
-                    .to_owned(),
-            ),
+            Err(Undecided::Contested) => self.faults.push(CONTESTED.to_owned()),
             _ => {}
         }
     }

@@ -88,13 +88,7 @@ fn verify_target(
     if secret_file.is_some() {
         recover::drill_end(out, server, folder, secret_file)?;
     }
-    if !contents.faults.is_empty() {
-        return Err(
-            "files are missing or unusable, so only the listed times can be restored\n  put \
-                    good copies back, or finish the copy"
-                .into(),
-        );
-    }
+    contents.check()?;
     let subject = Subject::find(server, folder);
     // Several servers can share a target, and the journal of one says nothing about another.
     let domain = read_own_domain(server).filter(|_| subject.is_live());
