@@ -79,12 +79,16 @@ def test_a_restart_does_not_hide_an_uncopied_revocation(site: Site) -> None:
     key = new_key(main)
     with unwritable(site.files()[-1].parent):
         main.connect("kms").disable_key(KeyId=key)
-        main.stop()
+        main.kill()
         main.start()
-        main.reports("journal_failing")
-        assert_doubted(main, "revocations")
+        main.reports("journal_failing", "may undo 1 revocation")
+        assert_doubted(main, "revocations: 1")
     wait_for_copy(main)
     assert not recovery(main, "--drill")["may_lack_keys"]
+    main.stop()
+    with site.outage():
+        main.start()
+        assert "revocation" not in main.reports("journal_failing")["cause"]
 
 
 def test_the_journal_of_another_server_in_the_target_passes_no_check(site: Site) -> None:

@@ -288,4 +288,5 @@ def test_a_revocation_on_hold_is_reported_and_doubted(site: Site) -> None:
     main.reports("journal_failing", "1 revocation")
     main.stop()
     main.start()
-    assert "on hold" in str(recovery(main, "--drill", status=1)["doubts"])
+    main.reports("journal_failing", "1 revocation")
+    assert "revocations: 1" in str(recovery(main, "--drill", status=1)["doubts"])

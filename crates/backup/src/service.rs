@@ -109,6 +109,9 @@ impl Backups {
         serving: Option<ServingOptions>,
     ) -> Self {
         crate::takeover::remove_copies(&site.data);
+        if let Some(journal) = &journal {
+            journal.recall_revocation_count(&site.data);
+        }
         Self {
             serving: serving.map(|options| Arc::new(Serving::new(&site, options))),
             home: site

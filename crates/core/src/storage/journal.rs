@@ -2,16 +2,19 @@
 //! (docs/design/journal.md).
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use strongroom_base::{Clock, Instant, UnixMillis};
-use strongroom_store::{ChangeLog, Commit, Table};
+use strongroom_store::{ChangeLog, Commit, Table, read_file, remove_file, replace_file};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
 use crate::threads::locks::{LockClass, LockTable};
 use crate::threads::queue::{Party, Throttled};
+use crate::threads::sharded::locked;
 
 /// How long a commit waits to become an intent, and then for each file.
 pub const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -22,6 +25,8 @@ const INTENT_BYTES_MAX: usize = 8 << 20;
 const SHARED_BYTES: usize = 256 << 10;
 /// Admits the commits of each party in order.
 const ADMISSION_LOCK: LockClass = LockClass("journal admission");
+/// Holds the number of uncopied revocations, unless that is 0. A record would reach every restored store.
+const REVOCATIONS_FILE: &str = "journal-uncopied";
 
 /// The tables that a server updates by itself, and whose last minute can be lost without harm.
 const BOOKKEEPING: [Table; 20] = [
@@ -137,6 +142,8 @@ pub struct Journal {
     pub wake: Notify,
     state: watch::Sender<State>,
     locks: LockTable,
+    /// The data folder that has [`REVOCATIONS_FILE`]. The lock orders the writers of that.
+    data: Mutex<Option<PathBuf>>,
 }
 
 #[derive(Default)]
@@ -301,6 +308,34 @@ impl Journal {
             state.late_revocations += 1;
             false
         });
+    }
+
+    /// Continues the count of uncopied revocations that the folder `data` has, and keeps it there. Blocks.
+    pub fn recall_revocation_count(&self, data: &Path) {
+        let count = match read_file(&data.join(REVOCATIONS_FILE), 8) {
+            Ok(None) => 0,
+            Ok(Some(bytes)) => <[u8; 8]>::try_from(bytes).map_or(1, u64::from_be_bytes),
+            // The file exists only while there is at least one.
+            Err(_) => 1,
+        };
+        self.state
+            .send_modify(|state| state.late_revocations = count.min(u32::MAX.into()));
+        *locked(&self.data) = Some(data.to_owned());
+    }
+
+    /// Lets the present count outlast a restart.
+    pub async fn save_revocation_count(self: &Arc<Self>) {
+        let journal = Arc::clone(self);
+        let save = move || match (&*locked(&journal.data), journal.uncopied_revocations()) {
+            (None, _) => Ok(()),
+            (Some(data), 0) => remove_file(data, REVOCATIONS_FILE),
+            (Some(data), count) => replace_file(data, REVOCATIONS_FILE, &count.to_be_bytes()),
+        };
+        if let Ok(Err(error)) = strongroom_workers::spawn_blocking(save).await
+            && error.kind() != ErrorKind::NotFound
+        {
+            tracing::warn!(%error, "cannot update {REVOCATIONS_FILE} in the data folder");
+        }
     }
 
     /// Returns how many acknowledged calls may have ended access, and are in no file.

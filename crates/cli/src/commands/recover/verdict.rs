@@ -136,7 +136,7 @@ fn uncopied_changes(server: &Server) -> Option<String> {
     let journal = status.journal?;
     let (keys, revocations) = (journal.uncopied_keys?, journal.uncopied_revocations);
     let is_restricted = |activity: Activity| status.restrictions.contains_key(activity.name());
-    // It counts revocations only since its start.
+    // A new leader does not know the count of the former one.
     if keys + revocations == 0
         && is_restricted(Activity::RunSchedules)
         && is_restricted(Activity::AddMaterial)

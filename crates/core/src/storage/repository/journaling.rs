@@ -177,6 +177,7 @@ impl Repository {
             return Err(Restriction::Superseded.into());
         }
         journal.count_uncopied_revocation();
+        Box::pin(journal.save_revocation_count()).await;
         uncopied::note();
         Ok(())
     }
