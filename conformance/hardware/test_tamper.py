@@ -59,12 +59,11 @@ def test_an_alarm_stops_all_calls_until_a_person_unseals(own_server: Server) -> 
 
 def test_a_hold_outlasts_restarts_and_too_few_shares(own_server: Server) -> None:
     server = own_server
-    server.node.command("seal", "--hold")
-    server.restart_sealed("seal --hold")
-    assert server.offer([b"wrong", server.parts("initial")[0]]) == {"secret-wrong", "share-accepted"}
-    server.restart_sealed("seal --hold")
-    server.unseal("initial")
     server.node.command("seal")
+    server.restart_sealed("an operator sealed it")
+    assert server.offer([b"wrong", server.parts("initial")[0]]) == {"secret-wrong", "share-accepted"}
+    server.restart_sealed("an operator sealed it")
+    server.unseal("initial")
     assert server.restart() == "initial"
     assert len(audited(server.node, "BeginSealHold")) == 1
 

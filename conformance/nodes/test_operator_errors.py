@@ -5,6 +5,7 @@ import itertools
 import pathlib
 import re
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
@@ -128,9 +129,13 @@ def test_seal_all_succeeds_only_if_every_node_is_sealed(nodes: Nodes) -> None:
     for node in nodes:
         node.stop()
         node.spawn()
+    for node in nodes:
+        node.reports("sealed", "an operator sealed it")
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda node: node.command("unseal", "--secret-file", "../secret"), nodes))
     nodes.wait_until_ready()
     other.kill()
-    fails(first, "seal", "--all", says="may still be serving: b")
+    fails(first, "seal", "--all", says="unseal themselves: b")
 
 
 @pytest.mark.long

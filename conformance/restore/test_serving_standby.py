@@ -243,7 +243,7 @@ def test_it_follows_a_promotion_but_a_recovered_copy_only_by_choice(site: Site) 
     production = journal(other)["name"]
 
     wait(other, lambda: LACKS_STANDBY in other.command("audit", "list"))
-    assert "goes on decrypting" in other.command("seal")
+    assert "may go on decrypting" in other.command("seal")
     recovery(staging := site.single("staging"))
     staging.start()
     staged = encrypt(staging, new_key(staging))
@@ -392,29 +392,29 @@ def test_a_copy_of_it_is_another_standby(site: Site) -> None:
     assert_decrypts(main, encrypt(copy, key))
     standby.start()
     wait(standby, lambda: LACKS_STANDBY in standby.command("audit", "list"))
-    assert standby.command("seal", "--hold").count("may go on decrypting") == 1
-    assert main.command("seal").count("goes on decrypting") == 2
+    assert standby.command("seal").count("may go on decrypting") == 1
+    assert main.command("seal").count("may go on decrypting") == 2
 
 
 def test_a_hold_of_the_main_site_stops_it_or_says_that_it_cannot(site: Site) -> None:
     main = site.begin(site.single("a"))
     ciphertext, standby = encrypt(main, new_key(main)), serving(site)
-    assert "cannot confirm" in main.command("seal", "--hold")
+    assert "cannot confirm" in main.command("seal")
     assert_in_time(lambda: not standby.is_ready())
     with site.outage():
         standby.kill()
         standby.spawn()
-        assert_stale(standby, ciphertext, "sealed with --hold")
+        assert_stale(standby, ciphertext, "sealed by an operator")
     main.command("unseal", "--secret-file", "../secret")
     standby.wait_until_ready()
     assert_decrypts(standby, ciphertext)
     with site.outage():
-        assert "may go on decrypting" in main.command("seal", "--hold", status=1)
+        assert "may go on decrypting" in main.command("seal", status=1)
     assert not main.is_ready()
     main.command("unseal", "--secret-file", "../secret")
     promote(standby)
     main.reports("superseded")
-    main.command("seal", "--hold")
+    main.command("seal")
 
 
 @pytest.mark.long

@@ -48,12 +48,12 @@ def test_the_server_refuses_a_device_during_a_hold(own_server: Server, tpm: Swtp
     server = own_server
     server.configure(tpm=tpm)
     server.add("tpm", "--tpm")
-    server.node.command("seal", "--hold")
-    server.wait_until_sealed("seal --hold")
+    server.node.command("seal")
+    server.wait_until_sealed("an operator sealed it")
     secret = tpm.secret_in(server.seal_file().slots["tpm"].parameters)
     sealed = box(bytes.fromhex(server.ask("status")["exchange_key"]), b"strongroom unseal v1", secret)
     assert "only a passphrase or shares" in server.ask("unseal", sealed=sealed.hex())["reason"]
-    server.wait_until_sealed("seal --hold")
+    server.wait_until_sealed("an operator sealed it")
     server.unseal("initial")
     assert server.restart() == "tpm"
 
@@ -217,7 +217,7 @@ def test_an_alarm_affects_only_its_node(folder: pathlib.Path, soft_token: SoftTo
         third.ciphertext = leader.ciphertext
         sensors[leader.node].write_text("1")
         leader.node.reports("tamper_alarm")
-        assert "on another node" in leader.node.command("seal", "--all", "--hold", status=1)
+        assert "on another node" in leader.node.command("seal", "--all", status=1)
         new_key(nodes.leader())
         third.node.wait_until_ready()
         third.check_data()
@@ -230,9 +230,9 @@ def test_an_alarm_affects_only_its_node(folder: pathlib.Path, soft_token: SoftTo
         assert "destroyed the slot" in leader.test(leader.node.name, status=1)
         leader.remove(leader.node.name)
 
-        second.node.command("seal", "--all", "--hold")
+        second.node.command("seal", "--all")
         for server in (second, third):
-            server.restart_sealed("seal --hold")
+            server.restart_sealed("an operator sealed it")
             assert "or run `strongroom unseal`" in server.node.command("seal", "--all", status=1)
         with ThreadPoolExecutor() as pool:
             list(pool.map(lambda server: server.unseal("initial"), (leader, second, third)))
@@ -243,7 +243,7 @@ def test_an_alarm_affects_only_its_node(folder: pathlib.Path, soft_token: SoftTo
         third.check_data()
 
         third.stop()
-        assert f"unseal themselves: {third.node.name} (" in second.node.command("seal", "--all", "--hold", status=1)
+        assert f"unseal themselves: {third.node.name} (" in second.node.command("seal", "--all", status=1)
 
 
 def test_a_standby_has_its_own_alarms(folder: pathlib.Path) -> None:

@@ -1,8 +1,7 @@
-"""`destroy_slots` and `seal --hold` on a server that can still be rolled back to version 0.3.0."""
+"""`destroy_slots` and `seal` on a server that can still be rolled back to version 0.3.0."""
 
 import pathlib
 
-from deployment import eventually
 from previous_release import PREVIOUS_FORMAT
 from sensors import add_sensor
 from slots import blank_server
@@ -32,10 +31,8 @@ def test_a_hold_that_the_running_server_does_not_know_is_explained(folder: pathl
         node.nodes.admit(node)
         node.program = current
         for flags in ([], ["--all"]):
-            assert "not sealed: the running server is too old" in node.command("seal", "--hold", *flags, status=1)
+            assert "not sealed: the running server is too old" in node.command("seal", *flags, status=1)
         assert node.status()["state"] == "open"
-        node.command("seal")
-        eventually(lambda: node.status()["state"] == "sealed")
         server.restart()
-        node.command("seal", "--hold")
-        server.wait_until_sealed("seal --hold")
+        node.command("seal")
+        server.wait_until_sealed("an operator sealed it")

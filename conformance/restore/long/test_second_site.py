@@ -198,11 +198,11 @@ def test_it_misses_a_revocation_only_until_its_limit_and_obeys_a_hold_of_all_nod
     for node in main:
         node.ends("journal_failing")
     held, follower = (node for node in main if not node.is_leader())
-    assert "goes on decrypting, even if you hold each node" in held.command("seal", "--hold")
+    assert "goes on decrypting, even if you seal each node" in held.command("seal")
     assert_decrypts(standby, kept)
     held.command("unseal", "--secret-file", "../secret")
-    follower.command("seal", "--hold", "--all")
-    standby.reports("standby_stale", "sealed with --hold")
+    follower.command("seal", "--all")
+    standby.reports("standby_stale", "sealed by an operator")
     assert "may lack changes" in error_of(lambda: assert_decrypts(standby, kept))
 
 

@@ -28,8 +28,8 @@ def test_tamper_response(machine: Machine) -> None:
     follow(block("docs/operations/slots.md", "install"), PASSPHRASE)
     configure(machine, "[seal.tpm]\n")
     follow("strongroom slot add tpm --tpm", PASSPHRASE)
-    follow(step("--hold") + "\nsystemctl restart strongroom")
-    assert "seal --hold" in status(machine)["sealed_because"]
+    follow(step("strongroom seal") + "\nsystemctl restart strongroom")
+    assert "an operator sealed it" in status(machine)["sealed_because"]
     follow(step("echo 0"), PASSPHRASE)
 
     configure(machine, step("sensors", "toml").replace('"]', f'", "{QUIET}"]'))

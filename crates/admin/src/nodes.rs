@@ -153,7 +153,7 @@ pub(super) async fn resume(server: &Server) -> Result<(), String> {
 }
 
 /// Seals every node that answers, this one last. Returns the others, each with the cause.
-pub(super) async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
+async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
     let (kms, nodes) = open(server)?;
     drop(kms);
     nodes.stop_serving();

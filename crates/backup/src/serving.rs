@@ -187,7 +187,10 @@ impl Serving {
             ))
         } else if let Some(time) = state.file.and_then(|file| file.halted) {
             Some(found(
-                &format!("the main site was sealed with --hold at {}", iso8601(time)),
+                &format!(
+                    "the main site was sealed by an operator at {}",
+                    iso8601(time)
+                ),
                 "unseal the main site; to replace it, run `strongroom promote`",
             ))
         } else if let Some(file) = state.file.filter(|_| age.is_some_and(|age| age > limit)) {

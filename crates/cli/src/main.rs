@@ -160,7 +160,9 @@ enum Command {
         "strongroom unseal --config strongroom.toml --secret-file shares.txt",
     ]))]
     Unseal(commands::unseal::Arguments),
-    /// Erase a server's keys from memory until it is unsealed again
+    /// Erase a server's keys from memory until a person unseals it
+    ///
+    /// That takes a passphrase or shares: neither a restart nor auto-unseal opens the server.
     #[command(after_help = help::examples(&["strongroom seal --config strongroom.toml"]))]
     Seal(commands::seal::Arguments),
     /// Erase the keys of a stopped server, to retire its machine

@@ -73,7 +73,7 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
         Some(following) => Box::pin(standby::run(call, following, run, needs_turn)).await,
         None => admit_and_run(call, run, needs_turn).await,
     };
-    // No key or plaintext leaves after `seal --hold`. A change that was made is still reported.
+    // No key or plaintext leaves after `seal`. A change that was made is still reported.
     let result = match call.kms.records.is(Restriction::Sealed)
         && call.op.audit != AuditClass::Mutation
         && !call.is_committed()

@@ -111,8 +111,6 @@ requests! {
         /// The cluster.
         pub cluster: String,
     } -> HsmBackup, Leader, takeover::back_up_hsms;
-    /// Forget all keys until operators unseal the server again.
-    Seal {} -> (), Here, seal::seal;
     /// Seal, and block auto-unseal until a person unseals, also after a restart.
     SealAndHold {} -> (), Here, seal::seal_and_hold;
     /// The same on every node that answers.
@@ -281,8 +279,6 @@ requests! {
     ResumeNode {} -> (), Here, cluster::resume_node;
     /// Serve from the copies of the nodes that answer, until etcd does.
     ServeReadOnly {} -> read_only::Outcome, Here, cluster::serve_read_only;
-    /// Seal every node that answers.
-    SealAll {} -> SealedAll, Here, seal::seal_all;
     /// Issue the challenge for one proof of a passphrase or shares.
     NewChallenge {} -> Challenge, Leader, seal::new_challenge;
     /// List the slots of `hsm.seal`.

@@ -36,7 +36,7 @@ fn each_form_of_answer_keeps_its_bytes() {
 #[test]
 fn a_request_with_an_unknown_field_is_refused() {
     for line in [
-        r#"{"command":"seal","all":true}"#,
+        r#"{"command":"seal-and-hold","all":true}"#,
         r#"{"command":"promote","force":false,"dry_run":true}"#,
     ] {
         assert!(serde_json::from_str::<Question>(line).is_err(), "{line}");

@@ -142,7 +142,7 @@ fn shares_in_a_file_open_the_server_and_too_few_wait_for_people() {
 }
 
 #[test]
-fn what_an_operator_sealed_opens_by_hand_or_with_the_next_start() {
+fn what_an_operator_sealed_opens_only_by_hand() {
     let made = Made::new(&[]);
     let mut server = made.serve_with(in_file(&made, PASSPHRASE));
     wait_for(&made, "open");
@@ -156,7 +156,8 @@ fn what_an_operator_sealed_opens_by_hand_or_with_the_next_start() {
         );
         wait_for(&made, "sealed");
     };
-    let held = "an operator sealed it; run `strongroom unseal`";
+    let held = "an operator sealed it; auto-unseal is blocked until you run `strongroom unseal` \
+                with a passphrase or shares";
     seal();
     next_key_process(&server);
     wait_for(&made, "sealed");
@@ -166,6 +167,10 @@ fn what_an_operator_sealed_opens_by_hand_or_with_the_next_start() {
     made.client(&server).ok("ListKeys", &json!({}));
 
     seal();
+    server.terminate();
+    server.restart();
+    assert_eq!(made.status()["sealed_because"], held);
+    made.unseal(PASSPHRASE).succeeded();
     server.terminate();
     server.restart();
     wait_for(&made, "open");

@@ -139,7 +139,7 @@ impl Kms {
             for standby in standbys.iter_mut().filter(|standby| standby.id == own) {
                 standby.until.get_or_insert(now);
             }
-            // INVARIANT: checked after the list was read. `seal --hold` ends leading before it halts.
+            // INVARIANT: checked after the list was read. `seal` ends leading before it halts.
             if self.may(Activity::Lead) {
                 for standby in standbys {
                     has_admitted |= standby.halted.take().is_some();

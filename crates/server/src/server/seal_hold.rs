@@ -55,7 +55,7 @@ pub(super) struct SealHold {
 impl Cause {
     pub(super) fn text(&self) -> &str {
         match self {
-            Self::Operator => "an operator ran `strongroom seal --hold`",
+            Self::Operator => "an operator sealed it",
             Self::Alarm(text) => text,
             Self::Unknown => "the data folder has the file seal.hold",
         }

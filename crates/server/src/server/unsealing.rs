@@ -32,7 +32,7 @@ const WRONG_PAUSE: Duration = Duration::from_secs(600);
 /// How often the files of the sources are checked for changes.
 const STAMP_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How long `seal --hold` lets the server store its pending records.
+/// How long `seal` lets the server store its pending records.
 const HOLD_FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
 /// What `status` says after an operator sealed the service.
 const HELD: &str = "an operator sealed it; run `strongroom unseal`";

@@ -58,12 +58,6 @@ pub(in crate::socket) async fn unseal_hsm(
     Ok(unseal_progress(&progress.map_err(Refusal::Refused)?))
 }
 
-pub(in crate::socket) async fn seal(context: &Context<'_>, _: request::Seal) -> Outcome<()> {
-    check_sealable(context.server)?;
-    context.server.seal().await;
-    Ok(())
-}
-
 pub(in crate::socket) async fn seal_and_hold(
     context: &Context<'_>,
     _: request::SealAndHold,
@@ -73,16 +67,6 @@ pub(in crate::socket) async fn seal_and_hold(
     let held = held.and(context.server.halt_standbys_if_single().await);
     context.server.seal().await;
     held.map_err(|cause| Refusal::Refused(format!("the server is sealed, but {cause}")))
-}
-
-pub(in crate::socket) async fn seal_all(
-    context: &Context<'_>,
-    _: request::SealAll,
-) -> Outcome<SealedAll> {
-    let unreached = nodes::seal_all(context.server)
-        .await
-        .map_err(Refusal::Refused)?;
-    Ok(SealedAll { unreached })
 }
 
 pub(in crate::socket) async fn seal_and_hold_all(

@@ -38,7 +38,7 @@ pub struct ServingStandby {
     /// When that was read.
     #[n(5)]
     pub heard: Millis,
-    /// Present from `seal --hold` at the main site until that serves again.
+    /// Present from `seal` at the main site until that serves again.
     #[n(6)]
     pub halted: Option<Millis>,
 }
