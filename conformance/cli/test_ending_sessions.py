@@ -126,7 +126,7 @@ def test_access_names_the_sessions_that_iam_leaves_until_revoke_ends_them(team: 
     assert (team.validity(sessions[2:]), notes()) == ("--", [])
 
 
-def test_only_the_removal_of_a_provider_ends_its_sessions(team: Team) -> None:
+def test_a_provider_s_sessions_end_with_its_removal_or_with_unrelated_keys(team: Team) -> None:
     me = team.me
     with mock_issuer.running() as issuer:
 
@@ -153,4 +153,7 @@ def test_only_the_removal_of_a_provider_ends_its_sessions(team: Team) -> None:
         assert "sessions have ended" in me.notes(f"provider remove {issuer.host} --yes --data data")
         assert team.validity(sessions) == "---"
         add("a")
-        assert team.validity(sessions + start_sessions()) == "---+++"
+        later = start_sessions()
+        assert team.validity(sessions + later) == "---+++"
+        assert "sessions have ended" in add("c", options="--trust-unrelated-keys")
+        assert team.validity(later) == "---"

@@ -8,6 +8,7 @@ from pathlib import Path
 import dev_server
 import mock_issuer
 import pytest
+from botocore.exceptions import ClientError
 from deployment import eventually
 from mock_issuer import METADATA, Issuer, assume, create_role
 from workstation import Workstation
@@ -53,14 +54,15 @@ def test_keys_change_only_for_the_same_provider_and_removal_ends_the_trust(me: W
     me.run(notes.rpartition("strongroom ")[2].replace("NAMESPACE/ACCOUNT", "shop/orders"))
     assert "already trusted" in me.attempt(add(issuer), keys(issuer, "a"))[2]
     assert "--service-account-issuer" in me.refused(add(issuer), keys(issuer, "c"))
-    assert "--replace" in me.refused(fetching(issuer))
+    assert "--trust-unrelated-keys" in me.refused(fetching(issuer))
     assert accepted() == ["a"]
     me.run(add(issuer), keys(issuer, "a", "b"))
     for clone in ["a", "ac"]:
         assert "keys that this one lacks" in me.refused(add(issuer), keys(issuer, *clone))
     assert "audience app" in me.refused(add(issuer).replace("audience app", "audience x"), keys(issuer, "a", "b"))
     assert accepted() == ["a", "b"]
-    for options, names in [("--replace", "b"), ("--replace", "c")]:
+    assert "pass --trust-unrelated-keys" in me.refused(add(issuer, "--keys - --replace"), keys(issuer, "c"))
+    for options, names in [("--replace", "b"), ("--trust-unrelated-keys", "c")]:
         me.run(f"provider add --issuer https://{issuer.host} --keys - {options} --data data", keys(issuer, *names))
         assert accepted() == list(names)
     assert assume(me.endpoint, role, issuer.token("c", {"aud": "sts.amazonaws.com"})) == REFUSED
@@ -133,6 +135,61 @@ def test_fetched_keys_follow_the_provider_and_outlast_its_outage_and_a_restart(
         me.run(f"provider remove {issuer.host} --yes --data data")
         assert assume(endpoint, role, issuer.token("second")) == REFUSED
         eventually(lambda: b"oidc_refresh_failing" not in me.attempt("status --data data")[1])
+
+
+def test_keys_that_no_fetch_confirms_expire(tmp_path_factory: pytest.TempPathFactory, issuer: Issuer) -> None:
+    folder = tmp_path_factory.mktemp("p")
+    table = folder / "oidc.toml"
+    table.write_text(
+        f'[[oidc]]\nissuer = "https://{issuer.host}"\naudiences = ["app"]\nrefresh_seconds = 1\n'
+        f'discovery_url = "http://{issuer.host}{METADATA}"\n'
+    )
+
+    def is_accepted() -> bool:
+        return assume(endpoint, role, issuer.token("first")) == "OK"
+
+    with dev_server.running(folder, "--oidc", table) as endpoint:
+        me = Workstation(folder, endpoint)
+        role = create_role(me.client("iam"), me.account, issuer.host)
+        eventually(lambda: "stored new keys" in (folder / "log").read_text())
+        issuer.faults[METADATA] = (404, {})
+        eventually(lambda: b"oidc_refresh_failing" in me.attempt("status --data data")[1])
+        assert is_accepted()
+        dev_server.advance(endpoint, 4)
+        eventually(lambda: not is_accepted())
+    with dev_server.running(folder, "--oidc", table) as endpoint:
+        eventually(lambda: b"oidc_keys_missing" in me.attempt("status --data data")[1])
+        assert not is_accepted()
+        issuer.faults.clear()
+        eventually(is_accepted)
+
+
+def test_the_sessions_of_a_removed_table_end_for_good(tmp_path_factory: pytest.TempPathFactory, issuer: Issuer) -> None:
+    folder = tmp_path_factory.mktemp("p")
+    (folder / "keys.json").write_bytes(keys(issuer, "a"))
+    table = folder / "oidc.toml"
+    table.write_text(f'[[oidc]]\nissuer = "https://{issuer.host}"\naudiences = ["app"]\nkeys = "keys.json"\n')
+
+    def start() -> dict[str, str]:
+        request = {"RoleArn": role, "RoleSessionName": "job", "WebIdentityToken": issuer.token("a")}
+        return dict(Workstation(folder, endpoint).client("sts").assume_role_with_web_identity(**request)["Credentials"])
+
+    def is_valid(session: dict[str, str]) -> bool:
+        try:
+            return bool(dev_server.client(endpoint, "sts", session).get_caller_identity())
+        except ClientError:
+            return False
+
+    with dev_server.running(folder, "--oidc", table) as endpoint:
+        me = Workstation(folder, endpoint)
+        role = create_role(me.client("iam"), me.account, issuer.host)
+        session = start()
+    with dev_server.running(folder, "--oidc", table) as endpoint:
+        assert is_valid(session)
+    with dev_server.running(folder) as endpoint:
+        eventually(lambda: not is_valid(session))
+    with dev_server.running(folder, "--oidc", table) as endpoint:
+        assert [is_valid(session), is_valid(start())] == [False, True]
 
 
 def test_neither_the_command_nor_a_table_replaces_the_trust_that_the_other_gave(

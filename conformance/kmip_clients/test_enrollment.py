@@ -1,5 +1,6 @@
 """`strongroom kmip enroll` and `renew`."""
 
+import os
 import re
 import ssl
 import subprocess
@@ -38,6 +39,16 @@ def test_a_version_1_certificate_joins_a_space(dev: Dev, identity: Identity, tmp
     for tls in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
         with connect(dev.gateway, Identity(tmp_path), tls=tls) as client:
             assert client.reason("get", unique_identifier=key) == 0
+
+
+def test_a_namesake_gets_a_former_client_s_objects_only_if_it_names_the_space(dev: Dev, tmp_path: Path) -> None:
+    with pykmip(dev.gateway, dev.enroll("former")) as client:
+        key = client.create(enums.CryptographicAlgorithm.AES, 256)
+    subprocess.run([os.environ["STRONGROOM"], "user", "remove", "former", "--yes"], env=dev.env, check=True)
+    assert "pass --space former" in command(dev.env, "enroll", "former", *files(dev, tmp_path), status=1)
+    command(dev.env, "enroll", "former", "--space=former", *files(dev, tmp_path))
+    with connect(dev.gateway, Identity(tmp_path)) as heir:
+        assert heir.reason("get", unique_identifier=key) == 0
 
 
 def test_a_failed_enrollment_leaves_no_user_or_file(dev: Dev, identity: Identity, tmp_path: Path) -> None:

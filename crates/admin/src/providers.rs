@@ -43,6 +43,9 @@ pub struct NewProvider {
     pub discovery_url: Option<String>,
     /// Whether the operator confirms that it is the trusted provider, and may lose keys or audiences.
     pub replaces: bool,
+    /// Whether it may even have none of the former keys. A change then ends its sessions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub trusts_unrelated_keys: bool,
 }
 
 /// The effect of [`NewProvider`].
@@ -64,9 +67,12 @@ pub struct Trusted {
     pub effect: Effect,
     /// The other issuers that have one of its keys, and whose tokens it can therefore sign.
     pub shares_keys_with: Vec<String>,
+    /// Present if the change has ended the sessions of the former keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended: Option<SessionsEnded>,
 }
 
-/// Says that a removal has ended the provider's sessions.
+/// Says that a change has ended the provider's sessions.
 #[derive(Serialize, Deserialize)]
 pub struct SessionsEnded {
     /// Names the standbys that may still accept them.
@@ -107,12 +113,16 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
         _ if before.as_ref() == Some(&record) => Effect::Unchanged,
         _ => {
             let known = added.iter().find(|it| it.issuer == *issuer);
-            if !new.replaces {
-                require_no_loss(before.as_ref(), known, &record, &wanted)?;
+            if !new.trusts_unrelated_keys {
+                require_related(before.as_ref(), known, &record, &wanted)?;
+                if !new.replaces {
+                    require_no_loss(before.as_ref(), known, &record, &wanted)?;
+                }
             }
             Effect::Renewed
         }
     };
+    let mut ended = None;
     if effect != Effect::Unchanged {
         let (audiences, keys) = (record.audiences.join(" "), describe(&record.keys));
         let details = [
@@ -121,11 +131,16 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
             ("keys", keys.as_str()),
         ];
         let changes = Changes::default().put(name, expect, &record);
-        commit(kms, changes, "AddIdentityProvider", &details).await?;
+        if new.trusts_unrelated_keys && effect == Effect::Renewed {
+            ended = commit_and_end(kms, issuer, changes, "AddIdentityProvider", &details).await?;
+        } else {
+            commit(kms, changes, "AddIdentityProvider", &details).await?;
+        }
     }
     Ok(Trusted {
         effect,
         shares_keys_with,
+        ended,
     })
 }
 
@@ -141,29 +156,14 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnd
         let is_configured = configured(kms).iter().any(|it| it.issuer == *issuer);
         return Err(refuse(match is_configured {
             true => format!(
-                "{issuer} is in the configuration; remove its [[oidc]] table, and restart each node\n  \
-                 that leaves its sessions valid, so then run `strongroom role end-sessions` for its roles"
+                "{issuer} is in the configuration; remove its [[oidc]] table, and restart each node"
             ),
             false => "no provider has this issuer; see `strongroom provider list`".to_owned(),
         }));
     };
-    let (changes, details) = (
-        Changes::default().delete(name, version),
-        [("issuer", issuer)],
-    );
-    if !ended_sessions::is_possible(&kms.records)? {
-        commit(kms, changes, "RemoveIdentityProvider", &details).await?;
-        return Ok(None);
-    }
-    // The removal cannot be repeated, so it must not be committed without the end of the sessions.
-    let ends = [Source::Provider(host_of(issuer)), Source::UnnamedProvider].map(End::all);
-    let changes = ended_sessions::stage(kms, changes, &ends)?;
-    commit(kms, changes, "RemoveIdentityProvider", &details).await?;
-    // This ends those that began during that commit.
-    ended_sessions::end(kms, &ends).await?;
-    Ok(Some(SessionsEnded {
-        standbys: kms.sessions_on_standbys(),
-    }))
+    let changes = Changes::default().delete(name, version);
+    let details = [("issuer", issuer)];
+    Ok(commit_and_end(kms, issuer, changes, "RemoveIdentityProvider", &details).await?)
 }
 
 impl NewProvider {
@@ -219,6 +219,27 @@ async fn examine(record: &AddedProviderRecord) -> Result<Summary, Unchanged> {
     }
     let summary = provider.summaries().next();
     summary.ok_or_else(|| refuse("the provider is invalid"))
+}
+
+/// A provider that rotates its keys publishes a former one beside the new one for a while. Keys that
+/// are all new more likely belong to another cluster, whose pods would get the roles of this one.
+fn require_related(
+    before: Option<&AddedProviderRecord>,
+    known: Option<&Summary>,
+    record: &AddedProviderRecord,
+    wanted: &Summary,
+) -> Result<(), Unchanged> {
+    if before.is_some_and(|before| before.keys == record.keys)
+        || known.is_some_and(|known| known.shares_key_with(wanted))
+    {
+        return Ok(());
+    }
+    Err(refuse(format!(
+        "none of these keys is trusted for the issuer {} yet, so they may belong to another \
+         provider; nothing was changed\n  {OWN_ISSUER}\n  if it is the same one, pass \
+         --trust-unrelated-keys, which gives these keys all its roles and ends its sessions",
+        record.issuer
+    )))
 }
 
 /// A renewal may only add. A clone of the trusted cluster has some of its keys too, and must not lock
@@ -291,6 +312,29 @@ fn describe(keys: &ProviderKeys) -> String {
         ProviderKeys::Set(set) => format!("sha256:{}", hex::encode(&sha256(&[set.as_bytes()]))),
         ProviderKeys::Discovery(url) => url.clone(),
     }
+}
+
+/// As [`commit`], and ends the sessions of `issuer` if the stored version allows that.
+async fn commit_and_end(
+    kms: &Kms,
+    issuer: &str,
+    changes: Changes,
+    operation: &str,
+    details: &[(&str, &str)],
+) -> Result<Option<SessionsEnded>, Failure> {
+    if !ended_sessions::is_possible(&kms.records)? {
+        commit(kms, changes, operation, details).await?;
+        return Ok(None);
+    }
+    // The change cannot be repeated, so it must not be committed without the end of the sessions.
+    let ends = [Source::Provider(host_of(issuer)), Source::UnnamedProvider].map(End::all);
+    let changes = ended_sessions::stage(kms, changes, &ends)?;
+    commit(kms, changes, operation, details).await?;
+    // This ends those that began during that commit.
+    ended_sessions::end(kms, &ends).await?;
+    Ok(Some(SessionsEnded {
+        standbys: kms.sessions_on_standbys(),
+    }))
 }
 
 /// Both a removal and a renewal can end access, so they may use the reserve of a full store.

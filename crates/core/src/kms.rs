@@ -42,6 +42,7 @@ pub mod added_providers;
 pub mod deletion_grace;
 mod hooks;
 pub mod provider_keys;
+pub mod removed_providers;
 mod rotation_functions;
 pub mod standbys;
 mod watcher;

@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde::Deserialize;
-use strongroom_admin::providers::{Effect, KEY_SET_BYTES_MAX, ListedProvider, NewProvider};
+use strongroom_admin::providers::{
+    Effect, KEY_SET_BYTES_MAX, ListedProvider, NewProvider, SessionsEnded,
+};
 use strongroom_admin::socket::request;
 use strongroom_base::saved;
 
@@ -75,6 +77,11 @@ struct Add {
     /// Confirm that this is the trusted provider, although it lacks former keys or audiences
     #[arg(long)]
     replace: bool,
+    /// Replace its keys although it has none of the former ones, and end its sessions
+    ///
+    /// If the keys belong to another cluster, the pods of that cluster get all roles of this one.
+    #[arg(long)]
+    trust_unrelated_keys: bool,
     #[command(flatten)]
     server: Server,
 }
@@ -127,13 +134,14 @@ fn add(arguments: &Add) -> Result<(), Failed> {
         keys,
         discovery_url: arguments.discovery_url.clone(),
         replaces: arguments.replace,
+        trusts_unrelated_keys: arguments.trust_unrelated_keys,
     });
     let trusted = arguments.server.ask(question)?;
     for other in &trusted.shares_keys_with {
         output::note(&format!(
             "strongroom: warning: these keys are also trusted for {other}, so each can assume the \
              other's roles\n  if that is another cluster, give each its own signing keys, and run \
-             this command for both with --replace"
+             this command for both with --trust-unrelated-keys"
         ));
     }
     output::note(&match trusted.effect {
@@ -143,8 +151,12 @@ fn add(arguments: &Add) -> Result<(), Failed> {
             format!("A provider with this issuer and these keys is already trusted. {CLONE}")
         }
     });
-    if arguments.replace && trusted.effect == Effect::Renewed {
-        output::note(FORMER_SESSIONS);
+    if trusted.effect == Effect::Renewed {
+        if arguments.trust_unrelated_keys {
+            report_sessions(trusted.ended);
+        } else if arguments.replace {
+            output::note(FORMER_SESSIONS);
+        }
     }
     Ok(output::print(&format!("{issuer}\n"))?)
 }
@@ -214,17 +226,7 @@ fn remove(
         "Removed {issuer} from the server of {}.",
         data.display()
     )));
-    output::note(match ended {
-        Some(_) => "Its sessions have ended.",
-        None => {
-            "strongroom: warning: its sessions stay valid for up to 12 hours, because the upgrade \
-             is not finalized\n  to end them, run `strongroom upgrade finalize`, and `strongroom \
-             role end-sessions` for its roles"
-        }
-    });
-    if let Some(note) = ended.and_then(|ended| ended.standbys) {
-        output::note(&printable(&note));
-    }
+    report_sessions(ended);
     output::note(
         match entries.iter().any(|provider| provider.is_configured) {
             true => {
@@ -236,6 +238,20 @@ fn remove(
         },
     );
     Ok(())
+}
+
+fn report_sessions(ended: Option<SessionsEnded>) {
+    output::note(match ended {
+        Some(_) => "Its sessions have ended.",
+        None => {
+            "strongroom: warning: its sessions stay valid for up to 12 hours, because the upgrade \
+             is not finalized\n  to end them, run `strongroom upgrade finalize`, and `strongroom \
+             role end-sessions` for its roles"
+        }
+    });
+    if let Some(note) = ended.and_then(|ended| ended.standbys) {
+        output::note(&printable(&note));
+    }
 }
 
 fn read_keys(file: &Path) -> Result<String, Failed> {

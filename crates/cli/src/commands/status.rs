@@ -119,7 +119,7 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
     for fault in &status.not_renewed {
         writeln!(
             Standard,
-            "NOT RENEWED  {fault}; the previous version remains in use"
+            "NOT RENEWED  {fault}; nothing new from it is in use"
         )?;
     }
     if let Some(seal) = &status.seal {

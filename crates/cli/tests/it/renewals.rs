@@ -127,7 +127,7 @@ fn a_new_certificate_is_shown_without_a_restart() {
     assert!(told.starts_with(&path), "{told}");
     let log = server.stderr();
     assert!(
-        log.contains("previous contents remain in use") && log.contains(&path),
+        log.contains("nothing new from it is in use") && log.contains(&path),
         "{log}"
     );
     let text = made.run("status", &[]).succeeded();

@@ -1,5 +1,6 @@
 //! Refreshes the keys of identity providers on every node, and stores the last usable ones. Stored
-//! keys are used only after a fetch has failed, because a backup may hold withdrawn ones.
+//! keys are used only after a fetch has failed, because a backup may hold withdrawn ones. Keys that no
+//! fetch has confirmed for [`AGE_MAX`] are not used at all.
 //!
 //! INVARIANT: a data folder whose server has fetched keys as a standby never uses the sets that the
 //! journal brought, because it could store no withdrawal. Its promotion deletes them.
@@ -9,7 +10,10 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use strongroom_store::{Expect, Name, StoreError, Table, folder_of, remove_file, replace_file};
+use strongroom_base::UnixMillis;
+use strongroom_store::{
+    Expect, Name, StoreError, StoreVersion, Table, folder_of, remove_file, replace_file,
+};
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -23,6 +27,10 @@ use crate::storage::repository::Changes;
 pub const JOB: &str = "the stored keys of identity providers";
 /// While this file is in the data folder, the stored sets may have keys that the server saw withdrawn.
 const MARKER_FILE: &str = "provider-keys-outdated";
+/// Outlasts an outage over a weekend. Whoever can block the fetch can use a withdrawn key that long.
+const AGE_MAX: Duration = Duration::from_hours(72);
+/// How often the stored time of an unchanged set is renewed.
+const RENEWAL_INTERVAL: Duration = Duration::from_hours(6);
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 const CONFLICT_PAUSE: Duration = Duration::from_secs(1);
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
@@ -41,6 +49,8 @@ pub(super) struct Refresher {
     name: Name,
     /// What the store had before the last successful fetch. It must not come back into use.
     superseded: Expect,
+    /// When the present keys were last fetched, or else when a fetch first failed.
+    confirmed: Option<UnixMillis>,
 }
 
 /// Marks the stored sets in the data folder `data` as unusable. Call it before a standby fetches keys.
@@ -107,6 +117,7 @@ impl Refresher {
             is_in_use,
             name: store_name(discovery),
             superseded: Expect::Absent,
+            confirmed: None,
         };
         runtime.spawn(task.run());
     }
@@ -135,7 +146,12 @@ impl Refresher {
         let set = match self.fetch().await {
             Ok(set) => set,
             Err(error) => {
-                self.fall_back();
+                if let Some(now) = self.kms.upgrade().map(|kms| kms.later_time()) {
+                    self.fall_back(now);
+                    if now.since(*self.confirmed.get_or_insert(now)) > AGE_MAX {
+                        self.discovery.forget_keys();
+                    }
+                }
                 self.discovery.finish_round(Some(error));
                 return Some(RETRY_PAUSE);
             }
@@ -177,7 +193,7 @@ impl Refresher {
     }
 
     /// Uses the keys that an earlier run or another node has stored.
-    fn fall_back(&self) {
+    fn fall_back(&mut self, now: UnixMillis) {
         let is_unusable = |kms: Arc<Kms>| kms.records.following().is_some() || are_outdated(&kms);
         if self.kms.upgrade().is_none_or(is_unusable) {
             return;
@@ -185,6 +201,11 @@ impl Refresher {
         let issuer = &self.discovery.options.issuer;
         match self.read() {
             Some(Ok((version, Some(saved)))) if version != self.superseded => {
+                let fetched = saved.fetched.map(UnixMillis::from);
+                if fetched.is_some_and(|time| now.since(time) > AGE_MAX) {
+                    return;
+                }
+                self.confirmed = self.confirmed.max(fetched);
                 if let Err(error) = self.discovery.install(saved.set.as_bytes()) {
                     tracing::warn!(issuer, %error, "the provider's stored keys are unusable");
                 }
@@ -197,21 +218,32 @@ impl Refresher {
     }
 
     async fn store(&mut self, kms: &Kms, saved: Saved, set: String) -> Result<(), Failure> {
+        let now = kms.later_time();
+        self.confirmed = Some(now);
         let (expect, saved) = saved?;
         self.superseded = expect;
-        if saved.is_some_and(|saved| saved.set == set) || kms.records.following().is_some() {
+        let fetched = (kms.records.version()? >= StoreVersion::V5).then_some(now.into());
+        let same = saved.filter(|saved| saved.set == set);
+        let is_new = same.is_none();
+        let is_recent = |time: UnixMillis| time.since(now).max(now.since(time)) < RENEWAL_INTERVAL;
+        let is_stored = same.is_some_and(|same| {
+            fetched.is_none() || same.fetched.is_some_and(|time| is_recent(time.into()))
+        });
+        if is_stored || kms.records.following().is_some() {
             return Ok(());
         }
         // A withdrawal ends access, so it may use the reserve of a full store.
         let changes = Changes::default().using_reserve().put(
             self.name.clone(),
             expect,
-            &OidcKeySetRecord { set },
+            &OidcKeySetRecord { set, fetched },
         );
         let commit = timeout(COMMIT_TIMEOUT, kms.records.commit_from_any_node(changes));
         commit.await.map_err(|_| StoreError::Uncertain)??;
-        let issuer = &self.discovery.options.issuer;
-        tracing::info!(issuer, "stored new keys of an identity provider");
+        if is_new {
+            let issuer = &self.discovery.options.issuer;
+            tracing::info!(issuer, "stored new keys of an identity provider");
+        }
         Ok(())
     }
 }

@@ -52,7 +52,10 @@ pub use identities::{
 pub use instance_profiles::InstanceProfileRecord;
 pub(crate) use mfa_devices::HeldDeviceRecord;
 pub use mfa_devices::{DeviceHolderRecord, MfaDeviceRecord};
-pub use oidc_providers::{AddedProviderRecord, OidcKeySetRecord, OidcProviderRecord, ProviderKeys};
+pub use oidc_providers::{
+    AddedProviderRecord, ConfiguredProvidersRecord, OidcKeySetRecord, OidcProviderRecord,
+    ProviderKeys,
+};
 pub use secret_fields::{SecretBytes, SecretText};
 pub(crate) use series::SeriesRecord;
 pub use series::{
@@ -706,6 +709,7 @@ records!(
     OwnedBucketRecord,
     ServiceKeyRecord,
     OidcKeySetRecord,
+    ConfiguredProvidersRecord,
     SpaceSharesRecord,
     AddedProviderRecord,
 );

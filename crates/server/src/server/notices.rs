@@ -31,7 +31,7 @@ impl LoadedFiles {
     /// Returns their health conditions.
     pub fn findings(&self, now: UnixMillis) -> Vec<Finding> {
         let not_renewed = self.not_renewed.iter().map(|fault| {
-            let next_step = "correct the file; until then, its previous version remains in use";
+            let next_step = "correct the file; until then, the server loads nothing new from it";
             Condition::FileNotRenewed.found(fault, next_step)
         });
         let certificates = self.certificates.iter();

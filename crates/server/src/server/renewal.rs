@@ -117,7 +117,7 @@ impl Fault {
             };
         };
         if !before.lasts {
-            tracing::error!(%reason, "cannot load a changed file; the previous contents remain in use");
+            tracing::error!(%reason, "cannot load a changed file, so nothing new from it is in use");
         }
         Self {
             reason,

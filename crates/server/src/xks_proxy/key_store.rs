@@ -93,9 +93,18 @@ impl KeyStore {
         principal.is_some_and(|arn| patterns.iter().any(|pattern| matches_pattern(pattern, arn)))
     }
 
+    /// Deleting the file revokes the credentials. It is still a fault, because it prevents a start.
     fn reload_credentials(&self) -> Result<(), FileFault> {
-        let credentials = Credential::read_all(&self.options.credentials_file)?;
-        self.credentials.store(Arc::new(credentials));
+        let file = &self.options.credentials_file;
+        if matches!(file.try_exists(), Ok(false)) {
+            self.credentials.store(Arc::default());
+            return Err(FileFault::new(
+                file,
+                "it is missing, so all its credentials are revoked",
+            ));
+        }
+        self.credentials
+            .store(Arc::new(Credential::read_all(file)?));
         Ok(())
     }
 

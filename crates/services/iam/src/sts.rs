@@ -24,7 +24,7 @@ use strongroom_core::call::Call;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Caller, second_factors};
-use strongroom_core::kms::{added_providers, provider_keys};
+use strongroom_core::kms::{added_providers, provider_keys, removed_providers};
 use strongroom_core::operation::{ErrorForm, Limit, Most, Place, Service};
 use strongroom_core::request::query;
 use strongroom_core::table;
@@ -32,10 +32,16 @@ use strongroom_core::table;
 /// The operations of STS.
 pub static DEFINITION: Definition = Definition {
     // Fetching changes no other system, and people must sign in to a restored server too.
-    jobs: &[Job::new(provider_keys::JOB, Schedule::Start, |kms| {
-        Box::pin(added_providers::start(kms))
-    })
-    .even_on_hold()],
+    jobs: &[
+        Job::new(provider_keys::JOB, Schedule::Start, |kms| {
+            Box::pin(added_providers::start(kms))
+        })
+        .even_on_hold(),
+        Job::new(removed_providers::JOB, Schedule::Tick, |kms| {
+            Box::pin(removed_providers::end_sessions(kms))
+        })
+        .even_on_hold(),
+    ],
     health: |kms, _| Ok(added_providers::findings(kms)),
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };

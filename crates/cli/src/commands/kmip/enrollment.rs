@@ -35,7 +35,7 @@ pub(super) struct Enroll {
     /// The KMS key of a new space; defaults to the space's key, or else to alias/aws/kmip
     #[arg(long, value_parser = input::key)]
     key: Option<String>,
-    /// Share objects with the other clients of this space; defaults to the client's name
+    /// Give the client the objects of this space; by default, it gets a new space with its name
     #[arg(long, value_parser = parse_name)]
     space: Option<String>,
 }
@@ -53,6 +53,9 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
     let (described, key) = match described {
         Some(described) => {
             let described = in_gateway_region(&mut customer, described, key.as_deref())?;
+            if arguments.space.is_none() {
+                require_unused(&described)?;
+            }
             let key = choose_key(&mut customer, &described, key)?;
             (Some(described), key)
         }
@@ -132,6 +135,23 @@ pub(super) fn renew(Client { name, files, api }: &Client) -> Result<(), Failed> 
         ))?;
     }
     Ok(())
+}
+
+/// Objects outlive their client, so a namesake must not get them by accident.
+fn require_unused(Space { name, state }: &Space<'_>) -> Result<(), Failed> {
+    let clients = &state.clients.0;
+    // IAM refuses a name that is taken, with a better remedy.
+    let is_taken = clients
+        .iter()
+        .any(|client| client.user_name.as_str() == *name);
+    if is_taken || clients.is_empty() && state.object_keys.0.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "the space {name} already has objects or clients, and this client would get all its keys\n  \
+         if it should, pass --space {name}; otherwise choose another name"
+    )
+    .into())
 }
 
 /// Enrolling needs only IAM. It warns of each step that the server or the caller's policy lacks.

@@ -135,6 +135,11 @@ impl Discovery {
         Ok(())
     }
 
+    /// Refuses all tokens until a round succeeds.
+    pub(crate) fn forget_keys(&self) {
+        self.keys.store(Arc::default());
+    }
+
     /// Drops the keys that the main site's `set` lacks, once for each new set. It adds none, because
     /// this server may have seen their withdrawal first; the next round shows which is newer.
     pub(crate) fn narrow(&self, set: String) {
@@ -185,7 +190,10 @@ impl Discovery {
         };
         let (condition, effect) = match self.keys().is_empty() {
             true => (Condition::OidcKeysMissing, "its tokens are refused"),
-            false => (Condition::OidcRefreshFailing, "its last keys stay trusted"),
+            false => (
+                Condition::OidcRefreshFailing,
+                "its last keys stay trusted for up to three days",
+            ),
         };
         Some(condition.found(
             format!("cannot fetch the keys of {}: {fault}", self.options.issuer),

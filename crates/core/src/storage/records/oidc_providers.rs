@@ -1,6 +1,8 @@
 //! What accounts themselves say of identity providers (OpenID Connect), and the keys that
 //! were fetched from providers.
 
+use std::collections::BTreeSet;
+
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
 
@@ -47,6 +49,17 @@ pub struct OidcKeySetRecord {
     /// A JWK set.
     #[n(0)]
     pub set: String,
+    /// When a node last fetched it, give or take some hours. Absent before stored version 5.
+    #[n(1)]
+    pub fetched: Option<Millis>,
+}
+
+/// The providers in the configuration of one node, as of its last start.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ConfiguredProvidersRecord {
+    /// Their issuers.
+    #[n(0)]
+    pub issuers: BTreeSet<String>,
 }
 
 /// A provider that an operator has added for all accounts.

@@ -1,6 +1,9 @@
 use strongroom_base::hex;
 
-use super::{AddedProviderRecord, OidcKeySetRecord, OidcProviderRecord, ProviderKeys};
+use super::{
+    AddedProviderRecord, ConfiguredProvidersRecord, OidcKeySetRecord, OidcProviderRecord,
+    ProviderKeys,
+};
 use crate::storage::records::{Millis, Record, TagRecord};
 
 #[test]
@@ -35,9 +38,27 @@ fn provider_record_bytes_do_not_change() {
 
 #[test]
 fn key_set_record_bytes_do_not_change() {
-    let record = OidcKeySetRecord { set: "{}".into() };
-    assert_eq!(hex::encode(&record.to_bytes()), "0181627b7d");
-    assert_eq!(OidcKeySetRecord::from_bytes(&record.to_bytes()), Ok(record));
+    for (fetched, bytes) in [
+        (None, "0181627b7d"),
+        (Some(super::Millis(2)), "0182627b7d02"),
+    ] {
+        let set = "{}".into();
+        let record = OidcKeySetRecord { set, fetched };
+        assert_eq!(hex::encode(&record.to_bytes()), bytes);
+        assert_eq!(OidcKeySetRecord::from_bytes(&record.to_bytes()), Ok(record));
+    }
+}
+
+#[test]
+fn configured_providers_record_bytes_do_not_change() {
+    let record = ConfiguredProvidersRecord {
+        issuers: ["a".into()].into(),
+    };
+    assert_eq!(hex::encode(&record.to_bytes()), "0181816161");
+    assert_eq!(
+        ConfiguredProvidersRecord::from_bytes(&record.to_bytes()),
+        Ok(record)
+    );
 }
 
 #[test]

@@ -1,0 +1,70 @@
+//! Ends the sessions of the identity providers whose `[[oidc]]` tables were removed.
+//!
+//! Each node compares its configuration with its own former one. The last node that restarts without
+//! a table thus ends all its sessions, and a node that does not have a new table yet ends none.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use strongroom_store::{Name, Table};
+
+use super::Kms;
+use crate::failure::Failure;
+use crate::identity::ended_sessions::{self, End, Source};
+use crate::identity::oidc::host_of;
+use crate::restriction::Activity;
+use crate::storage::records::ConfiguredProvidersRecord;
+use crate::storage::repository::Changes;
+
+/// The name of the job in logs and health conditions.
+pub const JOB: &str = "the sessions of removed identity providers";
+
+/// Whether the store has this node's present list, which only a restart changes.
+#[derive(Default)]
+struct IsRecorded(AtomicBool);
+
+/// Stores the list of this node's providers, and ends the sessions of those that have left it.
+pub async fn end_sessions(kms: &Kms) -> Result<(), Failure> {
+    let is_recorded = kms.extensions.get::<IsRecorded>();
+    if is_recorded.0.load(Ordering::Relaxed)
+        || !kms.may(Activity::Serve)
+        || !kms.may(Activity::Change)
+        || !ended_sessions::is_possible(&kms.records)?
+    {
+        return Ok(());
+    }
+    // This table is bookkeeping, so the list alone is no change that a takeover would protect.
+    let node = kms.nodes().map_or("", |nodes| nodes.name());
+    let name = Name::new(
+        Table::OidcKeySets,
+        &[b"configured".as_slice(), node.as_bytes()],
+    );
+    let (expect, before) = kms
+        .records
+        .read_replaceable::<ConfiguredProvidersRecord>(&name)?;
+    let before = before.map(|record| record.issuers).unwrap_or_default();
+    let configured = kms.settings.identity_providers.load_full();
+    let issuers = BTreeSet::from_iter(configured.summaries().map(|provider| provider.issuer));
+    if issuers != before {
+        let mut ends = Vec::new();
+        for issuer in before.difference(&issuers) {
+            // A stored provider comes before a table, and so still vouches for the sessions.
+            if !matches!(kms.records.added_provider(issuer), Ok(Some(_))) {
+                ends.push(End::all(Source::Provider(host_of(issuer))));
+            }
+        }
+        let mut changes =
+            Changes::default().put(name, expect, &ConfiguredProvidersRecord { issuers });
+        if !ends.is_empty() {
+            ends.push(End::all(Source::UnnamedProvider));
+            changes = ended_sessions::stage(kms, changes.using_reserve(), &ends)?;
+        }
+        match kms.records.commit_from_any_node(changes).await {
+            // Another source has ended meanwhile. The next round tries again.
+            Err(Failure::Conflict) => return Ok(()),
+            result => result?,
+        }
+    }
+    is_recorded.0.store(true, Ordering::Relaxed);
+    Ok(())
+}
