@@ -63,27 +63,28 @@ def test_a_lead_shares_reviews_and_revokes(me: Workstation) -> None:
 @pytest.mark.parametrize(
     "command", ["revoke leads --secret billing/* --share", "group leave leads lead", "user remove lead --yes"]
 )
-def test_the_loss_of_a_folder_lists_what_was_shared_with_commands_that_work(me: Workstation, command: str) -> None:
+def test_an_ownership_ends_only_with_a_choice_about_its_shares(me: Workstation, command: str) -> None:
     for step in ("group add leads", "group join leads lead", "allow leads --secret billing/* --read --share"):
         me.run(step)
     me.run("allow dave --secret billing/db", **settings(me, "lead"))
-    notes = me.notes(command)
-    assert "user/dave: secret billing/db (read)" in notes
-    assert "which" in "".join(me.json("access --unused 1d")["Warnings"])
-    [line] = re.findall(r"^  strongroom (revoke .*)$", notes, re.MULTILINE)
-    me.run(line)
+    refusal = me.refused(command)
+    assert all(word in refusal for word in ("secret billing/db (read)", "--revoke-shared", "--hand-over-to")), refusal
+    me.run("secret get billing/db", **settings(me, "lead"))
+    me.run("user add heir")
+    me.run("allow heir --secret billing/* --read --share")
+    assert "user/dave: secret billing/db (read)" in me.notes(f"{command} --hand-over-to heir")
+    me.run("secret get billing/db", **settings(me, "dave"))
+    me.run("user remove heir --yes --revoke-shared")
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
 
 
-def test_shares_are_revoked_after_a_question_or_an_option(me: Workstation) -> None:
-    for finish in (
-        lambda: me.converse("revoke lead --secret billing/*", ("Revoke them too?", "y\n"))[0],
-        lambda: me.attempt("user remove lead --yes --revoke-shared")[0],
-    ):
-        me.run("allow lead --secret billing/* --read --share")
-        me.run("allow dave --secret billing/db", **settings(me, "lead"))
-        assert finish() == 0
-        assert me.client("iam").list_user_policies(UserName="dave")["PolicyNames"] == []
+def test_access_names_the_shares_that_a_call_of_iam_has_left(me: Workstation) -> None:
+    me.run("allow lead --secret billing/* --read --share")
+    me.run("allow dave --secret billing/db", **settings(me, "lead"))
+    me.client("iam").delete_user_policy(UserName="lead", PolicyName="strongroom-access")
+    assert "shared and no longer holds" in "".join(me.json("access --unused 1d")["Warnings"])
+    me.run("revoke lead --secret billing/* --revoke-shared")
+    assert me.client("iam").list_user_policies(UserName="dave")["PolicyNames"] == []
 
 
 def test_a_deleted_secret_does_not_keep_an_owner_from_their_folder(me: Workstation) -> None:

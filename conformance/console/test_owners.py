@@ -160,7 +160,7 @@ def test_removing_a_shared_permission_keeps_that_of_an_administrator(
     ("kind", "name", "level", "view"),
     [("secret", "billing/db", "read", SECRET), ("key", "billing", "use", "keys/alias%2Fbilling")],
 )
-def test_an_owner_who_cannot_use_a_resource_can_only_remove_access(
+def test_an_owner_who_cannot_use_a_resource_can_neither_give_nor_remove_access(
     console: Console, account: Account, lead: Json, kind: str, name: str, level: str, view: str
 ) -> None:
     account.key("billing")
@@ -169,16 +169,15 @@ def test_an_owner_who_cannot_use_a_resource_can_only_remove_access(
     give(account.access, "erin", kind, name, level)
     console.sign_in(lead, view)
     expect(console.button("Give access").or_(console.alert)).to_have_count(0)
-    row(console, "user/erin").get_by_role("button", name="Remove").click()
-    console.click("Remove access")
-    assert account.iam.list_user_policies(UserName="erin")["PolicyNames"] == []
+    expect(row(console, "user/erin")).to_be_visible()
+    expect(row(console, "user/erin").get_by_role("button", name="Remove")).to_have_count(0)
 
 
-@pytest.mark.parametrize("way", ["revoke", "delete"])
-def test_what_a_former_owner_shared_is_listed_until_each_is_removed(
+@pytest.mark.parametrize("way", ["revoke", "delete", "policy"])
+def test_an_ownership_ends_only_with_a_choice_about_its_shares(
     console: Console, account: Account, lead: Json, way: str, tmp_path: Path
 ) -> None:
-    users = {name: account.user(name) for name in ("erin", "frank")}
+    users = {name: account.user(name) for name in ("erin", "heir")}
     give(account.access, "lead", "secret", "billing/*", "write")
     console.sign_in(account.root, "users/lead?tab=access")
     console.click("Give access")
@@ -187,26 +186,36 @@ def test_what_a_former_owner_shared_is_listed_until_each_is_removed(
     console.click("Review")
     expect(console.dialog).to_contain_text("Share makes an owner")
     console.click("Give access")
-    for name in users:
-        give(as_user(account, lead), name, "secret", "billing/db", "read")
+    give(as_user(account, lead), "erin", "secret", "billing/db", "read")
+    for level in ("read", "share"):
+        give(account.access, "heir", "secret", "billing/*", level)
 
     if way == "revoke":
-        console.click("Remove Share on the secrets in billing/* from user/lead", "Remove access")
-    else:
+        console.click("Remove Share on the secrets in billing/* from user/lead")
+    elif way == "delete":
         console.click("Delete user")
         console.field("Confirm the name").fill("lead")
-        console.click("Delete user")
-    expect(console.flash.locator(".warning")).to_contain_text("These permissions stay in force")
-    console.page.screenshot(path=tmp_path / "orphans.png")
+    else:
+        console.open("users/lead?tab=permissions")
+        console.click("Delete strongroom-access", "Delete inline policy")
+    expect(console.dialog).to_contain_text("user/erin: secret billing/db (read)")
+    console.page.screenshot(path=tmp_path / "shares.png")
     check_accessible(console)
-    for left, (name, user) in zip((2, 1), users.items(), strict=True):
-        expect(console.flash.get_by_role("button", name="Remove")).to_have_count(left)
-        read = account.client("secretsmanager", user).get_secret_value
+    read = account.client("secretsmanager", users["erin"]).get_secret_value
+    if way == "delete":
+        console.field("Shared permissions").select_option(label="Hand them to another owner")
+        console.field("New owner").fill("heir")
+        console.click("Delete user")
+        expect(console.flash).to_contain_text("Deleted lead")
         read(SecretId="billing/db")
-        console.flash.get_by_role("button", name=f"billing/db from user/{name}").click()
-        console.click("Remove access")
+        assert "SharedBy" + account.iam.get_user(UserName="heir")["User"]["UserId"] in str(
+            account.iam.get_user_policy(UserName="erin", PolicyName="strongroom-access")
+        )
+    else:
+        console.field("Shared permissions").select_option(label="Revoke them")
+        console.click(*(["Review", "Remove access"] if way == "revoke" else ["Delete inline policy"]))
+        expect(console.dialog).to_have_count(0)
         refused(read, "AccessDeniedException", SecretId="billing/db")
-    expect(console.flash.locator(".success")).not_to_contain_text("stay in force")
 
 
 def test_a_user_s_page_shows_the_findings_of_the_server_s_review(

@@ -378,4 +378,5 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<RevokeAccessRequest, ChangeAccessResponse>("RevokeAccess"),
     OperationModel::new::<RevokeAccessKeyRequest, RevokeAccessKeyResponse>("RevokeAccessKey"),
     OperationModel::new::<RevokeSessionsRequest, RevokeSessionsResponse>("RevokeSessions"),
+    OperationModel::new::<SettleSharesRequest, SettleSharesResponse>("SettleShares"),
 ];

@@ -116,7 +116,7 @@ interface AccessChange {
   Policy?: string;
   Added: HeldPermission[];
   Removed: HeldPermission[];
-  /** What the principal shared as an owner, and no longer holds. */
+  /** The shared permissions for which a dry run lacks a choice. */
   Orphaned?: HeldPermission[];
   Problems: string[];
   Notes: string[];
@@ -730,6 +730,7 @@ interface Responses {
   "strongroom:RevokeAccess": AccessChange;
   "strongroom:RevokeAccessKey": { Notes: string[] };
   "strongroom:RevokeSessions": { Notes: string[] };
+  "strongroom:SettleShares": { Orphaned?: HeldPermission[] };
   "strongroom:SearchEvents": {
     Uses?: ResourceUse[];
     Events: AuditEvent[];

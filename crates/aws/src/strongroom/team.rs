@@ -69,6 +69,7 @@ structure! {
         own_access_key: Switch = "OwnAccessKey";
         shared_by: PrincipalName = "SharedBy";
         narrowing: AccessNarrowing = "Narrowing";
+        shares: SharesChoice = "Shares";
         is_dry_run: Switch = "DryRun";
     }
 }
@@ -90,6 +91,7 @@ structure! {
         added: HeldPermissionList = "Added", required;
         removed: HeldPermissionList = "Removed", required;
         orphaned: HeldPermissionList = "Orphaned";
+        settled: HeldPermissionList = "Settled";
         problems: TextList = "Problems", required;
         notes: TextList = "Notes", required;
     }
@@ -284,6 +286,7 @@ structure! {
         principal: PrincipalName = "Principal", required;
         id: PrincipalName = "Id";
         is_single_sign_on: Switch = "SingleSignOn";
+        shares: SharesChoice = "Shares";
         is_dry_run: Switch = "DryRun";
     }
 }
@@ -297,6 +300,7 @@ structure! {
         holdings: TextList = "Holdings", required;
         regions: TextList = "Regions", required;
         orphaned: HeldPermissionList = "Orphaned";
+        settled: HeldPermissionList = "Settled";
         notes: TextList = "Notes", required;
     }
 }
@@ -306,6 +310,7 @@ structure! {
     GroupMemberRequest {
         group: PrincipalName = "Group", required;
         user: PrincipalName = "User", required;
+        shares: SharesChoice = "Shares";
     }
 }
 
@@ -313,7 +318,35 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     GroupMemberResponse {
         orphaned: HeldPermissionList = "Orphaned";
+        settled: HeldPermissionList = "Settled";
         notes: TextList = "Notes";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    SharesChoice {
+        is_revoked: Switch = "Revoke";
+        successor: PrincipalName = "HandOverTo";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    SettleSharesRequest {
+        principal: PrincipalName = "Principal", required;
+        group: PrincipalName = "Group";
+        is_policy_only: Switch = "PolicyOnly";
+        shares: SharesChoice = "Shares";
+        is_dry_run: Switch = "DryRun";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    SettleSharesResponse {
+        orphaned: HeldPermissionList = "Orphaned";
+        settled: HeldPermissionList = "Settled";
     }
 }
 

@@ -3,10 +3,10 @@
 pub(super) mod access;
 mod access_keys;
 pub(super) mod change;
-mod orphans;
 pub(super) mod principals;
 mod removal;
 mod sessions;
+mod shares;
 mod unused;
 pub(super) mod uses;
 

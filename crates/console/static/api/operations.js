@@ -180,6 +180,7 @@ export const OPERATIONS = {
   "strongroom:RevokeSessions": "change",
   "strongroom:SearchEvents": "read",
   "strongroom:SearchKeys": "read",
+  "strongroom:SettleShares": "change",
   "sts:DecodeAuthorizationMessage": "read",
 };
 

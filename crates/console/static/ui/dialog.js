@@ -9,6 +9,7 @@ import { codeBlock, disclosure } from "./content.js";
 import { fill, h, uniqueId } from "./dom.js";
 import { flash, flashArea } from "./flash.js";
 import { form } from "./form.js";
+import { sharesChoice } from "./shares.js";
 
 /**
  * Opens a dialog in place of any other. It is removed when it closes, and when the view changes.
@@ -82,13 +83,15 @@ export function commandPreview(changes) {
 /** @param {ChangeDialog} options */
 export function confirmChange({ title, content, confirm, variant, changes, check, send, success, then = reload }) {
   const { region } = route();
+  const shares = sharesChoice();
   const dialog = openDialog(title, (close) =>
     form({
-      content: [content, commandPreview(changes)],
+      content: [content, shares.element, commandPreview(changes)],
       actions: [button("Cancel", close, "plain"), submitButton(confirm, variant)],
       async submit() {
         const requests = changes();
         await check?.();
+        for (const change of requests) await shares.settle(change);
         let response, warning;
         if (send) warning = await send(region);
         else {

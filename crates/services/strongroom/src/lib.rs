@@ -119,6 +119,7 @@ table! {
     "RevokeSessions" json::<team::sessions::revocation::RevokeSessions>, Named("the user; the role") ["iam:DeleteAccessKey", "iam:PutRolePolicy"], Mutation => [harms::TAKEN];
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
+    "SettleShares" json::<team::succession::SettleShares>, Named("the user, group or role") ["iam:DeleteUser", "iam:DeleteRole", "iam:RemoveUserFromGroup"], Mutation => [];
 }
 
 const OWNED: &str = "the account; or else, for an owner, the resource";
@@ -189,6 +190,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "SearchKeys",
         "AWS has no such operation. See [Key inventory](../../operations/key-inventory.md#api).",
     ),
+    ("SettleShares", OF_TEAMS),
 ];
 
 const LIMITS: &[Limit] = &[

@@ -26,6 +26,7 @@ pub(crate) mod removal;
 mod rights;
 pub(crate) mod sessions;
 mod sharing;
+pub(crate) mod succession;
 mod trust;
 pub(crate) mod unused;
 pub(crate) mod uses;

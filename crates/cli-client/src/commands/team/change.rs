@@ -8,7 +8,7 @@ use strongroom_aws::strongroom::{
     ChangeAccessResponse, PermissionLevel, RevokeAccessRequest, Switch,
 };
 
-use super::orphans::Orphans;
+use super::shares::Shares;
 use super::{call, duration, note, say, texts, to_json};
 use crate::commands::audit::source;
 use crate::customer::{Api, Customer};
@@ -42,7 +42,7 @@ pub struct Revoke {
     #[arg(long, value_name = "LEVEL:NAME", value_parser = part, conflicts_with_all = ["own_access_key", "shared_by"])]
     narrow_to: Vec<(PermissionLevel, String)>,
     #[command(flatten)]
-    orphans: Orphans,
+    shares: Shares,
 }
 
 #[derive(clap::Args)]
@@ -134,7 +134,7 @@ pub(crate) fn revoke(
         keep_others,
         shared_by,
         narrow_to,
-        orphans,
+        shares,
     }: &Revoke,
 ) -> Result<(), Failed> {
     let mut resources = selection.resources();
@@ -149,21 +149,12 @@ pub(crate) fn revoke(
         narrowing,
         own_access_key: selection.own_access_key.then_some(Switch(true)),
         shared_by: shared_by.as_deref().map(Into::into),
+        shares: shares.choice(),
         is_dry_run: Some(Switch(selection.dry_run)),
     };
-    let mut customer = selection.open()?;
-    let mut response = selection.send(&mut customer, "RevokeAccess", &input)?;
-    if orphans.offer(&mut customer, response.orphaned.as_ref(), !selection.json)?
-        && !response.problems.0.is_empty()
-    {
-        // What they had shared can have been their own remaining access.
-        response = call(&mut selection.open()?, "RevokeAccess", &input)?;
-        note(match response.problems.0.is_empty() {
-            true => "That has ended the remaining access.",
-            false => "This access still remains:",
-        });
-        texts(&response.problems).for_each(note);
-    }
+    let response = selection.send(&mut selection.open()?, "RevokeAccess", &input)?;
+    shares.report(response.settled.as_ref());
+    shares.require_none(response.orphaned.as_ref())?;
     match response.problems.0.is_empty() || *keep_others {
         true => Ok(()),
         false => Err(

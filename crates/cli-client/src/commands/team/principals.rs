@@ -3,14 +3,14 @@
 use strongroom_aws::strongroom::{
     AddPrincipalRequest, AddPrincipalResponse, GroupMemberRequest, GroupMemberResponse,
     GroupNameList, HolderType, ListPrincipalsRequest, ListPrincipalsResponse, PrincipalSummary,
-    PrincipalSummaryList, RoleTrust, Switch,
+    PrincipalSummaryList, RoleTrust, SharesChoice, Switch,
 };
 use strongroom_aws::time::iso8601;
 
 use super::access_keys::{self, Destination, Rotate};
-use super::orphans::Orphans;
 use super::removal::{self, Remove};
 use super::sessions::{self, EndSessions};
+use super::shares::Shares;
 use super::{call, note, say, texts, to_json};
 use crate::commands::audit::source;
 use crate::customer::{Api, Customer, unexpected};
@@ -80,7 +80,7 @@ enum GroupAction {
         #[command(flatten)]
         member: Member,
         #[command(flatten)]
-        orphans: Orphans,
+        shares: Shares,
     },
     /// Delete a group, but not its members
     Remove(Remove),
@@ -202,12 +202,11 @@ pub(crate) fn group(Group { action }: &Group) -> Result<(), Failed> {
             say(added.arn.as_str())
         }
         GroupAction::List(arguments) => arguments.print(HolderType::Group),
-        GroupAction::Join(member) => member.change("AddGroupMember", "is in").map(drop),
-        GroupAction::Leave { member, orphans } => {
-            let (mut customer, response) = member.change("RemoveGroupMember", "has left")?;
-            orphans
-                .offer(&mut customer, response.orphaned.as_ref(), true)
-                .map(drop)
+        GroupAction::Join(member) => member.change("AddGroupMember", "is in", None).map(drop),
+        GroupAction::Leave { member, shares } => {
+            let response = member.change("RemoveGroupMember", "has left", shares.choice())?;
+            shares.report(response.settled.as_ref());
+            shares.require_none(response.orphaned.as_ref())
         }
         GroupAction::Remove(arguments) => removal::run(HolderType::Group, arguments),
     }
@@ -314,16 +313,18 @@ impl Member {
         &self,
         operation: &str,
         result: &str,
-    ) -> Result<(Customer, GroupMemberResponse), Failed> {
+        shares: Option<SharesChoice>,
+    ) -> Result<GroupMemberResponse, Failed> {
         let input = GroupMemberRequest {
             group: self.group.as_str().into(),
             user: self.user.as_str().into(),
+            shares,
         };
         let mut customer = source::open(&self.api, None)?;
         let response: GroupMemberResponse = call(&mut customer, operation, &input)?;
         say(&format!("{} {result} {}.", self.user, self.group))?;
         response.notes.iter().flat_map(texts).for_each(note);
-        Ok((customer, response))
+        Ok(response)
     }
 }
 

@@ -12,7 +12,7 @@ use strongroom_aws::strongroom::{
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 
-use super::orphans::Orphans;
+use super::shares::Shares;
 use super::uses::Search;
 use super::{call, note, say, texts};
 use crate::commands::audit::source;
@@ -68,7 +68,7 @@ pub(super) struct Remove {
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    orphans: Orphans,
+    shares: Shares,
     #[command(flatten)]
     api: Api,
 }
@@ -87,6 +87,7 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
         principal: principal.as_str().into(),
         id: None,
         is_single_sign_on: None,
+        shares: arguments.shares.choice(),
         is_dry_run: Some(Switch(true)),
     };
     let plan: RemovePrincipalResponse =
@@ -109,6 +110,8 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
         }
     ));
     texts(&plan.holdings).for_each(|holding| note(&format!("  {holding}")));
+    arguments.shares.report(plan.settled.as_ref());
+    arguments.shares.require_none(plan.orphaned.as_ref())?;
     if !arguments.yes {
         CONFIRMATION.require()?;
     }
@@ -131,15 +134,13 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
             false => format!("Removed {principal}."),
         },
     )?;
-    let shared = arguments
-        .orphans
-        .offer(&mut customer, removed.orphaned.as_ref(), !arguments.yes);
+    let shared = arguments.shares.require_none(removed.orphaned.as_ref());
     let rest = match kind {
         HolderType::Group | HolderType::Role => Ok(()),
         HolderType::User => add_regions(&mut customer, &mut removed)
             .and_then(|()| list_legacy(&mut customer, &removed)),
     };
-    rest.and(shared.map(drop))
+    rest.and(shared)
 }
 
 /// Ends the sessions of a person who signs in through an identity provider.
@@ -152,6 +153,7 @@ pub(super) fn person(arguments: &Remove) -> Result<(), Failed> {
         principal: name.into(),
         id: None,
         is_single_sign_on: Some(Switch(true)),
+        shares: arguments.shares.choice(),
         is_dry_run: Some(Switch(true)),
     };
     // An earlier server ignores the option, and would remove a user of this name.

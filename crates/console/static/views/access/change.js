@@ -16,9 +16,10 @@ import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { DAY_SECONDS, duration } from "../../ui/format.js";
 import { picker } from "../../ui/picker.js";
+import { sharesChoice } from "../../ui/shares.js";
 import { groupPages, rolePages, suggestions, userPages } from "../iam/directory.js";
 import { secondsMax } from "./owner.js";
-import { LEVELS, givenText, giverName, isPrefix, permissionText, regionOf, untilText } from "./permission.js";
+import { LEVELS, giverName, isPrefix, permissionText, regionOf, untilText } from "./permission.js";
 
 /** @typedef {"strongroom:AllowAccess" | "strongroom:RevokeAccess"} Changing */
 /**
@@ -55,30 +56,12 @@ export function giveButton(principal) {
   return may("strongroom:AllowAccess") && button("Give access", () => give(principal));
 }
 
-/**
- * @param {HeldPermission} permission It has a `Holder`.
- * @param {HeldPermission[]} [orphans] Those to offer again afterwards.
- */
-export function removeButton(permission, orphans = []) {
+/** @param {HeldPermission} permission It has a `Holder`. */
+export function removeButton(permission) {
   const owner = permission.SharedBy ? `, shared by ${giverName(permission)}` : "";
   const subject = `${permissionText(permission)} from ${permission.Holder}${elsewhere(permission)}${owner}`;
   const isOffered = permission.Removable ?? may("strongroom:RevokeAccess");
-  return isOffered && rowButton("Remove", subject, () => remove(permission, orphans));
-}
-
-/**
- * Returns lines that offer to remove what a former owner shared.
- * @param {HeldPermission[]} orphans
- * @returns {Child[]}
- */
-export function orphanLines(orphans) {
-  const rows = orphans.map((orphan) => {
-    const others = orphans.filter((other) => other !== orphan);
-    const text = permissionText(orphan) + elsewhere(orphan) + givenText(orphan);
-    return [text, untilText(orphan), ". ", removeButton(orphan, others)];
-  });
-  const heading = "These permissions stay in force, although the owner who shared them no longer holds them:";
-  return rows.length > 0 ? [heading, ...rows] : [];
+  return isOffered && rowButton("Remove", subject, () => remove(permission));
 }
 
 /** Names the Region of a permission, unless it is that of the page. @param {HeldPermission} permission */
@@ -160,11 +143,8 @@ function give(Principal) {
   });
 }
 
-/**
- * @param {HeldPermission} permission
- * @param {HeldPermission[]} orphans
- */
-function remove(permission, orphans) {
+/** @param {HeldPermission} permission */
+function remove(permission) {
   const { Type, Name, Pattern, Level, SharedBy, Holder = "" } = permission;
   const review = changeDialog({
     operation: "strongroom:RevokeAccess",
@@ -180,7 +160,6 @@ function remove(permission, orphans) {
       SharedBy,
     }),
     region: regionOf(permission),
-    orphans,
   });
   review();
 }
@@ -194,17 +173,19 @@ function remove(permission, orphans) {
  * @param {() => object} options.request
  * @param {string} [options.region]
  * @param {() => void} [options.then]
- * @param {HeldPermission[]} [options.orphans] Those that an earlier change left.
  * @returns {() => void} Shows the dry run.
  */
-function changeDialog({ operation, title, content, request, region = route().region, then = reload, orphans = [] }) {
+function changeDialog({ operation, title, content, request, region = route().region, then = reload }) {
   const [preview, submit] = [h("div", { class: "stack", role: "status", hidden: true }), submitButton("Review")];
-  const current = () => JSON.stringify(request());
+  const shares = sharesChoice();
+  const chosen = () => ({ ...request(), Shares: shares.value() });
+  const current = () => JSON.stringify(chosen());
   let reviewed = "";
 
   /** @param {AccessChange} [draft] */
   function showDraft(draft) {
     reviewed = draft ? current() : "";
+    shares.show(draft?.Orphaned);
     preview.hidden = !draft;
     fill(preview, draft && describeDraft(draft));
     fill(submit, draft ? TEXTS[operation].confirm : "Review");
@@ -213,21 +194,25 @@ function changeDialog({ operation, title, content, request, region = route().reg
   async function send() {
     const sent = current();
     if (sent !== reviewed) {
-      const draft = await call(operation, { ...request(), DryRun: true }, region).catch(asFailedRead);
+      const draft = await call(operation, { ...chosen(), DryRun: true }, region).catch(asFailedRead);
       if (sent === current()) showDraft(draft);
       preview.scrollIntoView({ block: "center" });
       return;
     }
-    const change = await call(operation, request(), region);
+    const change = await call(operation, chosen(), region);
     dialog.close();
     then();
-    showOutcome(operation, { ...change, Orphaned: [...orphans, ...(change.Orphaned ?? [])] });
+    showOutcome(operation, change);
   }
 
   /** @type {HTMLFormElement} */
   let element;
   const dialog = openDialog(title, (close) => {
-    element = form({ content: [content, preview], actions: [button("Cancel", close, "plain"), submit], submit: send });
+    element = form({
+      content: [content, shares.element, preview],
+      actions: [button("Cancel", close, "plain"), submit],
+      submit: send,
+    });
     element.addEventListener("input", () => showDraft());
     return element;
   });
@@ -258,16 +243,11 @@ function describeDraft({ Principal, PolicyName, Policy, Added, Removed, Notes })
  * @param {Changing} operation
  * @param {AccessChange} change
  */
-function showOutcome(operation, { Principal, Added, Removed, Orphaned = [], Problems, Notes }) {
+function showOutcome(operation, { Principal, Added, Removed, Problems, Notes }) {
   const { confirmed, doubted } = TEXTS[operation];
   const changes = differences({ Added, Removed }, `${Principal} now has`, `${Principal} no longer has`);
   const verdict = Problems.length > 0 ? [doubted, ...Problems] : [confirmed];
-  // Removing one orphan can report its holder's own orphans, which may be listed already.
-  const orphans = new Map(Orphaned.map((orphan) => [JSON.stringify(orphan), orphan]));
-  flash(
-    lines([...changes, ...[...verdict, ...Notes].map(withCode), ...orphanLines([...orphans.values()])]),
-    Problems.length + orphans.size > 0 ? "warning" : "success",
-  );
+  flash(lines([...changes, ...[...verdict, ...Notes].map(withCode)]), Problems.length > 0 ? "warning" : "success");
 }
 
 /**

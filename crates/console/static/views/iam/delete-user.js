@@ -11,8 +11,9 @@ import { confirmationField } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { loaded } from "../../ui/loading.js";
+import { sharesChoice } from "../../ui/shares.js";
 import { table } from "../../ui/table.js";
-import { asFailedRead, orphanLines } from "../access/change.js";
+import { asFailedRead } from "../access/change.js";
 import { mfaDevices } from "./credentials.js";
 import { deleteIamUser } from "./deletion.js";
 import { clientWarning } from "./kmip.js";
@@ -26,11 +27,15 @@ export function deleteUser(user) {
   // The ID keeps a new user of the same name from being deleted instead.
   const input = { Principal: `user/${name}`, Id: user.UserId };
   const doubt = h("div", { role: "status", hidden: true });
+  const shares = sharesChoice();
 
   /** @param {string[]} devices */
   async function submit(devices) {
+    const request = { ...input, Shares: shares.value() };
+    // A refusal of the choice changes nothing.
+    if (request.Shares) await call("strongroom:RemovePrincipal", { ...request, DryRun: true }).catch(asFailedRead);
     // The message of a refusal says what was done. Other failures cannot.
-    const { Notes, Orphaned = [] } = await call("strongroom:RemovePrincipal", input).catch((error) => {
+    const { Notes } = await call("strongroom:RemovePrincipal", request).catch((error) => {
       dialog.addEventListener("close", reload);
       const remedy = `${name} may have lost its own access, but not its role sessions. Delete it again to finish.`;
       fill(doubt, notice("warning", "The deletion may be incomplete", remedy));
@@ -42,7 +47,7 @@ export function deleteUser(user) {
     dialog.close();
     navigate(href(["users"]));
     // A note can say that some sessions stay valid.
-    const warnings = [...Notes.map(withCode), ...orphanLines(Orphaned)];
+    const warnings = Notes.map(withCode);
     if (warnings.length > 0) flash(lines([`Deleted ${name}.`, ...warnings]), "warning");
     else flash(`Deleted ${name}, and ended its sessions.`);
   }
@@ -61,6 +66,7 @@ export function deleteUser(user) {
         return undefined;
       }
       const { Holdings } = plan;
+      shares.show(plan.Orphaned);
       return form({
         content: [
           warning,
@@ -68,6 +74,7 @@ export function deleteUser(user) {
           Holdings.length > 0 && table("Attachments", [["It loses", (holding) => holding]], Holdings),
           note("Key policies that name it do not apply to a new user with the same name."),
           note(withCode("`strongroom user remove` does the same, and also lists the secrets to rotate.")),
+          shares.element,
           confirmationField("Confirm the name", name),
           doubt,
         ],

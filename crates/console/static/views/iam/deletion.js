@@ -14,6 +14,7 @@ import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { loaded } from "../../ui/loading.js";
 import { InputError, unknown } from "../../ui/problem.js";
+import { sharesChoice } from "../../ui/shares.js";
 import { table } from "../../ui/table.js";
 import { roleAttachments, userAttachments } from "./attachments.js";
 import { SECTIONS } from "./entity.js";
@@ -55,6 +56,7 @@ function confirmDeletion(kind, name, id, attachments, summary) {
   const label = `Delete ${kind.toLowerCase()}`;
   /** @type {Change} */
   const deletion = { operation: `iam:Delete${kind}`, input: { [`${kind}Name`]: name } };
+  const shares = sharesChoice();
   const tryDelete = () =>
     optional(
       call(deletion.operation, deletion.input).then(() => true),
@@ -63,6 +65,7 @@ function confirmDeletion(kind, name, id, attachments, summary) {
 
   /** @param {Row[]} rows */
   async function submit(rows) {
+    await shares.settle(deletion);
     // Trying first leaves everything in place if the deletion itself is not allowed.
     if (!(await tryDelete())) {
       dialog.addEventListener("close", reload);
@@ -94,6 +97,7 @@ function confirmDeletion(kind, name, id, attachments, summary) {
           note(`This deletes ${name} and ends its sessions. You cannot undo a deletion.`),
           rows.length > 0 && attachmentTable(rows),
           note("Key policies and grants that name it do not apply to a new one with the same name."),
+          shares.element,
           confirmationField("Confirm the name", name),
           commandPreview(() => [...rows.flatMap((row) => row.changes), deletion]),
         ],

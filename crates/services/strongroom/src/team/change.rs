@@ -5,7 +5,7 @@ mod narrowing;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
     AllowAccessRequest, AssetList, AssetType, ChangeAccessResponse, HeldPermissionList, HolderType,
-    PermissionLevel, PrincipalName, RevokeAccessRequest, Switch,
+    PermissionLevel, PrincipalName, RevokeAccessRequest, SharesChoice, Switch,
 };
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
@@ -16,19 +16,19 @@ use strongroom_service_iam::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX, access
 use strongroom_store::StoreVersion;
 
 use super::assets::{Scope, describe};
+use super::given::Given;
 use super::holder::Holder;
 use super::iam::Iam;
 use super::owner::{self, Owner};
 use super::policy::{AccessPolicy, Giver, Permission};
 use super::relatives::{self, Remarks};
 use super::rights::Right;
+use super::succession::{Loss, Settlement, Succession};
 use super::verification::{self, Goal, Selection};
-use super::{invalid, is_on, orphans, own_access_key, sessions};
+use super::{invalid, is_on, own_access_key, sessions};
 use crate::permissions::SIMULATE;
 use crate::question::text_list;
 
-/// A longer policy is stored without indentation, which would double its size.
-const INDENTED_CHARACTERS_MAX: usize = 10_240;
 /// Owners cannot fill this much of a policy, so that an administrator can still add to it.
 const RESERVED_CHARACTERS: usize = 4096;
 
@@ -45,6 +45,7 @@ struct Change<'c> {
     old: AccessPolicy,
     new: AccessPolicy,
     remarks: Remarks,
+    shares: Settlement,
     goal: Goal,
     is_dry_run: bool,
 }
@@ -103,7 +104,7 @@ impl Operation for RevokeAccess {
         if let Some(narrowing) = &input.narrowing {
             return narrowing::run(iam, input, narrowing).await;
         }
-        let has_options = input.shared_by.is_some();
+        let has_options = input.shared_by.is_some() || input.shares.is_some();
         if is_own_access_key(&input.resources, input.own_access_key, has_options)? {
             return own_access_key::change(&iam, &input.principal, Goal::NoAccess, is_dry_run)
                 .await;
@@ -113,7 +114,7 @@ impl Operation for RevokeAccess {
             Some(name) => Some(change.owner_named(name.as_str()).await?),
             None => None,
         };
-        let mut selections = Vec::new();
+        let (mut selections, mut patterns) = (Vec::new(), Vec::new());
         for reference in &input.resources.0 {
             let rights = match reference.level {
                 Some(level) => vec![Right::find(reference.kind, Some(level))?],
@@ -121,6 +122,7 @@ impl Operation for RevokeAccess {
             };
             let mut scope = owner::named(&change.iam, change.owner.as_ref(), reference)?;
             scope.add_members(&change.iam).await?;
+            patterns.push(scope.pattern.clone());
             if change
                 .remove(&scope, reference.level, shared_by.as_deref())
                 .await?
@@ -128,6 +130,9 @@ impl Operation for RevokeAccess {
                 selections.push((scope, rights));
             }
         }
+        change
+            .settle_shares(&patterns, input.shares.as_ref())
+            .await?;
         change.finish(selections).await
     }
 }
@@ -173,6 +178,7 @@ impl<'c> Change<'c> {
             old,
             new,
             remarks: Remarks::default(),
+            shares: Settlement::default(),
             goal,
             is_dry_run,
         })
@@ -281,12 +287,61 @@ impl<'c> Change<'c> {
         if self.old.0.keys().all(|held| held.pattern != scope.pattern) {
             scope.require_known(self.iam.call, "").await?;
         }
-        let is_kept =
-            |held: &Permission| self.owner.is_some() && held.right.level == PermissionLevel::Share;
-        self.new
-            .0
-            .retain(|held, _| !is_meant(held) || is_kept(held));
+        let mut meant = Given::in_policy(self.iam.call, &self.holder.label(), &self.new);
+        meant.retain(|held| is_meant(&held.permission));
+        let (mut has_removed, mut obstacle) = (false, None);
+        for held in meant {
+            match &self.owner {
+                Some(_) if held.is_share() => {}
+                Some(owner) if !owner.could_give_again(&held, &self.holder, scope).await? => {
+                    obstacle = Some(format!(
+                        "Only an administrator can revoke {} from {}, because you could not give it again.",
+                        held.describe(self.iam.call)?,
+                        self.holder.label()
+                    ));
+                }
+                _ => has_removed |= self.new.0.remove(&held.permission).is_some(),
+            }
+        }
+        match obstacle {
+            Some(obstacle) if !has_removed => return Err(owner::refusal(&obstacle)),
+            obstacle => self.remarks.problems.extend(obstacle),
+        }
         Ok(true)
+    }
+
+    /// Settles what the holder or its members shared within `patterns`, and will no longer hold.
+    async fn settle_shares(
+        &mut self,
+        patterns: &[String],
+        choice: Option<&SharesChoice>,
+    ) -> Result<(), Failure> {
+        // Only what an administrator gave can be shared.
+        let is_lost =
+            |held: &Permission| held.giver.owner().is_none() && !self.new.0.contains_key(held);
+        if choice.is_none() && !self.old.0.keys().any(is_lost) {
+            return Ok(());
+        }
+        let (holder, kept) = (&self.holder, &self.new);
+        let succession = Succession::plan(
+            &self.iam,
+            Loss::Permissions {
+                holder,
+                kept,
+                patterns,
+            },
+        )
+        .await?;
+        if self.owner.is_some() && !succession.is_empty() {
+            return Err(owner::refusal(
+                "Another owner has shared from this permission, so only an administrator can revoke it.",
+            ));
+        }
+        self.shares = succession.settle(choice, self.is_dry_run).await?;
+        if let Some(kept) = self.shares.kept.take() {
+            self.new = kept;
+        }
+        Ok(())
     }
 
     /// Names the earlier permissions that stay in force on the same resources, or on their
@@ -320,13 +375,7 @@ impl<'c> Change<'c> {
     ) -> Result<ChangeAccessResponse, Failure> {
         let call = self.iam.call;
         self.remarks.notes = self.overlaps(&selections)?;
-        let document = self
-            .new
-            .document()
-            .map(|document| match document.to_string() {
-                short if short.len() <= INDENTED_CHARACTERS_MAX => format!("{document:#}"),
-                long => long,
-            });
+        let document = self.new.text();
         if self.new != self.old {
             self.save(document.as_deref()).await?;
         }
@@ -336,16 +385,10 @@ impl<'c> Change<'c> {
             self.remarks.notes.extend(notes);
         }
         self.remarks.notes.dedup();
-        let mut orphaned = None;
         if !self.is_dry_run {
             let members = self.holder.members(call).await?;
             self.check(&members, &mut selections).await?;
             if self.goal == Goal::NoAccess {
-                orphaned = orphans::of(call, &members).await?.and_then(|mut list| {
-                    list.0
-                        .retain(|held| self.iam.may_show(held.pattern.as_str()));
-                    (!list.0.is_empty()).then_some(list)
-                });
                 // The check has seen only the roles that they can still assume.
                 let notes = sessions::end_disallowed(call, &members).await?;
                 self.remarks.notes.extend(notes);
@@ -358,7 +401,8 @@ impl<'c> Change<'c> {
             policy: document.filter(|_| self.owner.is_none()).map(Into::into),
             added: self.difference(&self.new, &self.old)?,
             removed: self.difference(&self.old, &self.new)?,
-            orphaned,
+            orphaned: self.shares.orphaned,
+            settled: self.shares.settled,
             problems: text_list(self.remarks.problems),
             notes: text_list(self.remarks.notes),
         })
@@ -405,7 +449,6 @@ impl<'c> Change<'c> {
 
     async fn save(&self, document: Option<&str>) -> Result<(), Failure> {
         let (call, holder) = (self.iam.call, &self.holder);
-        let name = ("PolicyName", ACCESS_POLICY);
         let full_limit = access_policy_limit(&call.kms.records)?;
         let limit = match self.owner.is_some() && self.goal == Goal::Access {
             true => full_limit - RESERVED_CHARACTERS,
@@ -427,8 +470,7 @@ impl<'c> Change<'c> {
                 );
                 return Err(refuse_with(KmsException::LimitExceeded, message));
             }
-            Some(document) => holder.step("Put{}Policy", &[name, ("PolicyDocument", document)]),
-            None => holder.step("Delete{}Policy", &[name]),
+            _ => holder.saving(document),
         };
         let Some(owner) = &self.owner else {
             return self.iam.send(&step, self.is_dry_run, None).await;
@@ -475,7 +517,7 @@ fn is_own_access_key(
         (false, false) => Ok(false),
         (true, true) if !has_options => Ok(true),
         _ => Err(invalid(
-            "Specify either Resources, or OwnAccessKey without DurationSeconds and SharedBy.",
+            "Specify either Resources, or OwnAccessKey without DurationSeconds, SharedBy and Shares.",
         )),
     }
 }

@@ -40,6 +40,7 @@ pub(crate) struct ListEffectiveAccess;
 
 struct Page<'p> {
     iam: &'p Iam<'p>,
+    owner: Option<&'p Owner<'p>>,
     evaluator: Evaluator<'p>,
     marker: Option<&'p Marker>,
     pairs_max: usize,
@@ -83,6 +84,7 @@ impl Operation for ListEffectiveAccess {
         }
         let mut page = Page {
             iam: &iam,
+            owner: owner.as_ref(),
             evaluator: Evaluator::new(call, Sight::All)?,
             marker: input.marker.as_ref(),
             pairs_max: limit.unwrap_or(PAIRS_PER_PAGE),
@@ -116,7 +118,7 @@ impl Operation for ListEffectiveAccess {
         Ok(ListEffectiveAccessResponse {
             access: EffectiveAccessList(page.rows),
             resource_arns: text_list(arns),
-            is_owner: owner.map(|_| Switch(true)),
+            is_owner: owner.as_ref().map(|_| Switch(true)),
             notes: text_list(page.notes),
             next_marker,
         })
@@ -318,7 +320,8 @@ impl Page<'_> {
             let given = Given::to(self.iam.call, &actor.caller)?;
             for part in parts {
                 aside().await;
-                self.rows.push(part.row(self.iam, actor, &given)?);
+                self.rows
+                    .push(part.row(self.iam, self.owner, actor, &given)?);
             }
         }
         Ok(())
@@ -363,6 +366,7 @@ impl<'p> Part<'p> {
     fn row(
         self,
         iam: &Iam<'_>,
+        owner: Option<&Owner<'_>>,
         actor: &Actor<'_>,
         given: &[Given],
     ) -> Result<EffectiveAccess, Failure> {
@@ -391,8 +395,14 @@ impl<'p> Part<'p> {
                 {
                     reason = format!("also delete: {reason}");
                 }
+                let is_removable = match owner {
+                    Some(owner) => {
+                        iam.may_show(&given.permission.pattern) && owner.may_remove(given)?
+                    }
+                    None => given.is_removable(iam)?,
+                };
                 sources.push(HeldPermission {
-                    is_removable: Some(Switch(given.is_removable(iam)?)),
+                    is_removable: Some(Switch(is_removable)),
                     ..given.describe(iam.call)?
                 });
             }

@@ -18,7 +18,7 @@ pub(super) struct Given {
     pub permission: Permission,
     pub end: Option<UnixMillis>,
     /// A name such as `group/shop`.
-    holder: String,
+    pub holder: String,
 }
 
 impl Given {
@@ -50,7 +50,15 @@ impl Given {
     }
 
     fn in_document(call: &Call<'_>, holder: &str, document: &str) -> Vec<Self> {
-        let mut policy = AccessPolicy::parse(document).unwrap_or_default();
+        Self::in_policy(
+            call,
+            holder,
+            &AccessPolicy::parse(document).unwrap_or_default(),
+        )
+    }
+
+    pub(super) fn in_policy(call: &Call<'_>, holder: &str, policy: &AccessPolicy) -> Vec<Self> {
+        let mut policy = policy.clone();
         policy.prune(call.kms.access_time());
         let all = policy.0.into_iter().map(|(permission, end)| Self {
             permission,
@@ -79,11 +87,8 @@ impl Given {
         self.permission.right.level == PermissionLevel::Share
     }
 
-    /// Returns whether RevokeAccess lets the caller remove it.
+    /// Returns whether RevokeAccess lets an administrator remove it.
     pub(super) fn is_removable(&self, iam: &Iam<'_>) -> Result<bool, Failure> {
-        if iam.owned.is_some() {
-            return Ok(!self.is_share() && iam.may_show(&self.permission.pattern));
-        }
         let holder = holder::Holder::named(iam.call, HolderType::ALL, &self.holder)?;
         holder.map_or(Ok(false), |holder| {
             holder.may_change(iam, &["Put", "Delete"])

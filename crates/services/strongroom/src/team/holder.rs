@@ -230,6 +230,15 @@ impl Holder {
         step(self.kind(), &self.entity().name, action, parameters)
     }
 
+    /// Returns the call that writes its generated policy, or deletes it if there is no `document`.
+    pub(super) fn saving(&self, document: Option<&str>) -> Step {
+        let name = ("PolicyName", ACCESS_POLICY);
+        match document {
+            Some(document) => self.step("Put{}Policy", &[name, ("PolicyDocument", document)]),
+            None => self.step("Delete{}Policy", &[name]),
+        }
+    }
+
     fn parts(&self) -> (&Entity, &PoliciesRecord, &[TagRecord]) {
         match self {
             Self::User(user) => (&user.entity, &user.policies, &user.tags),

@@ -7,7 +7,8 @@ use strongroom_core::failure::Failure;
 use super::administrators::{Change, require_one_left};
 use super::holder::Holder;
 use super::iam::Iam;
-use super::{invalid, orphans, sessions};
+use super::succession::{Loss, Succession};
+use super::{invalid, sessions};
 use crate::question::text_list;
 
 pub(crate) struct AddGroupMember;
@@ -22,6 +23,11 @@ impl Operation for AddGroupMember {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<GroupMemberResponse, Failure> {
+        if request.input().shares.is_some() {
+            return Err(invalid(
+                "Joining a group ends no ownership, so omit Shares.",
+            ));
+        }
         let iam = Iam::new(request.call())?;
         let _guard = iam.lock().await;
         let (group, user) = find(&iam, request.input()).await?;
@@ -29,6 +35,7 @@ impl Operation for AddGroupMember {
         let notes = sessions::end_denied_by(iam.call, &user, iam.run(&step)).await?;
         Ok(GroupMemberResponse {
             orphaned: None,
+            settled: None,
             notes: (!notes.is_empty()).then(|| text_list(notes)),
         })
     }
@@ -62,13 +69,21 @@ impl Operation for RemoveGroupMember {
             },
         )
         .await?;
+        let loss = Loss::Membership {
+            group: &group,
+            user: &user,
+        };
+        let succession = Succession::plan(&iam, loss).await?;
+        let shares = succession
+            .settle(request.input().shares.as_ref(), false)
+            .await?;
         iam.run(&group.step("RemoveUserFromGroup", &[("UserName", &user.entity().name)]))
             .await?;
         let members = [user];
-        let orphaned = orphans::of(iam.call, &members).await;
         let notes = sessions::end_disallowed(iam.call, &members).await?;
         Ok(GroupMemberResponse {
-            orphaned: orphaned?,
+            orphaned: shares.orphaned,
+            settled: shares.settled,
             notes: (!notes.is_empty()).then(|| text_list(notes)),
         })
     }

@@ -16,9 +16,10 @@ use strongroom_policy::Denial;
 
 use super::assets::Scope;
 use super::given::Given;
+use super::holder::Holder;
 use super::iam::Iam;
 use super::rights::{Right, SHARE};
-use super::sharing;
+use super::{orphans, sharing};
 use crate::permissions::may;
 
 pub(super) struct Owner<'o> {
@@ -131,6 +132,33 @@ impl<'o> Owner<'o> {
             self.require_unrestricted(scope, needed, end).await?;
         }
         Ok(())
+    }
+
+    /// Returns whether it shared `held`, or has the permissions to give it again.
+    pub(super) fn may_remove(&self, held: &Given) -> Result<bool, Failure> {
+        let permission = &held.permission;
+        Ok(permission.giver.owner() == Some(&self.id)
+            || !matches!(
+                permission.right.level,
+                PermissionLevel::Share | PermissionLevel::List
+            ) && orphans::is_backed(held, &self.given)?)
+    }
+
+    /// As [`Self::may_remove`], and also requires that no policy would keep it from giving `held`
+    /// back to `holder`.
+    pub(super) async fn could_give_again(
+        &self,
+        held: &Given,
+        holder: &Holder,
+        scope: &Scope,
+    ) -> Result<bool, Failure> {
+        let permission = &held.permission;
+        Ok(permission.giver.owner() == Some(&self.id)
+            || self.may_remove(held)?
+                && holder.entity().id != self.id
+                && sharing::restriction(self.call, scope, permission.right, held.end)
+                    .await?
+                    .is_none())
     }
 
     /// Fails if its permissions are no longer those that the checks have seen.

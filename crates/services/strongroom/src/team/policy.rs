@@ -17,6 +17,8 @@ pub(super) const SECRET_TOOLS: [&str; 2] = [
     "secretsmanager:GetRandomPassword",
 ];
 
+/// A longer policy is stored without indentation, which would double its size.
+const INDENTED_CHARACTERS_MAX: usize = 10_240;
 const GIVEN_BY: &str = "GivenBy";
 pub(super) const SHARED_BY: &str = "SharedBy";
 
@@ -121,6 +123,14 @@ impl AccessPolicy {
             all.push(statement(None, &SECRET_TOOLS, &["*"], end, None));
         }
         (!all.is_empty()).then(|| json!({"Version": "2012-10-17", "Statement": all}))
+    }
+
+    /// Returns the text to store, unless the policy would be empty.
+    pub(super) fn text(&self) -> Option<String> {
+        self.document().map(|document| match document.to_string() {
+            short if short.len() <= INDENTED_CHARACTERS_MAX => format!("{document:#}"),
+            long => long,
+        })
     }
 
     /// Compiles its statements as IAM would.

@@ -29,7 +29,8 @@ use super::administrators::{Change, require_one_left};
 use super::assets::{describe, may_list};
 use super::holder::Holder;
 use super::iam::{Iam, PARTITION, Step, with_remark};
-use super::{is_on, orphans, sessions};
+use super::succession::{Loss, Succession};
+use super::{invalid, is_on, sessions};
 use crate::permissions::may;
 use crate::question::text_list;
 
@@ -85,17 +86,19 @@ impl Operation for RemovePrincipal {
         if holder.kind() == HolderType::User {
             sessions::require_endable(call)?;
         }
-        let (notes, orphaned) = match is_on(input.is_dry_run) {
-            true => (Vec::new(), None),
+        let is_dry_run = is_on(input.is_dry_run);
+        let succession = Succession::plan(&iam, Loss::Principal(&holder)).await?;
+        let shares = succession.settle(input.shares.as_ref(), is_dry_run).await?;
+        let notes = match is_dry_run {
+            true => Vec::new(),
             false => {
                 let notes = plan.run(&iam, &holder).await;
-                let orphaned = orphans::of(call, &members).await;
                 // Even after a failure, because a repeated call does not know the former members.
                 let of_members = match holder {
                     Holder::Group(_) => sessions::end_disallowed(call, &members).await,
                     Holder::User(_) | Holder::Role(_) => Ok(Vec::new()),
                 };
-                ([notes?, of_members?].concat(), orphaned?)
+                [notes?, of_members?].concat()
             }
         };
         Ok(RemovePrincipalResponse {
@@ -104,7 +107,8 @@ impl Operation for RemovePrincipal {
             created: EventTime(entity.created.into()),
             holdings: text_list(plan.holdings),
             regions: text_list(plan.regions),
-            orphaned,
+            orphaned: shares.orphaned,
+            settled: shares.settled,
             notes: text_list(notes),
         })
     }
@@ -263,6 +267,11 @@ async fn remove_person(
         &format!("user/{}", session_name(name)),
     );
     iam.require("iam:DeleteUser", &Thing::Own(&arn, &[]), &arn)?;
+    if input.shares.is_some() {
+        return Err(invalid(
+            "What a person shared belongs to their role, so nothing was changed.",
+        ));
+    }
     let notes = sessions::end_sign_ins(call, name, is_on(input.is_dry_run)).await?;
     Ok(RemovePrincipalResponse {
         arn: name.into(),
@@ -271,6 +280,7 @@ async fn remove_person(
         holdings: TextList::default(),
         regions: text_list(vec![call.region.to_string()]),
         orphaned: None,
+        settled: None,
         notes: text_list(notes),
     })
 }

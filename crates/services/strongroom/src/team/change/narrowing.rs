@@ -61,6 +61,9 @@ pub(super) async fn run(
         }
         change.add(&part, narrower, end).await?;
     }
+    change
+        .settle_shares(std::slice::from_ref(&scope.pattern), input.shares.as_ref())
+        .await?;
     // Access is meant to remain, so there is nothing to verify.
     change.finish(Vec::new()).await
 }

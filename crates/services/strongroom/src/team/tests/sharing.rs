@@ -613,43 +613,143 @@ async fn an_owner_learns_nothing_about_other_resources() {
     assert!(team.reads("shopping/db").await && !team.reads("shop/db").await);
 }
 
+/// The lead owns `shop/*` through the group `leads`, and has shared `shop/db` with Dave.
+async fn with_shared_secret() -> Team {
+    let team = Team::new().await;
+    team.finalize().await;
+    for (kind, name) in [("user", "lead"), ("user", "heir"), ("group", "leads")] {
+        team.add(kind, name).await;
+    }
+    team.root("AddGroupMember", json!({"Group": "leads", "User": "lead"}))
+        .await;
+    team.give("leads", "secret shop/*", "write share", None)
+        .await;
+    team.share("secret shop/db", "read", None).await.unwrap();
+    team
+}
+
 #[tokio::test]
-async fn what_a_former_owner_shared_is_listed_and_can_be_revoked_alone() {
-    let team = Team::with_lead().await;
-    team.give("dave", "secret shop/db", "read", None).await;
-    for (name, level) in [
-        ("secret shop/db", "read"),
-        ("secret shop/db-admin", "write"),
-    ] {
-        team.share(name, level, None).await.unwrap();
-    }
-    team.give("lead", "secret shop/*", "read", None).await;
-    let orphaned = |answer: &Value| {
-        Vec::from_iter(
-            answer["Orphaned"]
-                .as_array()
-                .unwrap()
-                .iter()
-                .map(|held| held["Name"].clone()),
-        )
-    };
-    let narrowed = team
-        .root(
+async fn no_ownership_ends_without_a_choice_about_its_shares() {
+    let folder = json!({"Type": "secret", "Name": "shop/*", "Level": "write"});
+    let part = json!({"Type": "secret", "Name": "shop/db-admin", "Level": "write"});
+    let narrowing =
+        json!({"Principal": "leads", "Resources": [], "Narrowing": {"From": folder, "To": [part]}});
+    for (operation, input) in [
+        (
             "RevokeAccess",
-            request("lead", "secret shop/*", "write", None),
-        )
-        .await;
-    assert_eq!(orphaned(&narrowed), ["shop/db-admin"]);
-    let removed = team
-        .root("RemovePrincipal", json!({"Principal": "lead"}))
-        .await;
-    assert_eq!(orphaned(&removed), ["shop/db", "shop/db-admin"]);
-    for name in ["secret shop/db", "secret shop/db-admin"] {
-        let mut input = request("dave", name, "", None);
-        input["SharedBy"] = removed["Id"].clone();
-        team.root("RevokeAccess", input).await;
+            request("leads", "secret shop/*", "share", None),
+        ),
+        (
+            "RevokeAccess",
+            request("leads", "secret shop/*", "write", None),
+        ),
+        ("RevokeAccess", narrowing),
+        (
+            "RemoveGroupMember",
+            json!({"Group": "leads", "User": "lead"}),
+        ),
+        ("RemovePrincipal", json!({"Principal": "lead"})),
+        ("RemovePrincipal", json!({"Principal": "leads"})),
+        ("SettleShares", json!({"Principal": "lead"})),
+        (
+            "SettleShares",
+            json!({"Principal": "lead", "Group": "leads"}),
+        ),
+        (
+            "SettleShares",
+            json!({"Principal": "leads", "PolicyOnly": true}),
+        ),
+    ] {
+        for choice in [json!({"Revoke": true}), json!({"HandOverTo": "heir"})] {
+            let (team, mut input) = (with_shared_secret().await, input.clone());
+            let (root, is_kept) = (team.bench.root(), choice.get("HandOverTo").is_some());
+            let refusal = team.call(&root, operation, input.clone()).await;
+            check(&refusal.unwrap_err(), "--revoke-shared");
+            input["Shares"] = choice;
+            if is_kept {
+                team.give("heir", "secret shop/*", "read share", Some(HOUR))
+                    .await;
+                let refusal = team.call(&root, operation, input.clone()).await;
+                check(&refusal.unwrap_err(), "cannot take over");
+                team.give("heir", "secret shop/*", "read share", None).await;
+            }
+            team.share("secret shop/db", "read", None).await.unwrap();
+            let answer = team.root(operation, input).await;
+            assert_eq!(answer["Settled"][0]["Holder"], "user/dave", "{operation}");
+            assert_eq!(team.reads("shop/db").await, is_kept, "{operation}");
+            if is_kept {
+                assert_eq!(team.dave().await["Permissions"][0]["GivenBy"], "user/heir");
+            }
+        }
     }
-    assert!(team.reads("shop/db").await && !team.reads("shop/db-admin").await);
+}
+
+#[tokio::test]
+async fn a_revocation_settles_only_the_shares_that_it_names() {
+    let team = with_shared_secret().await;
+    team.give("lead", "secret shopping/*", "read share", None)
+        .await;
+    team.give("dave", "secret shopping/db", "write", None).await;
+    team.share("secret shopping/db", "read", None)
+        .await
+        .unwrap();
+    let own = json!({"Principal": "lead", "PolicyOnly": true});
+    let denial = team
+        .call(&team.bench.user("dave"), "SettleShares", own)
+        .await;
+    check(&denial.unwrap_err(), "AccessDenied");
+    // As at AWS, this leaves the share of shop/db without an owner.
+    team.iam(
+        "RemoveUserFromGroup",
+        &[("GroupName", "leads"), ("UserName", "lead")],
+    )
+    .await;
+    let mut input = request("lead", "secret shopping/*", "", None);
+    input["Shares"] = json!({"Revoke": true});
+    let answer = team.root("RevokeAccess", input).await;
+    assert_eq!(answer["Settled"].as_array().unwrap().len(), 1);
+    assert!(team.reads("shop/db").await && team.reads("shopping/db").await);
+    let mut input = request("lead", "secret shop/*", "", None);
+    input["Shares"] = json!({"Revoke": true});
+    team.root("RevokeAccess", input).await;
+    assert!(!team.reads("shop/db").await);
+}
+
+#[tokio::test]
+async fn an_owner_revokes_only_what_it_could_give_again() {
+    for (own, seconds, given, is_revoked) in [
+        ("read share", None, "read", true),
+        ("read share", None, "write", false),
+        ("share", None, "read", false),
+        ("list share", None, "list", false),
+        ("read share", Some(HOUR), "read", false),
+    ] {
+        let team = Team::new().await;
+        team.finalize().await;
+        team.add("user", "lead").await;
+        team.give("lead", "secret shop/*", own, seconds).await;
+        team.give("dave", "secret shop/*", given, None).await;
+        let input = request("dave", "secret shop/*", "", None);
+        match team.as_lead("RevokeAccess", input).await {
+            Ok(_) => assert!(is_revoked, "{own}, {given}"),
+            Err(refusal) => check(&refusal, "could not give it again"),
+        }
+        assert_eq!(team.reads("shop/db").await, !is_revoked, "{own}, {given}");
+    }
+}
+
+#[tokio::test]
+async fn an_owner_does_not_take_away_what_another_has_shared_from() {
+    let team = with_shared_secret().await;
+    team.give("heir", "secret shop/*", "write share", None)
+        .await;
+    let mut input = request("leads", "secret shop/*", "write", None);
+    input["Shares"] = json!({"Revoke": true});
+    let refusal = team
+        .call(&team.bench.user("heir"), "RevokeAccess", input)
+        .await;
+    check(&refusal.unwrap_err(), "only an administrator");
+    assert!(team.reads("shop/db").await);
 }
 
 #[tokio::test]

@@ -115,7 +115,7 @@ impl Review {
                 let (id, first) = (&holder.entity().id, review.entries.len());
                 if wanted.as_ref().is_none_or(|ids| ids.contains(id)) {
                     review.entries.extend(Entry::all(iam, &holder)?);
-                    for orphan in orphans::held_by(call, &holder, &|_| true)? {
+                    for orphan in orphans::held_by(call, &holder)? {
                         let owner = orphan.given_by.as_ref().map_or("", |name| name.as_str());
                         review.warnings.insert(format!(
                             "{} keeps {orphan}, which {owner} shared and no longer holds.",
