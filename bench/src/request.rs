@@ -24,6 +24,8 @@ pub struct Signer {
     pub access_key_id: String,
     /// The secret access key.
     pub secret_access_key: String,
+    /// The token of temporary credentials.
+    pub session_token: Option<String>,
     /// The Region.
     pub region: String,
 }
@@ -127,7 +129,7 @@ impl Signer {
         let credentials = sigv4::Credentials {
             access_key_id: &self.access_key_id,
             secret_access_key: self.secret_access_key.as_bytes(),
-            session_token: None,
+            session_token: self.session_token.as_deref(),
         };
         let now = wall_seconds()?;
         sigv4::sign(

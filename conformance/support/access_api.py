@@ -63,6 +63,10 @@ class AccessApi:
     def revoke_sessions(self, kind: str, name: str) -> list[str]:
         return list(self._call("RevokeSessions", {"Type": kind, "Name": name})["Notes"])
 
+    def revoke_access_key(self, user: str, key: str) -> bool:
+        """Returns whether its sessions have ended."""
+        return bool(self._call("RevokeAccessKey", {"User": user, "AccessKeyId": key})["SessionsEnded"])
+
     def describe_cluster_status(self) -> list[dict[str, Any]]:
         return list(self._call("DescribeClusterStatus", {})["Nodes"])
 

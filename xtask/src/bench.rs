@@ -28,6 +28,7 @@ mod rates;
 mod revocation;
 mod second_site;
 mod secrets;
+mod sessions;
 mod setup;
 mod sizing;
 mod start;
@@ -105,6 +106,7 @@ const ROWS: &[Row] = &[
     Row::asked("promotion", journal::measure_promotion),
     Row::asked("restore", journal::measure_restores),
     Row::asked("revocation", revocation::measure),
+    Row::asked("sessions", sessions::measure),
     Row::asked("second-site", second_site::measure),
     Row::asked("sizing", sizing::measure),
     Row::asked("memory-limit", sizing::measure_limited),

@@ -109,6 +109,7 @@ impl Filled {
             host: endpoint.host.clone(),
             access_key_id: "test".to_owned(),
             secret_access_key: "test".to_owned(),
+            session_token: None,
             region: "us-east-1".to_owned(),
         };
         let key = fill(&endpoint, &signer, amount)?;

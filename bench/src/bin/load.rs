@@ -112,6 +112,9 @@ struct Arguments {
     access_key: String,
     #[arg(long, default_value = "test")]
     secret_key: String,
+    /// The token of temporary credentials
+    #[arg(long, allow_hyphen_values = true)]
+    session_token: Option<String>,
     #[arg(long, default_value = "us-east-1")]
     region: String,
 }
@@ -142,6 +145,7 @@ fn run(arguments: &Arguments) -> Outcome<bool> {
         host: endpoint.host.clone(),
         access_key_id: arguments.access_key.clone(),
         secret_access_key: arguments.secret_key.clone(),
+        session_token: arguments.session_token.clone(),
         region: arguments.region.clone(),
     };
     if let Some(name) = &arguments.walk {

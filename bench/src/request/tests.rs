@@ -11,6 +11,7 @@ fn signer() -> Signer {
         host: "127.0.0.1:8080".to_owned(),
         access_key_id: "AKIDEXAMPLE".to_owned(),
         secret_access_key: "secret".to_owned(),
+        session_token: None,
         region: "us-east-1".to_owned(),
     }
 }
