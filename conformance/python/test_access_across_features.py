@@ -14,7 +14,6 @@ import pytest
 from access_world import AWAY, BY_PATH, GUEST, HOME, MEMBERS, ROLES, USERS, WRITE, Resource, Use, World
 from botocore.exceptions import ClientError
 from console_server import Json, running
-from dev_server import Client
 from pages import free_ports
 from periods import start_period
 from vault_port import PROVIDERS
@@ -157,11 +156,13 @@ def start_chain(world: World, chain: tuple[str, ...]) -> Json | None:
     return credentials
 
 
-def is_accepted(sts: Client) -> bool:
+def is_accepted(call: Callable[[], object]) -> bool:
+    """Returns whether the port knows the credentials of `call`, whatever they allow."""
     try:
-        return bool(sts.get_caller_identity())
-    except ClientError:
-        return False
+        call()
+    except ClientError as error:
+        return bool(error.response["Error"]["Code"] == "AccessDenied")
+    return True
 
 
 def log_in(world: World, name: str) -> hvac.Client:
@@ -178,23 +179,30 @@ def check_sessions(findings: Findings) -> None:
     """Comes last, because it ends the sessions of the world's own callers."""
     world = findings.world
     chains = [(user, *roles) for user in USERS for roles in (ROLES[:1], ROLES[1:], ROLES)]
-    sessions = {chain: start_chain(world, chain) for chain in chains}
-    clients = {chain: world.account.client("sts", session) for chain, session in sessions.items() if session}
-    probes: dict[tuple[str, ...], Callable[[], bool]] = {
-        chain: functools.partial(is_accepted, sts) for chain, sts in clients.items()
-    }
-    probes |= {(name,): log_in(world, name).is_authenticated for name in MEMBERS}
+    sessions = {chain: session for chain in chains if (session := start_chain(world, chain))}
+    findings.compare("there were role sessions", bool(sessions), True)
+    for user in USERS:
+        sessions[user,] = world.callers[user].client("sts", HOME).get_session_token()["Credentials"]
+    probes: dict[tuple[tuple[str, ...], str], Callable[[], bool]] = {}
+    for chain, session in sessions.items():
+        probes[chain, "AWS"] = functools.partial(is_accepted, world.account.client("sts", session).get_caller_identity)
+        probes[chain, "S3"] = functools.partial(is_accepted, world.account.client("s3", session).list_buckets)
+    probes |= {((name,), "Vault"): log_in(world, name).is_authenticated for name in MEMBERS}
     members = world.account.iam.get_group(GroupName="staff")["Users"]
     commands = [(f"revoke {name} {world.resources[0].option}", "") for name in MEMBERS]
     commands += [(f"group leave staff {member['UserName']}", "") for member in members]
-    commands += [(f"{name.split('/')[0]} end-sessions {name}", name) for name in world.rng.sample(MEMBERS, 5)]
-    ended: set[tuple[str, ...]] = set()
+    for name in world.rng.sample(MEMBERS, len(MEMBERS)):
+        kind, bare = name.split("/")
+        ways = ["end-sessions {}", "remove {} --yes", *(["rotate-key {} --now --force"] if kind == "user" else [])]
+        commands.append((f"{kind} {world.rng.choice(ways).format(bare)}", name))
+    valid = {chain for chain, _ in probes}
     for command, source in commands:
-        world.me.attempt(command)
-        ended |= {chain for chain in probes if source in chain or not start_chain(world, chain)}
-        for chain, probe in probes.items():
-            findings.compare(f"after {command}, the session of {chain} works", probe(), chain not in ended)
-    findings.compare("there were role sessions", bool(clients), True)
+        status, _, notes = world.me.attempt(command)
+        if source:
+            findings.compare(f"{command} printed {notes!r}, and its status", status, 0)
+        valid = {chain for chain in valid if source not in chain and start_chain(world, chain)}
+        for (chain, port), probe in probes.items():
+            findings.compare(f"after {command}, the session of {chain} works for {port}", probe(), chain in valid)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
