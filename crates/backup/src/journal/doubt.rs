@@ -61,11 +61,8 @@ pub(crate) fn read(
     time: UnixMillis,
     limit: Option<UnixMillis>,
 ) -> Result<Vec<Doubt>, Fault> {
-    let (held, is_bypassed) = match archive.base {
-        Some(_) => (None, archive.is_bypassed()?),
-        None if archive.has(link.number + 1)? => (None, false),
-        None => (archive.held_after(link.number)?, false),
-    };
+    let is_end = archive.base.is_none() && !archive.has(link.number + 1)?;
+    let is_bypassed = archive.is_bypassed()?;
     let (number, archive) = (archive.base.unwrap_or(link.number), &archive.journal());
     let is_live = match LiveRecord::read(archive, None) {
         Err(fault) if fault.is_of_one_file() => false,
@@ -78,8 +75,9 @@ pub(crate) fn read(
         .backup_after(time, limit.unwrap_or(UnixMillis(i64::MAX)))
         .map_err(Fault::Target)?;
     let successor = live::successors(archive)?.pop();
-    let mut earlier_holds = archive.all_held()?.into_iter();
-    let bypassed = earlier_holds.find(|held| held.base < Some(number));
+    let holds = archive.all_held()?;
+    let held = holds.iter().find(|it| is_end && it.base == Some(number));
+    let bypassed = holds.iter().find(|it| it.base < Some(number));
     Ok(judge(Facts {
         link: link.clone(),
         is_in_folder: archive.target.folder().is_some(),
@@ -87,8 +85,8 @@ pub(crate) fn read(
         new_target: relocation::new_target(archive, number)?,
         newer_backup: backup.map(|name| name.as_str().to_owned()),
         successor: successor.map(|later| (later.name.clone(), later.id())),
-        held: held.map(|held| held.name),
-        bypassed: bypassed.map(|held| held.name),
+        held: held.map(|held| held.name.clone()),
+        bypassed: bypassed.map(|held| held.name.clone()),
     }))
 }
 

@@ -75,10 +75,15 @@ pub enum BranchState {
 }
 
 impl Branch {
-    /// Returns whether it began without the end of a journal, and nobody has vouched for the store. The
-    /// history of a moved server also awaits an operator, but has left none behind.
+    /// Returns whether it began without the end of a journal, and nobody has vouched for the store.
     pub fn lacks_journal_end(&self) -> bool {
         self.state == BranchState::Unconfirmed && !self.left.is_empty()
+    }
+
+    /// Returns whether it began in a moved folder, and nobody has confirmed that. A move leaves no
+    /// history behind.
+    pub fn is_unconfirmed_move(&self) -> bool {
+        self.state == BranchState::Unconfirmed && self.left.is_empty()
     }
 }
 

@@ -182,13 +182,6 @@ impl Repository {
         Ok(stored.and_then(|stored| stored.record.fork_found))
     }
 
-    /// Returns whether the store has a branch for which no operator has vouched.
-    pub fn is_unconfirmed(&self) -> Result<bool, Failure> {
-        Ok(self
-            .branch()?
-            .is_some_and(|branch| branch.state == BranchState::Unconfirmed))
-    }
-
     /// Notes whether the data folder was moved or copied, until its store has begun a history.
     pub fn set_moved(&self, is_moved: bool) {
         self.gate.is_moved.store(is_moved, Ordering::SeqCst);
@@ -197,11 +190,8 @@ impl Repository {
     /// Returns whether the data folder was moved or copied, and no operator has confirmed that this
     /// server replaces the original. Such a server destroys nothing, and changes no other system.
     pub fn is_moved(&self) -> bool {
-        let is_move = |it: Branch| it.state == BranchState::Unconfirmed && it.left.is_empty();
         self.gate.is_moved.load(Ordering::SeqCst)
-            || self
-                .branch()
-                .is_ok_and(|branch| branch.is_some_and(is_move))
+            || matches!(self.branch(), Ok(Some(branch)) if branch.is_unconfirmed_move())
     }
 
     /// See [`Branch::lacks_journal_end`].
@@ -293,7 +283,9 @@ impl Repository {
     }
 
     fn is_uncompared(&self) -> bool {
-        let is_unconfirmed = self.is_unconfirmed();
+        let is_unconfirmed = self
+            .branch()
+            .map(|branch| branch.is_some_and(|it| it.state == BranchState::Unconfirmed));
         let is_in_doubt = match self.journal.get().zip(self.gate.clock.get()) {
             Some((journal, clock)) => {
                 let age = journal.confirmation().map(|found| found.time.age(&**clock));
@@ -302,6 +294,7 @@ impl Repository {
             // Only the journal's writer would replace a damaged record.
             None => is_unconfirmed.unwrap_or(false) || self.awaits_target_check(),
         };
-        (is_in_doubt || self.is_moved()) && self.leading_term().is_some() && self.is_finalized()
+        let is_moved = self.gate.is_moved.load(Ordering::SeqCst);
+        (is_in_doubt || is_moved) && self.leading_term().is_some() && self.is_finalized()
     }
 }
