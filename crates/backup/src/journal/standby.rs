@@ -359,10 +359,12 @@ impl Standby {
     async fn promote(&self, backups: &Backups, force: bool) -> Result<Lag, String> {
         // Before the main server is stopped for a store that cannot be opened.
         let read = self.read_to_end(backups, true).await;
-        match read.is_ok() || force {
-            true => self.freeze_for_promotion(backups).await?,
-            // It will be refused, and the main site knows a serving standby by its audit log.
-            false => self.freeze_and_check(backups).await?,
+        self.freeze_and_check(backups).await?;
+        // The main site knows a serving standby by its audit log, which must outlast a refusal.
+        if backups.serving.is_none() && (read.is_ok() || force) {
+            self.keep_audit_log_ahead(backups).await.map_err(|fault| {
+                format!("the standby was not promoted: {fault}; fix that, and repeat the command")
+            })?;
         }
         self.set_frozen(false).await?;
         let host = backups.host().map_err(|fault| fault.to_string())?;
@@ -383,8 +385,11 @@ impl Standby {
                 ));
             }
         };
-        self.freeze_for_promotion(backups).await?;
+        self.freeze_and_check(backups).await?;
         host.adopt_seal().await?;
+        self.keep_audit_log_ahead(backups).await.map_err(|fault| {
+            format!("the promotion is incomplete: {fault}; fix that, and repeat the command")
+        })?;
         if problem.is_some() {
             let newest = HistoryId::new(backups.site.env.clock.now(), [u8::MAX; 4])
                 .0
@@ -429,15 +434,12 @@ impl Standby {
         Ok(lag)
     }
 
-    /// Also replaces the audit log, if the main server's has overtaken it.
-    async fn freeze_for_promotion(&self, backups: &Backups) -> Result<(), String> {
-        self.freeze_and_check(backups).await?;
-        let Some(link) = self.follower.stored_link() else {
-            return Ok(());
-        };
-        backups.keep_audit_log_after(&link).await.map_err(|fault| {
-            format!("the standby was not promoted: {fault}; fix that, and repeat the command")
-        })
+    /// Replaces the audit log, if the main server's has overtaken it.
+    async fn keep_audit_log_ahead(&self, backups: &Backups) -> Result<(), Fault> {
+        match self.follower.stored_link() {
+            Some(link) => backups.keep_audit_log_after(&link).await,
+            None => Ok(()),
+        }
     }
 
     async fn freeze_and_check(&self, backups: &Backups) -> Result<(), String> {
