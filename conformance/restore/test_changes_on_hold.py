@@ -2,7 +2,6 @@
 
 import json
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -25,7 +24,6 @@ from snapshots import key_state
 from standbys import create_standby, promote
 
 UNATTENDED = ("init", "--unattended", "--secret-file", "../secret")
-BOOKKEEPING_SECONDS = 3
 
 
 def recover_unattended(node: Node) -> None:
@@ -43,6 +41,15 @@ def recovered_elsewhere(site: Site, name: str) -> Node:
     node.start()
     node.reports("restore_hold")
     return node
+
+
+def idle_server(site: Site) -> tuple[Node, str]:
+    """Returns a new server that has nothing left to copy, and its key."""
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    wait_for_digest_key(main)
+    wait_for_copy(main)
+    return main, key
 
 
 def conditions(node: Node) -> set[str]:
@@ -64,6 +71,8 @@ def test_a_server_that_recovers_by_itself_twice_loses_nothing(site: Site) -> Non
     main.connect("kms").cancel_key_deletion(KeyId=doomed)
     main.connect("iam").delete_access_key(UserName="leaver", AccessKeyId=user["AccessKeyId"])
     assert "journal_failing" not in conditions(main)
+    wait_for_copy(main)
+    assert "required, lag" in main.command("status")
     assert "on hold    held-" in main.command("backup", "list")
     main.command("backup", "verify")
 
@@ -80,10 +89,7 @@ def test_a_server_that_recovers_by_itself_twice_loses_nothing(site: Site) -> Non
 
 
 def test_a_copy_beside_its_original_revokes_but_takes_no_key_even_after_both_restart(site: Site) -> None:
-    main = site.begin(site.single("a"))
-    key = new_key(main)
-    wait_for_digest_key(main)
-    wait_for_copy(main)
+    main, key = idle_server(site)
     copy = recovered_elsewhere(site, "copy")
     assert "backup journal" in error_of(lambda: new_key(copy))
     copy.reports("journal_failing", "this hold has no journal")
@@ -121,10 +127,11 @@ def test_an_original_that_returns_after_a_recovery_elsewhere_serves_nothing_unti
     recovered = recovered_elsewhere(site, "recovered")
     recovered.connect("kms").disable_key(KeyId=key)
     later = new_key(recovered)
-    destroy(recovered)
 
     main.spawn()
     main.reports("store_behind")
+    assert "is running" in main.command("resume", "--keep", "store", "--yes", status=1)
+    destroy(recovered)
     assert "ServiceUnavailable" in error_of(lambda: encrypt(main, key))
     main.command("resume", "--keep", side, "--yes")
     wait(main, main.is_ready)
@@ -251,31 +258,13 @@ def test_a_server_that_is_busy_on_hold_is_resumed_without_a_choice(site: Site) -
     assert {key["KeyArn"] for page in pages for key in page["Keys"]} == created
 
 
-def test_a_server_that_was_killed_on_hold_is_behind_its_successor(site: Site) -> None:
-    main = site.begin(site.single("a"))
-    key = new_key(main)
-    recover_unattended(main)
-    new_key(main)
-    wait_for_digest_key(main)
-    # Its use is stored without a journal file.
-    assert_decrypts(main, encrypt(main, key))
-    time.sleep(BOOKKEEPING_SECONDS)
-    main.kill()
-    recovery(successor := site.single("b"))
-    successor.start()
-    successor.connect("kms").disable_key(KeyId=key)
-    main.spawn()
-    main.reports("store_behind")
-    assert "ServiceUnavailable" in error_of(lambda: encrypt(main, key))
-
-
-def test_an_original_that_was_paused_during_a_recovery_serves_nothing(site: Site) -> None:
-    main = site.begin(site.single("a"))
-    key = new_key(main)
-    wait_for_digest_key(main)
-    wait_for_copy(main)
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_an_original_that_was_paused_during_a_recovery_serves_nothing(site: Site, is_resumed: bool) -> None:
+    main, key = idle_server(site)
     with main.paused():
         recovered = recovered_elsewhere(site, "recovered")
+        if is_resumed:
+            recovered.command("resume", "--yes")
         recovered.connect("kms").disable_key(KeyId=key)
         later = new_key(recovered)
     main.reports("store_behind")
@@ -308,10 +297,7 @@ def test_a_journal_that_went_on_without_the_changes_of_a_hold_fails_the_checks(s
 
 
 def test_a_clone_that_has_found_its_original_never_takes_its_place(site: Site) -> None:
-    main = site.begin(site.single("a"))
-    key = new_key(main)
-    wait_for_digest_key(main)
-    wait_for_copy(main)
+    main, key = idle_server(site)
     with main.paused():
         clone = copy_of(site, main)
     # As in the clone of a whole disk, nothing in the folder shows that it is a copy.

@@ -231,9 +231,9 @@ impl Backups {
             copies = self.examine(store, &histories, &mut facts).await;
         }
         if facts.is_outdated.is_none() {
-            let (mut is_outdated, written) = (false, store.own_part(&evidence.own));
+            let (mut is_outdated, written) = (false, self.own_part(store, &evidence.own).await);
             for copy in copies.values().filter(|copy| replaces(&copy.archive)) {
-                is_outdated |= self.has_all_changes(copy, store, written).await;
+                is_outdated |= self.has_all_changes(copy, store, &written).await;
             }
             facts.is_outdated = Some(is_outdated);
         }
@@ -249,6 +249,29 @@ impl Backups {
             Outcome::Examine => None,
         };
         verdict.unwrap_or(Verdict::GiveWay(Step::Hold(HoldCause::Forked)))
+    }
+
+    /// Returns `journal` without the files that other servers have written on hold after those of `store`.
+    async fn own_part(&self, store: &Subject, journal: &History) -> History {
+        let mut part = journal.clone();
+        if !store.is_continued_on_hold(journal) {
+            return part;
+        }
+        // Each writer of a folder has all of its earlier files, so those that the store has come first.
+        let held = store.continued(journal);
+        let mut numbers = 1..held.listed.saturating_add(1);
+        while !numbers.is_empty() {
+            let middle = numbers.start.midpoint(numbers.end);
+            let reading = Box::pin(self.read_file(&held.archive, middle));
+            match held.archive.unless_stalled(WAIT_MAX, reading).await {
+                Ok(Some(tip)) if store.knows(tip.point.span) => {
+                    (part.archive, part.tip) = (held.archive.clone(), Some(tip));
+                    numbers.start = middle + 1;
+                }
+                _ => numbers.end = middle,
+            }
+        }
+        part
     }
 
     /// Returns whether `copy` has every change of `store`, and of its journal `own`.

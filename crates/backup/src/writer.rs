@@ -47,6 +47,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 const END_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How often it looks at other histories.
 const HISTORY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// A writer that has not checked the end for this long was paused or cut off, and may have been replaced.
+const ABSENCE_MAX: Duration = END_CHECK_INTERVAL.saturating_mul(2);
 /// How often a server on hold is compared.
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const RETRY: Next = Next::Retry {
@@ -301,6 +303,7 @@ impl Writer {
         }
         if has_settled
             || self.journal.is_down()
+            || self.age(session.end_checked) >= ABSENCE_MAX
             || self.age(session.others_checked) >= HISTORY_CHECK_INTERVAL
         {
             self.check_others(session).await?;
@@ -380,6 +383,10 @@ impl Writer {
             ..
         } = &session.claim;
         session.others = self.backups.read_others(archive, &session.others).await?;
+        // The next claim compares the store with its successor.
+        if self.backups.is_replaced(archive, &session.others).await? {
+            return Err(Fault::Overtaken);
+        }
         let next = *next;
         if *has_skipped
             && !archive
@@ -502,8 +509,12 @@ impl Writer {
         }
         backups.report().last = Some((claim.archive.name.clone(), number, file.summary.made));
         backups.report().failure = None;
+        let had_uncopied_revocations = self.journal.uncopied_revocations() > 0;
         self.journal.confirm(&intents);
         (claim.next, claim.last, session.stored) = (number + 1, Some(file), Some(self.now()));
+        if had_uncopied_revocations {
+            self.journal.save_revocation_count().await;
+        }
         if let Ok(kms) = backups.records_in(term) {
             let forgotten = kms.records.forget_uncopied(&uncopied).await;
             kms.record_job("the count of uncopied keys", forgotten.as_ref().err());

@@ -38,7 +38,7 @@ pub struct JournalStatus {
     pub lag_seconds: Option<f64>,
     /// The keys, rotations and secret values that exist only at this site.
     pub uncopied_keys: Option<u64>,
-    /// The calls since the start that may have ended access only at this site.
+    /// The calls that may have ended access only at this site.
     #[serde(default)]
     pub uncopied_revocations: u64,
     /// The age up to which a standby answers calls; absent if it answers none.
@@ -98,7 +98,8 @@ impl Backups {
             ("standby", self.age_of_last_file(), None)
         } else {
             let (journal, kms) = (self.journal.as_ref()?, self.kms()?);
-            let is_writer = kms.records.writes_journal();
+            let is_writer =
+                kms.records.writes_journal() || (kms.records.journals_hold() && last.is_some());
             let uncopied = kms
                 .records
                 .uncopied()

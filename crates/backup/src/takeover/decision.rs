@@ -292,7 +292,8 @@ pub(crate) fn start(provenance: Provenance, end: End, original: Original) -> Sta
         (End::Settled, Same | Rebooted, _) | (End::Found, Same, _) => Start::Continue,
         (End::Settled, Moved | Copied, _) => Start::Move,
         (End::Found, _, Original::Unasked) => Start::Ask,
-        (End::Found, _, Original::Running) => Start::Hold(HoldCause::CaughtUp),
+        // It is a copy, and must not take the place of its original after a restart.
+        (End::Found, _, Original::Running) => Start::Hold(HoldCause::Following),
         (End::Found, Rebooted, Original::Silent) => Start::Continue,
         (End::Found, Moved | Copied, Original::Silent) => Start::Move,
         (End::FormerAhead, Same | Rebooted, _) => Start::Return,

@@ -164,7 +164,13 @@ impl Backups {
         fault.map_or(Ok(history), Err)
     }
 
-    fn last_stored_in(&self, archive: &Archive) -> u64 {
+    /// Returns whether a server in this data folder wrote the last file of `history`.
+    pub(crate) fn wrote_end_of(&self, history: &History) -> bool {
+        let tip = history.tip.as_ref();
+        tip.is_some_and(|tip| !tip.is_from_elsewhere(self.home))
+    }
+
+    pub(super) fn last_stored_in(&self, archive: &Archive) -> u64 {
         numbering::last_stored(&self.site.data, archive.id())
     }
 

@@ -29,7 +29,7 @@ impl Backups {
         self.report().compared_end = None;
         let store = self.describe_open_store().await.ok()?;
         // The cause outlasts the hold, and the history that `resume` begins must not contest.
-        if store.is_held && store.cause == Some(HoldCause::Forked) {
+        if store.is_held && store.cause == Some(HoldCause::Forked) && !self.has_only_read(&store) {
             self.contest(&store).await;
         }
         drop(deciding);
@@ -40,7 +40,8 @@ impl Backups {
         let reading = Box::pin(self.read_evidence(&store.archive));
         let evidence = store.archive.unless_stalled(WAIT_MAX, reading).await.ok()?;
         // Its own condition then has the remedy.
-        if Box::pin(self.give_place_back(&evidence)).await.ok()?
+        if (self.takes_place_of_original(&store)
+            && Box::pin(self.give_place_back(&evidence)).await.ok()?)
             || self.last_kms()?.records.is(Restriction::Superseded)
         {
             return None;
@@ -60,6 +61,14 @@ impl Backups {
             ),
             "`strongroom resume --dry-run` lists them",
         ))
+    }
+
+    /// Returns whether `store` has its history from a journal that this data folder has never written.
+    /// Every key of such a store is in the target, so it must not keep a recovery from choosing.
+    fn has_only_read(&self, store: &Subject) -> bool {
+        !store.is_node()
+            && store.last_target().is_some()
+            && self.last_stored_in(&store.archive) == 0
     }
 
     /// Stops a server that took the place of its original, if another one has gone on. Returns whether

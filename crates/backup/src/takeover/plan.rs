@@ -57,7 +57,7 @@ pub(super) struct Plan {
     /// The refusal for an operator who has not chosen to do without the end of a journal.
     pub(super) bad_end: Option<String>,
     pub(super) last_file: OwnEnd,
-    /// Whether the operator takes the target back from the history that left this store behind.
+    /// Whether the operator takes the target back from the server that left this store behind.
     pub(super) overrules_successor: bool,
 }
 
@@ -87,7 +87,7 @@ impl Backups {
         }
         let lacks_end = kms.records.lacks_journal_end().unwrap_or(false);
         plan.comparison.is_unconfirmed = lacks_end;
-        plan.comparison.is_moved = is_moved && !lacks_end;
+        plan.comparison.is_moved = is_moved;
         let lineage = kms.records.lineage().await?.unwrap_or_default();
         let is_forked = lineage.fork_found.is_some()
             || (self.journal.is_none() && self.report().comparison.is_some());
@@ -197,9 +197,8 @@ impl Backups {
         plan.overrules_successor = store.is_held
             && (store.cause, keep) == (Some(HoldCause::Behind), Some(Side::Store))
             && evidence
-                .others
-                .iter()
-                .any(|other| other.archive.id() > archive.id());
+                .all()
+                .any(|it| it.archive.id() > archive.id() || store.is_continued_on_hold(it));
         plan.last_file = match &store.continued(&evidence.own).tip {
             Some(tip) if store.has_file(tip) => OwnEnd::Known(tip.file.link.clone()),
             Some(tip) => OwnEnd::Lacked(tip.file.link.clone()),

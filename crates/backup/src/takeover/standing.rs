@@ -193,7 +193,10 @@ impl Backups {
         let store = self.describe_open_store().await?;
         let (archive, own) = (&store.archive, store.archive.id());
         let taking = async {
-            let others = self.read_others(archive, &[]).await?;
+            let evidence = self.read_evidence(archive).await?;
+            let mut others = evidence.others;
+            // A server on hold does not write its own journal, so another may.
+            others.extend(store.is_held.then_some(evidence.own));
             let mut record = self.sound_record(archive).await?.unwrap_or(LiveRecord {
                 live: store.copy_of().unwrap_or(own),
                 ..LiveRecord::default()
@@ -210,13 +213,27 @@ impl Backups {
                 let (id, tip) = (other.archive.id(), other.tip.as_ref());
                 let has_lost = contest.is_some_and(|ids| ids.contains(&id))
                     && tip.is_some_and(|tip| tip.is_from_elsewhere(self.home));
-                (id > own || has_lost).then_some(id)
+                (id > own || (has_lost && id != own)).then_some(id)
             });
             make_live(&mut record, own, discarded);
             self.write_record(archive, record).await?;
             Ok(Standing::Live)
         };
         archive.unless_stalled(2 * WAIT_MAX, taking).await
+    }
+
+    /// Returns whether one of `others` has become live after the history `own`, which has not contested that.
+    pub(crate) async fn is_replaced(
+        &self,
+        own: &Archive,
+        others: &[History],
+    ) -> Result<bool, Fault> {
+        let id = own.id();
+        if others.iter().all(|other| other.archive.id() < id) {
+            return Ok(false);
+        }
+        let record = self.sound_record(own).await?;
+        Ok(record.is_some_and(|record| record.live > id && standing_in(&record, id).is_none()))
     }
 
     /// Returns whether a recovery would not take the history of `store`.
@@ -281,7 +298,15 @@ impl Backups {
             let id = Some(other.archive.id());
             // A promotion supersedes a server, whether or not that runs.
             let is_open = other.tip.is_some() && other.end.is_none() && id != replaced;
-            if ids.contains(&id) && is_open && self.ask(other).await? == Original::Running {
+            // A server that has just been resumed may still be storing its last file of the hold.
+            let end = other
+                .held
+                .as_deref()
+                .filter(|held| !self.wrote_end_of(held));
+            if ids.contains(&id)
+                && is_open
+                && self.ask(end.unwrap_or(other)).await? == Original::Running
+            {
                 return Ok(Original::Running);
             }
         }

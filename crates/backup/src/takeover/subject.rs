@@ -143,6 +143,10 @@ impl Subject {
         held.unwrap_or(journal)
     }
 
+    pub(super) fn is_continued_on_hold(&self, journal: &History) -> bool {
+        self.continued(journal).archive.base.is_some()
+    }
+
     pub(super) fn is_node(&self) -> bool {
         self.replica.is_some()
     }
@@ -172,15 +176,6 @@ impl Subject {
             && last.is_some_and(|last| last.span == tip.point.span)
             // A later number shows that its memory was reverted.
             && tip.file.link.number <= self.attempted.load(atomic::Ordering::SeqCst)
-    }
-
-    /// Returns the folder of `journal` that has the last file of this store.
-    pub(super) fn own_part<'h>(&self, journal: &'h History) -> &'h History {
-        let end = self.continued(journal);
-        match &end.tip {
-            Some(tip) if self.knows(tip.point.span) => end,
-            _ => journal,
-        }
     }
 
     pub(super) fn knows(&self, span: u64) -> bool {

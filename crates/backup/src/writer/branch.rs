@@ -50,8 +50,6 @@ impl Backups {
                     return Err(Fault::FormerAhead(history.archive.target.to_string()));
                 }
                 Start::Hold(cause) => {
-                    // It is a copy, and must not take the place of its original after a restart.
-                    self.set_provenance(Provenance::Moved);
                     return self
                         .give_way(store, Step::Hold(cause))
                         .await

@@ -96,10 +96,12 @@ impl Backups {
             record_end(&*self.records_in(term)?, end).await?;
             return Ok(None);
         }
-        let role = match evidence.own.held {
-            // Another server took its place when it did not answer.
-            Some(_) => Role::Newcomer,
-            None => self.role_after(&archive, interrupted).await?,
+        let has_successor =
+            evidence.own.held.is_some() || self.is_replaced(&archive, &evidence.others).await?;
+        let role = match has_successor {
+            // Another server took its place when it did not answer, as if it had been stopped.
+            true => Role::Newcomer,
+            false => self.role_after(&archive, interrupted).await?,
         };
         self.snapshots.set_refused(true);
         let retaken_from = match Box::pin(self.judge(&store, &evidence, role)).await {

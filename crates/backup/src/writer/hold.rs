@@ -59,6 +59,7 @@ impl Writer {
         }
         let Some(mut session) = self.session.take() else {
             self.backups.report().failure = None;
+            self.backups.report().behind_since = None;
             self.journal.set_down(false);
             return Ok(());
         };
@@ -90,7 +91,8 @@ impl Writer {
         matches!(held.run(has_grown).await, Ok(true))
     }
 
-    /// Returns `None` if no file `is_needed`, and the target has all changes of the store.
+    /// Returns `None` if no file `is_needed`, the target has all changes of the store, and this data
+    /// folder has not written them.
     async fn begin_on_hold(&self, term: u64, is_needed: bool) -> Result<Option<Session>, Fault> {
         let backups = &self.backups;
         let _deciding = backups.deciding.lock().await;
@@ -104,7 +106,10 @@ impl Writer {
         let (archive, end) = backups.find_place_on_hold(&store).await?;
         let last_span = end.tip.as_ref().map(|tip| tip.point.span);
         let own_point = store.lineage.as_ref().and_then(JournalRecord::last_point);
-        if !is_needed && own_point.map(|point| point.span) == last_span {
+        let is_continued = end.archive.base.is_some();
+        // After a restart, it must again answer a server that asks whether it is running.
+        let is_writer = is_needed || (is_continued && backups.wrote_end_of(&end));
+        if !is_writer && own_point.map(|point| point.span) == last_span {
             return Ok(None);
         }
         if self.interrupted.is_none() && backups.ask(&end).await? == Original::Running {
@@ -116,7 +121,6 @@ impl Writer {
         archive.run(Archive::prepare).await?;
         let kms = backups.records_in(term)?;
         let span = kms.records.begin_span(None, |_| {}).await?;
-        let is_continued = end.archive.base.is_some();
         let claim = Claim {
             archive,
             term,
@@ -135,16 +139,22 @@ impl Writer {
     }
 
     async fn advance_on_hold(&self, session: &mut Session, is_awaited: bool) -> Result<(), Fault> {
+        let now = self.clock.monotonic();
+        self.backups.report().behind_since.get_or_insert(now);
+        let has_changes = self.has_changes(&session.claim)?;
         let may_write = session
             .stored
             .is_none_or(|stored| self.age(stored) >= CHANGES_INTERVAL);
         if is_awaited
             || self.journal.is_down()
-            || (may_write && self.has_changes(&session.claim)?)
+            || (may_write && has_changes)
             || self.is_asked(session).await
         {
             self.write_file(session, None).await?;
+        } else if has_changes {
+            return Ok(());
         }
+        self.backups.report().behind_since = None;
         Ok(())
     }
 }

@@ -7,6 +7,7 @@
 mod calls;
 mod copies;
 mod events;
+mod holds;
 mod ledger;
 mod operator;
 mod revocations;
@@ -22,6 +23,7 @@ use super::chance::Chance;
 use super::{Failure, History};
 pub use revocations::tables_whose_deletions_a_revert_undoes;
 pub use target::TargetState;
+pub use world::PACKAGED_KEEP;
 use world::World;
 
 /// One event. The seed decides its details.
@@ -74,6 +76,19 @@ pub enum Step {
     RecoverUnattended,
     /// The recovered server takes keys and revocations on hold, and its disk is lost too.
     LoseDiskOnHold,
+    /// The server is paused while another is recovered, resumed and revokes. Only scripts have this
+    /// step, and the next five.
+    Pause,
+    /// A server is killed on hold, and returns after another has gone on.
+    KillOnHold,
+    /// A server on hold goes back to a snapshot that includes its memory.
+    RevertMemoryOnHold,
+    /// An original returns beside the server that has taken its place, and its operator keeps its store.
+    KeepStoreBesideHold,
+    /// A server that has recovered beside its original takes a revocation, and the original is replaced.
+    ForkRecoveredCopy,
+    /// The server becomes a cluster, which goes on hold.
+    HoldCluster,
     /// A healthy server is lost, and the steps of `strongroom recover` need no choice.
     RecoverLost,
     /// The server restarts with another backup folder.

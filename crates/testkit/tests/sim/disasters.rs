@@ -5,7 +5,9 @@ use std::thread;
 
 use strongroom_testkit::sim::disasters::Step::{self, *};
 use strongroom_testkit::sim::disasters::TargetState::{Down, Full, LosesReplies, Working};
-use strongroom_testkit::sim::disasters::{history, run, tables_whose_deletions_a_revert_undoes};
+use strongroom_testkit::sim::disasters::{
+    PACKAGED_KEEP, history, run, tables_whose_deletions_a_revert_undoes,
+};
 use strongroom_testkit::sim::{History, shrink};
 
 use crate::histories::{HISTORIES_VARIABLE, SEED_VARIABLE, STEPS_VARIABLE, number};
@@ -134,6 +136,14 @@ fn a_serving_standby_keeps_every_revocation_that_is_older_than_its_stated_age() 
     }
 }
 
+/// Other tests compare the package's settings with those of `setup` and the Helm chart.
+#[test]
+fn the_simulated_servers_have_the_packaged_backup_settings() {
+    let simulated =
+        format!("interval = \"1d\"\nkeep = {PACKAGED_KEEP}\njournal = \"required\"\n\n");
+    assert!(include_str!("../../../../packaging/strongroom.toml").contains(&simulated));
+}
+
 #[test]
 fn a_seed_repeats_its_outcomes() {
     for seed in 0..3 {
@@ -218,15 +228,15 @@ fn a_start_on_an_empty_target_buries_no_key() {
     check_script(&[CreateStandby, RevertWithoutEvidence, Promote], &[]);
 }
 
-/// With some seeds, the last file is damaged at the start, and repaired before `resume`.
+/// With this seed, the last file is damaged at the start, and repaired before `resume`. The store
+/// takes no key meanwhile, so it needs no choice.
 #[test]
-fn a_recovery_accepts_the_choice_about_a_repaired_journal() {
-    let is_reached = (0..REACHING).any(|seed| {
-        let steps = vec![(2, RevertWithoutEvidence), (3, RecoverLost)];
-        let outcomes = check(&History { seed, steps });
-        outcomes.starts_with(&["repaired"]) && outcomes.ends_with(&["restored"])
+fn resuming_takes_the_changes_of_a_repaired_journal() {
+    let outcomes = check(&History {
+        seed: 19,
+        steps: vec![(2, RevertWithoutEvidence), (3, RecoverLost)],
     });
-    assert!(is_reached);
+    assert_eq!(outcomes, ["repaired", "caught up to resume", "restored"]);
 }
 
 /// With this seed, the target loses its record of the copies, and ends with seven journals.
@@ -358,6 +368,36 @@ fn what_a_server_accepts_on_hold_survives_a_second_loss() {
         &[CreateStandby, LoseDiskOnHold, Recover, Promote],
         &["restored"],
     );
+}
+
+#[test]
+fn an_original_that_was_paused_is_behind_its_resumed_successor() {
+    check_script(&[Pause], &[]);
+}
+
+#[test]
+fn a_server_that_was_killed_on_hold_is_behind_its_successor() {
+    check_script(&[KillOnHold], &[]);
+}
+
+#[test]
+fn a_server_on_hold_notices_that_its_memory_was_reverted() {
+    check_script(&[RevertMemoryOnHold], &[]);
+}
+
+#[test]
+fn an_original_cannot_displace_a_running_server_on_hold() {
+    check_script(&[KeepStoreBesideHold], &[]);
+}
+
+#[test]
+fn a_recovered_copy_never_contests_the_live_history() {
+    check_script(&[ForkRecoveredCopy], &["restored"]);
+}
+
+#[test]
+fn a_cluster_on_hold_refuses_keys_and_counts_its_revocations_as_uncopied() {
+    check_script(&[HoldCluster], &[]);
 }
 
 #[test]

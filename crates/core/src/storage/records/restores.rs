@@ -45,8 +45,8 @@ pub enum HoldCause {
     /// It has changes that the journal lacks, and lacks some of the journal's.
     #[n(3)]
     Forked,
-    /// An operator asked for the end of a journal and has discarded nothing, or a server that recovered
-    /// by itself has found its original running.
+    /// An operator asked for the end of a journal and has discarded nothing, or the server has found
+    /// its original running.
     #[n(4)]
     Following,
 }

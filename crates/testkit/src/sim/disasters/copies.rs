@@ -14,7 +14,7 @@ use strongroom_health::Condition;
 use super::server::Running;
 use super::world::World;
 
-const KEEP_STORE: request::ResumeKeeping = request::ResumeKeeping {
+pub(super) const KEEP_STORE: request::ResumeKeeping = request::ResumeKeeping {
     side: Side::Store,
     is_dry_run: false,
     listed_keys: None,
@@ -68,6 +68,12 @@ impl World {
         let mut staging = self.start_copy(&data, target);
         staging.copy();
         staging.ask(KEEP_STORE).unwrap();
+        let was_stopped = self.chance.one_in(3);
+        if is_shared && !answers && !was_stopped {
+            // It wakes before the copy's first call, unless resuming has postponed a deletion.
+            staging.copy();
+            self.look_around();
+        }
         self.vandalize(&mut staging);
         if is_shared && answers {
             assert!(
@@ -80,13 +86,12 @@ impl World {
             .take()
             .or(self.setup.bystander.lock().unwrap().take());
         self.main = main;
-        let was_stopped = self.chance.one_in(3);
         if !was_stopped {
             self.look_around();
         }
         let home = self.main().data();
         self.start(&home);
-        if is_shared && !answers && was_stopped {
+        if is_shared && !answers && (was_stopped || !self.may(Activity::Serve)) {
             // It cannot tell this from its return after a move.
             assert!(self.main().reports(Condition::StoreBehind));
             drop(staging);

@@ -164,10 +164,15 @@ impl World {
     }
 
     pub(super) fn recover_unattended(&mut self) {
-        let data = self.restore(Until::End, false).unwrap();
-        mark_unattended(&data).unwrap();
+        let data = self.restore_unattended();
         self.replace_main(&data);
         self.outcomes.push("restored");
+    }
+
+    pub(super) fn restore_unattended(&mut self) -> PathBuf {
+        let data = self.restore(Until::End, false).unwrap();
+        mark_unattended(&data).unwrap();
+        data
     }
 
     pub(super) fn move_machine(&mut self) {
@@ -322,11 +327,7 @@ impl World {
         self.resume();
     }
 
-    pub(super) fn lose_cluster(&mut self) {
-        self.copy();
-        if !self.is_healthy() {
-            return;
-        }
+    pub(super) fn form_cluster(&mut self) {
         let data = self.main().data();
         self.main.take().unwrap().stop();
         let (shared, file) = (
@@ -341,6 +342,14 @@ impl World {
         });
         self.main = Some(self.setup.start(&data, Some(node_options(shared, file))));
         assert!(self.create_key(), "a new cluster refuses a key");
+    }
+
+    pub(super) fn lose_cluster(&mut self) {
+        self.copy();
+        if !self.is_healthy() {
+            return;
+        }
+        self.form_cluster();
         // A follower has the same rows as its leader had at some moment.
         let survivor = self.duplicate_main();
         self.ordinary_calls();

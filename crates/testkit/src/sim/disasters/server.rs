@@ -56,6 +56,8 @@ pub(super) struct Setup {
     /// A server that runs only to answer questions.
     pub(super) bystander: Arc<Mutex<Option<Running>>>,
     pub(super) target: PathBuf,
+    /// The number of scheduled backups in the target.
+    pub(super) keep: usize,
     pub(super) target_state: Arc<Mutex<TargetState>>,
     /// The shares of every slot that has ever existed.
     pub(super) shares: BTreeMap<String, Vec<Secret<Vec<u8>>>>,
@@ -172,7 +174,7 @@ impl Setup {
             tamper: TamperOptions::default(),
             backups: Some(Schedule {
                 interval: DAY,
-                keep: 1,
+                keep: self.keep,
                 log: LogChoice::Omitted,
                 target: Arc::new(target),
             }),
@@ -225,13 +227,18 @@ impl Running {
 
     /// Runs `work`, with a round of the writer whenever it waits for a copy.
     pub(super) fn run<T>(&mut self, work: impl Future<Output = T>) -> T {
+        self.run_with(|_| {}, work)
+    }
+
+    /// As [`Self::run`], and calls `on_wait` whenever `work` waits for anything else.
+    fn run_with<T>(&mut self, on_wait: fn(&Journal), work: impl Future<Output = T>) -> T {
         self.runtime.block_on(async {
             let mut work = pin!(work);
             loop {
                 tokio::select! {
                     biased;
                     output = &mut work => return output,
-                    () = copy_wanted(&self.journal) => {}
+                    () = copy_wanted(&self.journal, on_wait) => {}
                 }
                 // The round goes first, unless it waits for the call to end.
                 let mut round = pin!(self.writer.round());
@@ -246,7 +253,7 @@ impl Running {
 
     pub(super) fn ask<R: request::Request>(&mut self, request: R) -> Result<R::Reply, String> {
         let server = Arc::clone(&self.server);
-        let outcome = self.run(socket::ask(&server, request));
+        let outcome = self.run_with(release_resume, socket::ask(&server, request));
         outcome.map_err(|refusal| refusal.to_string())
     }
 
@@ -287,7 +294,7 @@ impl Running {
             let mut call = pin!(protocol::answer(&self.server, request));
             tokio::select! {
                 _ = &mut call => {}
-                () = copy_wanted(&self.journal) => { self.writer.round().await; }
+                () = copy_wanted(&self.journal, |_| {}) => { self.writer.round().await; }
             }
         });
     }
@@ -370,9 +377,9 @@ pub(super) fn runtime() -> Runtime {
     Builder::new_current_thread().enable_all().build().unwrap()
 }
 
-async fn copy_wanted(journal: &Journal) {
+async fn copy_wanted(journal: &Journal, on_wait: fn(&Journal)) {
     while !journal.is_awaited() || journal.is_down() || journal.intents().commits.is_empty() {
-        release_resume(journal);
+        on_wait(journal);
         journal.wake.notified().await;
     }
 }

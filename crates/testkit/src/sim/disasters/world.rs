@@ -26,7 +26,10 @@ use crate::sim::clock::SimClock;
 use crate::sim::machine::{START, folder};
 
 /// Long enough for the writer to copy changes, and to check its journal.
-const ROUND_TIME: Duration = Duration::from_secs(3);
+pub(super) const ROUND_TIME: Duration = Duration::from_secs(3);
+
+/// The `keep` of `setup`, the package and the Helm chart.
+pub const PACKAGED_KEEP: usize = 7;
 
 pub(super) struct World {
     /// Absent only within a step.
@@ -68,6 +71,11 @@ impl World {
             serving: None,
             bystander: Arc::default(),
             target: root.path().join("target"),
+            // With the packaged number, few histories last until a backup is removed.
+            keep: match seed.is_multiple_of(2) {
+                true => 1,
+                false => PACKAGED_KEEP,
+            },
             target_state: Arc::new(Mutex::new(TargetState::Working)),
             shares: BTreeMap::new(),
         };
@@ -150,6 +158,12 @@ impl World {
             Step::LoseDisk => self.lose_disk(),
             Step::RecoverUnattended => self.recover_unattended(),
             Step::LoseDiskOnHold => self.lose_disk_on_hold(),
+            Step::Pause => self.pause(),
+            Step::KillOnHold => self.kill_on_hold(),
+            Step::RevertMemoryOnHold => self.revert_memory_on_hold(),
+            Step::KeepStoreBesideHold => self.keep_store_beside_hold(),
+            Step::ForkRecoveredCopy => self.fork_recovered_copy(),
+            Step::HoldCluster => self.hold_cluster(),
             Step::Move => self.move_machine(),
             Step::MoveFolder => self.move_folder(),
             Step::RevertMove => self.revert_move(number),

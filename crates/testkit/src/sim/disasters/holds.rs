@@ -1,0 +1,169 @@
+//! Servers that meet while one of them is paused or on hold.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use serde_json::json;
+use strongroom_backup::journal::Until;
+use strongroom_core::audit::server_events::put_hold;
+use strongroom_core::restriction::{Activity, Restriction};
+use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_core::storage::repository::Changes;
+use strongroom_health::Condition;
+
+use super::copies::KEEP_STORE;
+use super::server::Running;
+use super::target::TargetState;
+use super::world::{ROUND_TIME, World};
+use crate::sim::chance::Seeded;
+
+impl World {
+    pub(super) fn pause(&mut self) {
+        self.copy();
+        let mut original = self.main.take().unwrap();
+        let data = self.restore(Until::End, false).unwrap();
+        self.start(&data);
+        self.resume();
+        self.copy();
+        self.disable_key();
+        original.copy();
+        assert_behind(&original);
+        self.look_around();
+        assert!(self.is_healthy(), "the original contests its successor");
+    }
+
+    /// The successor first continues the folder of the hold, and then begins a history.
+    pub(super) fn kill_on_hold(&mut self) {
+        for is_resumed in [false, true] {
+            self.recover();
+            self.take_place_of_main();
+            let main = self.main();
+            let (former, kms) = (main.data(), main.server.kms().unwrap());
+            // Bookkeeping gets no file of its own.
+            let records = &kms.records;
+            main.run(records.commit_with_journal_record(Changes::default(), |_| {}))
+                .unwrap();
+            drop(kms);
+            let data = self.restore_unattended();
+            self.start(&data);
+            if is_resumed {
+                self.resume();
+            }
+            assert!(self.create_key());
+            assert_behind(&self.setup.start(&former, None));
+        }
+    }
+
+    /// Two servers with the same random numbers stand for one before and after the revert.
+    pub(super) fn revert_memory_on_hold(&mut self) {
+        self.copy();
+        self.main = None;
+        let folders = [(); 2].map(|()| self.restore_unattended());
+        let random = Arc::clone(&self.setup.env.random);
+        let [mut later, mut reverted] = folders.map(|data| {
+            self.setup.env.random = Arc::new(Seeded::new(self.chance.apart(1)));
+            self.setup.start(&data, None)
+        });
+        self.setup.env.random = random;
+        let key = json!({"KeyId": self.keys[0]});
+        later.call(&self.signer, "DisableKey", &key).unwrap();
+        let (held, aside) = (self.held_folder(), self.new_folder());
+        fs::rename(&held, &aside).unwrap();
+        reverted.call(&self.signer, "DisableKey", &key).unwrap();
+        assert_eq!(last_span(&mut reverted), last_span(&mut later));
+        fs::remove_dir_all(&held).unwrap();
+        fs::rename(aside, held).unwrap();
+
+        self.main = Some(later);
+        assert!(self.create_key());
+        self.clock.run(ROUND_TIME);
+        reverted.copy();
+        assert_behind(&reverted);
+    }
+
+    pub(super) fn keep_store_beside_hold(&mut self) {
+        let former = self.take_place_of_main();
+        let mut original = self.setup.start(&former, None);
+        for is_restarted in [false, true] {
+            if is_restarted {
+                self.restart(|main, _| main.stop());
+            }
+            *self.setup.bystander.lock().unwrap() = self.main.take();
+            let refusal = original.ask(KEEP_STORE).err().unwrap_or_default();
+            self.main = self.setup.bystander.lock().unwrap().take();
+            assert!(refusal.contains("is running"), "{refusal}");
+            assert_behind(&original);
+        }
+        assert!(self.create_key(), "the server on hold was displaced");
+    }
+
+    pub(super) fn fork_recovered_copy(&mut self) {
+        self.copy();
+        let data = self.restore_unattended();
+        let mut copy = self.setup.start(&data, None);
+        self.set_target(TargetState::Down);
+        copy.call(&self.signer, "DisableKey", &json!({"KeyId": self.keys[0]}))
+            .unwrap();
+        self.set_target(TargetState::Working);
+        assert!(self.create_key());
+        self.recover_lost();
+        copy.copy();
+        copy.copy();
+        assert!(copy.reports(Condition::StoreForked));
+        self.look_around();
+        assert!(
+            self.is_healthy() && self.live_journal().is_ok(),
+            "a copy contests the live history"
+        );
+    }
+
+    pub(super) fn hold_cluster(&mut self) {
+        self.form_cluster();
+        let main = self.main();
+        let kms = main.server.kms().unwrap();
+        main.run(kms.begin_hold(HoldCause::CaughtUp, put_hold))
+            .unwrap();
+        drop(kms);
+        assert!(!self.create_key(), "a key has no copy");
+        self.disable_key();
+        let status = self.main().server.backups.journal_status().unwrap();
+        assert_eq!(status.uncopied_revocations, 1);
+        assert!(self.main().reports(Condition::JournalFailing));
+        // A node keeps no lease across the jumps of the simulated clock.
+        self.lose_disk();
+    }
+
+    /// Starts a server that recovers by itself and creates a key. Returns the folder of the former one.
+    fn take_place_of_main(&mut self) -> PathBuf {
+        self.copy();
+        let (former, data) = (self.main().data(), self.restore_unattended());
+        self.start(&data);
+        assert!(self.create_key(), "a server on hold refuses a key");
+        self.copy();
+        former
+    }
+
+    fn held_folder(&self) -> PathBuf {
+        let mut entries = fs::read_dir(&self.setup.target).unwrap().flatten();
+        let held = entries.find(|entry| entry.file_name().to_string_lossy().starts_with("held-"));
+        held.unwrap().path()
+    }
+}
+
+#[track_caller]
+fn assert_behind(server: &Running) {
+    let restriction = server.server.restriction(Activity::Serve);
+    assert_eq!(
+        restriction,
+        Some(Restriction::Behind),
+        "{:?}",
+        server.server.health()
+    );
+}
+
+fn last_span(server: &mut Running) -> u64 {
+    let kms = server.server.kms().unwrap();
+    let lineage = server.run(kms.records.lineage()).unwrap().unwrap();
+    lineage.last_point().unwrap().span
+}
