@@ -12,7 +12,9 @@ mod fault;
 mod header;
 mod interner;
 mod reader;
+mod records;
 mod rollover;
+mod sieve;
 mod statement;
 mod summary;
 mod tail;
@@ -27,7 +29,9 @@ pub use interner::{
     ENTRIES_OF_ACCOUNT_MAX, ENTRY_BYTES_OF_ACCOUNT_MAX, ITEMS_LOOKED_FOR_MAX, Interner,
 };
 pub use reader::{Frame, LogError, LogReader, Mark};
+pub use records::{Candidate, SegmentRecords};
 pub use rollover::{Rollover, SegmentLimits};
+pub use sieve::Sieve;
 pub use statement::{Statement, holds_statement};
 pub use summary::{SUMMARY_BYTES_MAX, Summary};
 pub use verify::{Begins, Item, LAG_RECORDS_MAX, NOTES_MAX, Note, Report, Stop, Verifier};
@@ -85,12 +89,16 @@ impl PayloadKind {
 /// Returns the length of the complete frames with which `bytes` begin, without checking their links.
 pub fn whole_frames(bytes: &[u8]) -> usize {
     let mut rest = bytes;
-    while let Some(length) = rest.get(..LENGTH_BYTES).and_then(payload_length)
-        && let Some(next) = rest.get(length.saturating_add(FRAME_EXTRA_BYTES)..)
-    {
-        rest = next;
-    }
+    while take_frame(&mut rest).is_some() {}
     bytes.len().saturating_sub(rest.len())
+}
+
+/// Takes a complete frame off `rest`, and returns its payload without checking its link.
+fn take_frame<'s>(rest: &mut &'s [u8]) -> Option<&'s [u8]> {
+    let (head, body) = rest.split_at_checked(LENGTH_BYTES)?;
+    let (payload, after) = body.split_at_checked(payload_length(head)?)?;
+    *rest = after.get(CHECK_BYTES..)?;
+    Some(payload)
 }
 
 /// The link of a frame with this payload, after `before`.

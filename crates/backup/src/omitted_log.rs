@@ -1,13 +1,13 @@
 //! What a backup holds in place of the audit log, and the log that a restore begins from it.
 
-use std::fs::File;
-use std::io::{self, BufReader};
+use std::io;
 use std::path::Path;
 
 use strongroom_audit::log::RESTORE_EVENT;
-use strongroom_audit::{Chain, Header, LogReader, Record, Value};
+use strongroom_audit::{Chain, Record, Value};
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Env, UnixMillis, hex};
+use strongroom_core::audit::log::content::StoredSegment;
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::Failure;
 use strongroom_store::replace_file;
@@ -108,7 +108,5 @@ impl OmittedLog {
 }
 
 fn read_writer(segment: &Path) -> Option<[u8; 16]> {
-    let file = BufReader::new(File::open(segment).ok()?);
-    let frame = LogReader::new(file).next()?.ok()?;
-    Some(Header::from_bytes(&frame.payload)?.writer)
+    Some(StoredSegment::open(segment).ok()?.header().ok()??.writer)
 }

@@ -4,11 +4,12 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
+use super::sessions::STARTING_OPERATIONS;
 use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, SessionQuery};
 use crate::log::Summary;
 use crate::name::{Name, session_name};
 use crate::record::Outcome;
-use crate::synonyms::{Link, Synonyms};
+use crate::synonyms::{LINKING_OPERATIONS, Link, Synonyms};
 
 /// The exceptions of denied calls.
 const DENIALS: [&str; 4] = [
@@ -236,6 +237,37 @@ impl Filter {
                     .chain(&self.synonyms.sessions)
                     .any(has_name))
             && (self.resource.is_none() || self.resources().any(has_name))
+    }
+
+    /// Returns names of which every record that it selects has one, unless there are no such names.
+    pub(crate) fn required_names(&self) -> Option<Vec<&str>> {
+        let principals = self.principals().chain(&self.synonyms.sessions);
+        let principals = principals.map(String::as_str);
+        let resources = self.resources().map(String::as_str);
+        if self.is_resolving {
+            // The labels of a link can be derived from a record, instead of appearing in it.
+            let operations = LINKING_OPERATIONS.into_iter().chain(STARTING_OPERATIONS);
+            let is_by_name = !matches!(self.session_query, Some(SessionQuery::OlderThan(_)));
+            return is_by_name.then(|| principals.chain(resources).chain(operations).collect());
+        }
+        if self.resource.is_some() {
+            Some(resources.collect())
+        } else if self.principal.is_some() {
+            Some(principals.collect())
+        } else if self.outcome == Some(OutcomeFilter::Denied) {
+            Some(DENIALS.to_vec())
+        } else if self.operations.is_empty() {
+            None
+        } else {
+            let renamed = EVENTS_OF_S3.iter().map(|(operation, _)| *operation);
+            Some(
+                self.operations
+                    .iter()
+                    .map(String::as_str)
+                    .chain(renamed)
+                    .collect(),
+            )
+        }
     }
 
     pub(super) fn principals(&self) -> impl Iterator<Item = &String> {

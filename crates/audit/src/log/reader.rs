@@ -58,12 +58,13 @@ pub struct LogReader<R> {
     source: R,
     offset: u64,
     checks: Checks,
-    dictionary: Dictionary,
+    /// `None` while only the chain is checked.
+    dictionary: Option<Dictionary>,
     ended: bool,
 }
 
-/// Where a reader stands, between two frames of its segment.
-#[derive(Clone, Copy, Debug)]
+/// Where a reader stands, between two frames of its segment. The default is its start.
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Mark {
     offset: u64,
     checks: Checks,
@@ -77,9 +78,10 @@ impl Mark {
 }
 
 /// How the next frame's check is made.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 enum Checks {
     /// The first frame will tell.
+    #[default]
     Unknown,
     /// From the payload alone.
     Unchained,
@@ -94,7 +96,7 @@ impl<R: Read> LogReader<R> {
             source,
             offset: 0,
             checks: Checks::Unknown,
-            dictionary: Dictionary::default(),
+            dictionary: Some(Dictionary::default()),
             ended: false,
         }
     }
@@ -107,16 +109,22 @@ impl<R: Read> LogReader<R> {
         }
     }
 
-    /// A reader of the same segment from `mark` on, where this one was before, and where `source` begins.
-    // It knows entries of the dictionary that come later. No record before them names them, and none is ever replaced.
-    pub fn at<S: Read>(&self, mark: Mark, source: S) -> LogReader<S> {
-        LogReader {
-            source,
+    /// Reads to the end of the intact frames, and returns the error that follows them, if any. It is
+    /// faster than iterating, because it expands no record.
+    pub fn skip_intact(&mut self) -> Option<LogError> {
+        self.dictionary = None;
+        self.find_map(Result::err)
+    }
+
+    /// As [`Self::skip_intact`], for a `source` that begins at `mark`. Also returns the new mark.
+    pub fn check_from(mark: Mark, source: R) -> (Mark, Option<LogError>) {
+        let mut reader = Self {
             offset: mark.offset,
             checks: mark.checks,
-            dictionary: self.dictionary.clone(),
-            ended: false,
-        }
+            ..Self::new(source)
+        };
+        let error = reader.skip_intact();
+        (reader.mark(), error)
     }
 
     fn read_frame(&mut self) -> Result<Option<Frame>, LogError> {
@@ -159,13 +167,13 @@ impl<R: Read> LogReader<R> {
     /// What an intact payload means behind those before it. One that names what no dictionary frame told of stays as it is, and
     /// whoever decodes it finds that it cannot be read.
     fn plain(&mut self, payload: Vec<u8>, link: Option<Link>) -> Vec<u8> {
-        let kind = link.and_then(|_| PayloadKind::of(&payload));
-        match kind {
+        let Some(dictionary) = &mut self.dictionary else {
+            return payload;
+        };
+        match link.and_then(|_| PayloadKind::of(&payload)) {
             // Records that name its entries cannot be read then, and are told one by one.
-            Some(PayloadKind::Dictionary) => self.dictionary.take(&payload).unwrap_or_default(),
-            Some(PayloadKind::Record) => {
-                return self.dictionary.expand(&payload).unwrap_or(payload);
-            }
+            Some(PayloadKind::Dictionary) => dictionary.take(&payload).unwrap_or_default(),
+            Some(PayloadKind::Record) => return dictionary.expand(&payload).unwrap_or(payload),
             Some(PayloadKind::Header | PayloadKind::Checkpoint) | None => {}
         }
         payload

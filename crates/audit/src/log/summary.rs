@@ -1,6 +1,7 @@
 //! A summary of records, which lets a search skip them: their time range, their outcomes, and
 //! hashes of the names in them. It may claim too much, but never too little.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use strongroom_base::UnixMillis;
@@ -9,7 +10,7 @@ use strongroom_base::id::uuid_text;
 use strongroom_crypto::digest::sha256;
 
 use super::dictionary::Dictionary;
-use super::{CHECK_BYTES, LENGTH_BYTES, PayloadKind, payload_length};
+use super::{PayloadKind, take_frame};
 use crate::cloudtrail::sessions::{STARTING_OPERATIONS, starter_hashes};
 use crate::name::{OBJECT_CONTEXT, bucket_of, hashes, is_unsearched};
 use crate::record::items::{self, Item};
@@ -83,6 +84,11 @@ impl Summary {
     /// Adds a record, as a [`LogReader`](super::LogReader) returns it.
     pub fn add(&mut self, payload: &[u8]) {
         self.add_with(payload, &Dictionary::default(), Self::add_item);
+    }
+
+    /// Returns the times of the oldest and the newest record.
+    pub fn period(&self) -> (UnixMillis, UnixMillis) {
+        (UnixMillis(self.oldest), UnixMillis(self.newest))
     }
 
     /// Returns whether a record may be from this time range, which includes both ends.
@@ -210,21 +216,10 @@ impl Summary {
     }
 
     fn add_item(&mut self, item: Item<'_>) {
-        match item {
-            Item::Text(text) => self.add_name(std::str::from_utf8(text).unwrap_or_default()),
-            Item::Word(number) => self.add_name(word(number).unwrap_or_default()),
-            Item::Uuid(id) | Item::KeyArn(id) => self.add_name(&uuid_text(id)),
-            Item::MultiRegionId(id) | Item::MultiRegionKeyArn(id) => {
-                self.add_name(&format!("mrk-{}", hex::encode(id)));
-            }
-            Item::Account(number) => self.add_name(&format!("{number:012}")),
-            Item::Entry(_) => self.flags |= ALL_NAMES,
-            Item::Digest(_)
-            | Item::Integer(_)
-            | Item::Absent
-            | Item::Bool(_)
-            | Item::List(_)
-            | Item::Object(_) => {}
+        if matches!(item, Item::Entry(_)) {
+            self.flags |= ALL_NAMES;
+        } else if let Some(name) = name_in(item) {
+            self.add_name(&name);
         }
     }
 
@@ -241,6 +236,26 @@ impl Summary {
             self.names.clear();
         }
     }
+}
+
+/// Returns the text by which a search finds `item`.
+pub(super) fn name_in(item: Item<'_>) -> Option<Cow<'_, str>> {
+    Some(match item {
+        Item::Text(text) => std::str::from_utf8(text).unwrap_or_default().into(),
+        Item::Word(number) => word(number).unwrap_or_default().into(),
+        Item::Uuid(id) | Item::KeyArn(id) => uuid_text(id).into(),
+        Item::MultiRegionId(id) | Item::MultiRegionKeyArn(id) => {
+            format!("mrk-{}", hex::encode(id)).into()
+        }
+        Item::Account(number) => format!("{number:012}").into(),
+        Item::Entry(_)
+        | Item::Digest(_)
+        | Item::Integer(_)
+        | Item::Absent
+        | Item::Bool(_)
+        | Item::List(_)
+        | Item::Object(_) => return None,
+    })
 }
 
 /// Something that searches compare.
@@ -298,13 +313,6 @@ fn text_of<'t>(item: Item<'t>, dictionary: &'t Dictionary) -> Option<&'t str> {
 /// Inverted, so that the many calls that only use a name do not look like its links.
 fn label_hashes(label: &str) -> impl Iterator<Item = u32> {
     hashes(label).map(|hash| !hash)
-}
-
-fn take_frame<'s>(rest: &mut &'s [u8]) -> Option<&'s [u8]> {
-    let (head, body) = rest.split_at_checked(LENGTH_BYTES)?;
-    let (payload, after) = body.split_at_checked(payload_length(head)?)?;
-    *rest = after.get(CHECK_BYTES..)?;
-    Some(payload)
 }
 
 #[cfg(test)]

@@ -1,14 +1,14 @@
 //! Recovers the uses of keys, credentials and secrets that a crash has kept out of a standby's report.
 //! Its audit log has each of them, because a record is written before its answer.
 
-use std::fs::{self, File};
-use std::io::{self, BufReader, ErrorKind};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::Duration;
 
-use strongroom_audit::{LogReader, Outcome, Record};
+use strongroom_audit::{Outcome, Record};
 use strongroom_aws::kms::KeyLastUsageTrackingOperation;
-use strongroom_core::audit::log::segments;
+use strongroom_core::audit::log::{content, segments};
 use strongroom_core::gathering::credential_of;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
@@ -27,13 +27,12 @@ pub(super) fn note_uses(kms: &Kms, report: &Path) -> io::Result<()> {
         metadata => metadata?.modified()?,
     };
     for (_, path) in segments(kms.audit.folder())?.into_iter().rev() {
-        let segment = File::open(path)?;
-        let lead = reported.duration_since(segment.metadata()?.modified()?);
+        let lead = reported.duration_since(path.metadata()?.modified()?);
         if lead.is_ok_and(|lead| lead > OVERLAP) {
             break;
         }
         // A crash can leave a torn frame at the end.
-        for frame in LogReader::new(BufReader::new(segment)).map_while(Result::ok) {
+        for frame in content::frames(&path)?.map_while(Result::ok) {
             if frame.is_record()
                 && let Ok(record) = Record::decode(&frame.payload)
             {

@@ -2,6 +2,8 @@
 //! tell of, synced at most 10 ms later, chained, and signed for by the key process. A record that cannot be
 //! written fails its call; a failed sync ends the process. Nothing here waits for the key process.
 
+mod compressed;
+pub mod content;
 pub mod continuity;
 mod ending;
 mod keeper;
@@ -9,6 +11,7 @@ mod known;
 pub mod replacement;
 mod reserve;
 pub mod segments;
+pub mod shrinking;
 mod signing;
 mod status;
 mod witness;

@@ -18,13 +18,15 @@ const ROLLBACK_EVENT: &str = "AcceptRollback";
 /// The operation that opens a standby's store.
 pub const PROMOTION_EVENT: &str = "PromoteStandby";
 const HOLD_EVENT: &str = "HoldServer";
+/// The operations that put a copy of a server into service.
+pub const RESTORING_EVENTS: [&str; 3] = [ROLLBACK_EVENT, PROMOTION_EVENT, HOLD_EVENT];
 
 /// Returns whether `record` puts a copy of a server into service. The log lacks the calls that the
 /// original served after the copy was made.
 pub fn ends_restore(record: &Record) -> bool {
     record.service == OPERATORS
         && matches!(record.outcome, Outcome::Success)
-        && [ROLLBACK_EVENT, PROMOTION_EVENT, HOLD_EVENT].contains(&record.operation.as_str())
+        && RESTORING_EVENTS.contains(&record.operation.as_str())
 }
 
 /// The bytes of a record, for the log or its outbox.

@@ -4,21 +4,20 @@
 //! program can run again until the upgrade is finalized, so each start until then reads the log.
 
 use std::collections::HashMap;
-use std::fs::File;
-use std::io::{self, BufReader, ErrorKind};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use strongroom_audit::{IdentityKind, LogError, LogReader, Record};
+use strongroom_audit::{IdentityKind, LogError, Record};
 use strongroom_aws::error::QueryException;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
 use strongroom_store::StoreVersion;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use crate::audit::log::segments;
+use crate::audit::log::{content, segments};
 use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
 use crate::storage::records::Millis;
@@ -105,12 +104,12 @@ async fn recover(kms: Weak<Kms>, folder: PathBuf) -> io::Result<()> {
 }
 
 fn read(segment: &Path, uses: &mut Uses) -> io::Result<()> {
-    let file = match File::open(segment) {
+    let frames = match content::frames(segment) {
         // It was pruned meanwhile.
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         opened => opened?,
     };
-    for frame in LogReader::new(BufReader::new(file)) {
+    for frame in frames {
         let frame = match frame {
             Ok(frame) if frame.is_record() => frame,
             Ok(_) => continue,

@@ -50,6 +50,8 @@ pub(crate) struct Merged {
     pub(crate) next: Cursors,
     /// Whether damage, a gap or an absent node may hide events.
     pub(crate) is_incomplete: bool,
+    /// Whether evicted segments that cannot be fetched may hide events.
+    pub(crate) lacks_evicted: bool,
     /// Whether a node of version 0.3.0 answered, which ignores synonyms and some filters.
     pub(crate) has_outdated_node: bool,
     /// Whether all nodes that answered follow sessions.
@@ -309,9 +311,13 @@ pub(crate) async fn events(
     is_incomplete |= pages.values().any(|page| page.damaged.is_some());
     absent.retain(|key, cursor| cursor.is_some() || missing.contains(key));
     is_incomplete |= !absent.is_empty();
+    let lacks_evicted = pages.values().any(|page| page.lacks_evicted);
     let follows_sessions = pages.values().all(|page| page.follows_sessions);
     let has_outdated_node = pages.values().any(|page| page.pruned_before.is_none());
-    let pruned_before = pages.values().filter_map(|page| page.pruned_before).max();
+    let pruned_before = pages
+        .values()
+        .filter_map(|page| page.pruned_before.max(page.restored))
+        .max();
     let pruned_before = pruned_before.max(lost_before);
     let mut uses = Vec::new();
     if query
@@ -335,6 +341,7 @@ pub(crate) async fn events(
         found,
         next,
         is_incomplete,
+        lacks_evicted,
         has_outdated_node,
         follows_sessions,
         pruned_before,

@@ -12,7 +12,8 @@ use strongroom_core::failure::Cause;
 use strongroom_core::threads::queue::{Party, Queue, Resource, Throttled};
 
 mod cursor;
-mod index;
+pub mod forward;
+pub mod index;
 mod known;
 mod matching;
 mod rate;
@@ -24,17 +25,12 @@ pub use cursor::Cursor;
 #[cfg(test)]
 pub(crate) use cursor::Place;
 pub(crate) use cursor::{decode_token, encode_token};
-pub(crate) use index::Indexer;
-pub use index::summary_path;
 use known::Known;
 pub(crate) use matching::{GLOBAL_REGION, GLOBAL_SOURCE};
 use rate::Rates;
 pub use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
-pub use scan::{Found, Page, missing_before};
+pub use scan::{Found, Page, missing_before, restored_at};
 pub use uses::Uses;
-
-/// The most logs whose segments are remembered: this server's, and copies.
-const LOGS_MAX: usize = 8;
 
 /// What is looked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,8 +62,7 @@ pub enum NotRead {
 pub struct Lookups {
     rates: Rates,
     turns: Queue,
-    /// By folder, the one that was read last at the end.
-    known: Arc<Mutex<Vec<(PathBuf, Known)>>>,
+    known: Arc<Mutex<Known>>,
 }
 
 impl Default for Lookups {
@@ -97,6 +92,13 @@ impl Lookups {
         }
     }
 
+    /// Frees the memory of the segments that were read last, unless a search has run since the last call.
+    pub fn release_if_idle(&self) {
+        if let Ok(mut known) = self.known.try_lock() {
+            known.release_if_idle();
+        }
+    }
+
     /// At most `limit` events that `query` asks for, newest first, from the log in `folder`: those of `cursor`,
     /// or the newest. Errors: [`NotRead`].
     pub async fn read(
@@ -111,19 +113,8 @@ impl Lookups {
         let known = Arc::clone(&self.known);
         let reading = self.turns.run_blocking(party, move || {
             // Nobody else has it: it is this one's turn.
-            let mut logs = known.lock().unwrap_or_else(PoisonError::into_inner);
-            let index = logs.iter().position(|(other, _)| *other == folder);
-            let (_, mut known) = index.map(|index| logs.remove(index)).unwrap_or_default();
-            let page = scan::page(&mut known, &folder, &query, cursor, limit).or_else(|_| {
-                // A segment may have been damaged or replaced since it was read.
-                known = Known::default();
-                scan::page(&mut known, &folder, &query, cursor, limit)
-            });
-            if logs.len() == LOGS_MAX {
-                logs.remove(0);
-            }
-            logs.push((folder, known));
-            page
+            let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+            scan::page(&mut known, &folder, &query, cursor, limit)
         });
         let read = reading
             .await

@@ -66,7 +66,6 @@ pub static DEFINITION: Definition = Definition {
             Box::pin(async { dependents::remember_present_keys(kms) })
         })
         .even_on_hold(),
-        Job::routine::<history::Indexer>("the index of events").even_on_hold(),
         Job::long_running("the copies of audit logs", |kms| {
             let check = |kms: std::sync::Arc<_>| async move { replace_log_if_due(&kms).await };
             Box::pin(copies::run(kms, check))

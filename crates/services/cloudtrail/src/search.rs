@@ -34,7 +34,7 @@ use crate::gathering::{self, Cursors};
 use crate::history::{Cursor, Found, Lookups, Query, Uses, decode_token, encode_token};
 use crate::recent_changes::log_recent_changes;
 pub use former_keys::{FormerKeys, HistoryGap, former_keys};
-pub use gap::{Gap, Scope};
+pub use gap::{Gap, SESSION_MAX, Scope};
 pub use iam_changes::{IamChange, IamChanges, iam_changes};
 pub use sessions::{Sessions, sessions_of};
 pub use starts::{Start, Starter, Starts, starts};
@@ -293,6 +293,7 @@ impl Search<'_> {
                     .extend(uses.is_none().then_some(Gap::OutdatedNode));
                 self.uses.merge(uses.unwrap_or_default());
             }
+            self.gaps.extend(page.lacks_evicted.then_some(Gap::Evicted));
             let has_names =
                 filter.principal.is_some() || filter.resource.is_some() || filter.request.is_some();
             if page.has_outdated_node && has_names {
@@ -326,9 +327,15 @@ impl Search<'_> {
             if let Some(uses) = page.uses {
                 self.uses.merge(uses);
             }
+            self.gaps.extend(page.lacks_evicted.then_some(Gap::Evicted));
             let found = page.found.into_iter().map(|(found, _)| found).collect();
             let next = page.next.and_then(|next| next.token(asked));
-            (found, next, page.damaged.is_some(), page.pruned_before)
+            (
+                found,
+                next,
+                page.damaged.is_some(),
+                page.pruned_before.max(page.restored),
+            )
         };
         // The list of logs has a lost end only once the log is replaced, which a full disk can delay.
         let has_gap = has_gap || kms.audit.status().has_lost_end;

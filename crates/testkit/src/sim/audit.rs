@@ -1,12 +1,10 @@
 //! What the audit log of a machine says of the replies that were read: one record of each, and no other.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::BufReader;
 use std::path::Path;
 
-use strongroom_audit::{LogReader, Record};
-use strongroom_core::audit::log::segments;
+use strongroom_audit::Record;
+use strongroom_core::audit::log::{content, segments};
 
 /// What must be in the log of a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,8 +55,9 @@ pub(super) fn compare(
 fn read(folder: &Path) -> Vec<Record> {
     let mut records = Vec::new();
     for (_, path) in segments(folder).expect("the segments of the audit log") {
-        let file = File::open(path).expect("a segment");
-        let frames = LogReader::new(BufReader::new(file)).map_while(Result::ok);
+        let frames = content::frames(&path)
+            .expect("a segment")
+            .map_while(Result::ok);
         for frame in frames.filter(|frame| frame.is_record()) {
             records.push(Record::decode(&frame.payload).expect("a record"));
         }

@@ -526,7 +526,7 @@ proptest! {
 }
 
 #[test]
-fn a_reader_goes_back_to_where_it_was() {
+fn a_check_continues_at_any_mark() {
     let mut segment = Segment::new();
     for number in 0..60 {
         let agent = format!("agent-of-{}", number % 7);
@@ -538,15 +538,13 @@ fn a_reader_goes_back_to_where_it_was() {
     }
     let mut reader = LogReader::new(&segment.bytes[..]);
     let mut marks = vec![reader.mark()];
-    let mut frames = Vec::new();
-    while let Some(frame) = reader.next() {
-        frames.push(frame.unwrap());
+    while reader.next().transpose().unwrap().is_some() {
         marks.push(reader.mark());
     }
-    for (number, mark) in marks.into_iter().enumerate() {
-        let start = usize::try_from(mark.offset()).unwrap();
-        let rest = reader.at(mark, &segment.bytes[start..]);
-        let rest: Vec<_> = rest.map(Result::unwrap).collect();
-        assert!(rest == frames[number..], "{number}");
+    for mark in marks {
+        let rest = &segment.bytes[usize::try_from(mark.offset()).unwrap()..];
+        let (end, error) = LogReader::check_from(mark, rest);
+        assert!(error.is_none(), "{mark:?}");
+        assert_eq!(end.offset(), segment.bytes.len() as u64);
     }
 }

@@ -189,12 +189,9 @@ pub(super) fn extent(listed: &[(u64, PathBuf)]) -> Result<Option<Extent>, Failed
     let Some((last, path)) = listed.last() else {
         return Ok(None);
     };
-    let metadata = path
-        .metadata()
-        .map_err(|error| format!("{}: {error}", path.display()))?;
     let end = LogPosition {
         segment: *last,
-        offset: metadata.len(),
+        offset: super::segments::stored(path)?.length(),
     };
     Ok(Some(Extent {
         first: files::last_run(listed)?,

@@ -1,29 +1,30 @@
-//! Searches the logs in a data folder, without the store or the index.
+//! Searches the logs in a data folder, without the store: selects the logs, and says what they lack.
 
 use std::collections::{HashMap, HashSet};
-use std::ops::RangeInclusive;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::Record;
-use strongroom_audit::cloudtrail::{self, Event, Filter, SessionQuery, started_session};
+use strongroom_audit::cloudtrail::{self, Event, Filter, started_session};
+use strongroom_audit::log::SegmentLimits;
+use strongroom_aws::time::iso8601;
 use strongroom_backup::serving::has_served;
 use strongroom_base::id::Region;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_cli_client::commands::audit::source::Coverage;
-use strongroom_core::audit::server_events::ends_restore;
+use strongroom_cli_client::progress::Meter;
+use strongroom_core::audit::server_events::{RESTORING_EVENTS, ends_restore};
 use strongroom_core::kms::standbys;
 use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_service_cloudtrail::copies::registry::EXPIRED;
-use strongroom_service_cloudtrail::search::{Gap, Scope};
+use strongroom_service_cloudtrail::history::forward::{ForwardScan, SESSIONS_MAX};
+use strongroom_service_cloudtrail::search::{Gap, SESSION_MAX, Scope};
 
 use super::{copies, segments};
 use crate::Failed;
 
 /// The most event IDs that are remembered. Duplicates are close together.
 const SEEN_MAX: usize = 1 << 20;
-
-/// The most sessions that are followed.
-const SESSIONS_MAX: usize = 1 << 20;
 
 /// The other nodes whose logs are searched.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,7 +106,7 @@ pub(super) fn search(
                 .flatten(),
         };
         pruned_before = pruned_before.max(start);
-        linking.extend_from_slice(&segments);
+        linking.extend(segments.iter().map(|(_, path)| path.clone()));
         if !is_searched {
             continue;
         }
@@ -123,45 +124,48 @@ pub(super) fn search(
         coverage
             .gaps
             .extend(has_gap.then(|| Gap::MissingRecords.message().to_owned()));
-        listed.extend(segments);
+        listed.extend(segments.into_iter().map(|(_, path)| path));
     }
-    let own = segments::of_data(data)?;
+    let own = Vec::from_iter(segments::of_data(data)?.into_iter().map(|(_, path)| path));
     linking.extend_from_slice(&own);
     listed.extend(own);
+    let env = Env::system();
+    let mut meter = Meter::counting("segments", None, &env);
+    let mut progress = |count| meter.advance(count);
+    let mut scan = ForwardScan::new(&mut progress);
     if filter.needs_synonyms() {
-        resolve(&mut filter, &linking);
+        scan.resolve(&linking, &mut filter)?;
     }
-    // Versions before the chain could write a record twice after a crash.
-    let mut seen = HashSet::new();
     // A restore that no server has recorded yet may have lost any event until now. The log of a
     // serving standby has all of its own calls.
-    let is_unrecorded = data.join(MARKER_FILE).exists() && !has_served(data);
-    let mut restored = is_unrecorded.then(|| Env::system().clock.now());
+    let restored = match data.join(MARKER_FILE).exists() && !has_served(data) {
+        true => Some(env.clock.now()),
+        false => last_restore(&listed)?,
+    };
     // The list of logs has a loss only once a server has recorded the replacement of the log.
     let has_unlisted_gap = segments::lost_end(data)?.is_some() || copies::has_unlisted(data)?;
     if has_unlisted_gap {
-        lost_before = lost_before.max(Some(Env::system().clock.now()));
+        lost_before = lost_before.max(Some(env.clock.now()));
     }
-    let mut origins = Origins::default();
-    for (_, path) in listed {
-        segments::read(&path, &mut |record| {
-            restored = restored.max(ends_restore(record).then_some(record.time));
-            origins.note(&filter, period, record);
-            if seen.len() >= SEEN_MAX {
-                seen.clear();
-            }
-            if !period.contains(&record.time) || !seen.insert(record.event_id.clone()) {
-                return Ok(());
-            }
-            let mut events = cloudtrail::events(record);
-            events.retain(|event| filter.matches(event));
-            if events.is_empty() || region.is_some_and(|region| *region != record.region) {
-                Ok(())
-            } else {
-                coverage.has_events = true;
-                take(record, &events)
-            }
-        })?;
+    // A crash can make the server write a record twice.
+    let mut seen = HashSet::new();
+    let failure = scan.scan(&listed, &filter, period, |record| {
+        let mut events = cloudtrail::events(record);
+        events.retain(|event| filter.matches(event));
+        if seen.len() >= SEEN_MAX {
+            seen.clear();
+        }
+        if events.is_empty()
+            || region.is_some_and(|region| *region != record.region)
+            || !seen.insert(record.event_id.clone())
+        {
+            return ControlFlow::Continue(());
+        }
+        coverage.has_events = true;
+        take(record, &events).map_or_else(ControlFlow::Break, ControlFlow::Continue)
+    })?;
+    if let Some(error) = failure.or_else(|| scan.faults.pop_first().map(Failed::from)) {
+        return Err(error);
     }
     coverage.start = coverage.start.max(segments::missing_before(data)?);
     coverage.synonyms = filter.synonyms.names().cloned().collect();
@@ -170,7 +174,13 @@ pub(super) fn search(
     coverage.start = coverage.start.max(restored);
     let sessions = filter.synonyms.sessions.len();
     coverage.sessions = Some(sessions);
-    let is_origin_lost = origins.earliest.is_some() && origins.earliest < coverage.start;
+    let is_origin_lost = match coverage.start {
+        Some(start) if filter.principal.is_some() => {
+            has_session_before(start, &mut scan, &listed, &filter, period)?
+        }
+        _ => false,
+    };
+    coverage.gaps.extend(unfetched_periods(&scan));
     let gaps = [
         (has_unlisted_gap || segments::has_open_break(data, *period.start())?)
             .then_some(Gap::MissingRecords),
@@ -186,30 +196,71 @@ pub(super) fn search(
     Ok(coverage)
 }
 
-/// Collects synonyms from all records. Their limit also ends the passes.
-fn resolve(filter: &mut Filter, listed: &[(u64, PathBuf)]) {
-    filter.add_spellings();
-    // Each of these can lead to a record that the pass has already read.
-    let leads = |filter: &Filter| {
-        let known = &filter.synonyms;
-        known.renamings() + known.principals.len() + known.sessions.len()
+/// Returns when a copy of a server was last put into service, according to these segments.
+fn last_restore(listed: &[PathBuf]) -> Result<Option<UnixMillis>, Failed> {
+    let filter = Filter {
+        operations: RESTORING_EVENTS.map(str::to_owned).into(),
+        ..Filter::default()
     };
-    loop {
-        let known = leads(filter);
-        for (_, path) in listed {
-            // The search itself reports damage, after the records before it.
-            let _ = segments::read(path, &mut |record| {
-                for event in cloudtrail::events(record) {
-                    filter.session_query = (filter.synonyms.sessions.len() < SESSIONS_MAX)
-                        .then_some(SessionQuery::StartsAndSynonyms);
-                    let synonyms = filter.synonyms_in(&event);
-                    filter.synonyms.add(synonyms);
-                }
-                Ok(())
-            });
-        }
-        if leads(filter) == known {
-            return;
-        }
+    let (mut last, mut progress) = (None, |_| {});
+    let mut scan = ForwardScan::new(&mut progress);
+    scan.scan(
+        listed,
+        &filter,
+        &(UnixMillis(0)..=UnixMillis(i64::MAX)),
+        |record| {
+            last = last.max(ends_restore(record).then_some(record.time));
+            ControlFlow::<()>::Continue(())
+        },
+    )?;
+    let unread = scan.unfetched.values().flatten().map(|(_, newest)| *newest);
+    Ok(last.max(unread.max()))
+}
+
+/// Returns whether a call in `period` comes from a chain of sessions that began before `start`, so
+/// that the log cannot say whose it is.
+fn has_session_before(
+    start: UnixMillis,
+    scan: &mut ForwardScan<'_>,
+    listed: &[PathBuf],
+    filter: &Filter,
+    period: &RangeInclusive<UnixMillis>,
+) -> Result<bool, Failed> {
+    let mut origins = Origins::default();
+    let mut note = |origins: &mut Origins, times| {
+        scan.scan(listed, &Filter::default(), &times, |record| {
+            origins.note(filter, period, record);
+            ControlFlow::<()>::Continue(())
+        })
+    };
+    // Such a session has ended by then, unless it has started another.
+    let ended = start.plus(SESSION_MAX).min(*period.end());
+    note(&mut origins, start..=ended)?;
+    if origins.chains.values().any(|origin| *origin < start) {
+        note(&mut origins, ended..=*period.end())?;
     }
+    Ok(origins.earliest.is_some_and(|earliest| earliest < start))
+}
+
+/// Returns a message for each period that only the backup target has, and that could not be read.
+fn unfetched_periods(scan: &ForwardScan<'_>) -> Vec<String> {
+    let cause = scan.unfetched_cause.as_deref().unwrap_or_default();
+    let mut known = Vec::from_iter(scan.unfetched.values().flatten().copied());
+    known.sort();
+    // Adjacent segments count as one period.
+    known.dedup_by(|(start, end), (_, joined_end)| {
+        let is_adjacent = *start <= joined_end.plus(SegmentLimits::DEFAULT.span);
+        if is_adjacent {
+            *joined_end = (*joined_end).max(*end);
+        }
+        is_adjacent
+    });
+    let periods = known
+        .into_iter()
+        .map(|(start, end)| format!("the records from {} to {}", iso8601(start), iso8601(end)));
+    let undated = scan.unfetched.iter().filter(|(_, period)| period.is_none());
+    periods
+        .chain(undated.map(|(path, _)| path.display().to_string()))
+        .map(|part| format!("Only the backup target has {part}, and {cause}."))
+        .collect()
 }

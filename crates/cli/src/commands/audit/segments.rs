@@ -1,12 +1,12 @@
 //! The segments that a command reads, in the order in which they were written.
 
-use std::fs::File;
-use std::io::{BufReader, ErrorKind};
+use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use strongroom_audit::{LogError, LogReader, Record};
+use strongroom_audit::{LogError, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::content::{self, StoredSegment};
 use strongroom_core::audit::log::continuity::{breaks, continuous_since, unaccepted};
 use strongroom_core::audit::log::{self, LogPosition, segments};
 use strongroom_service_cloudtrail::history;
@@ -77,7 +77,9 @@ pub(super) fn pruned_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMill
     let Some((_, path)) = listed.first() else {
         return Ok(None);
     };
-    Ok(history::missing_before(open(path)?.into_inner()).filter(|time| time.0 > 0))
+    let first = stored(path)?;
+    let pruned = history::missing_before(&first).filter(|time| time.0 > 0);
+    Ok(pruned.max(history::restored_at(&first)))
 }
 
 /// These files, which are named as segments are.
@@ -106,11 +108,11 @@ pub(crate) fn read(
     take: &mut impl FnMut(&Record) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
     let named = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-    let file = match File::open(path) {
+    let frames = match content::frames(path) {
         Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => return Ok(()),
         opened => opened.map_err(|error| named(&error))?,
     };
-    for frame in LogReader::new(BufReader::new(file)) {
+    for frame in frames {
         let frame = match frame {
             Ok(frame) => frame,
             Err(LogError::Torn { .. }) => return Ok(()),
@@ -126,8 +128,13 @@ pub(crate) fn read(
     Ok(())
 }
 
-/// Opens a segment for reading.
-pub(super) fn open(path: &Path) -> Result<BufReader<File>, Failed> {
-    let file = File::open(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    Ok(BufReader::new(file))
+/// Opens the file of a segment.
+pub(super) fn stored(path: &Path) -> Result<StoredSegment, Failed> {
+    Ok(StoredSegment::open(path).map_err(|error| format!("{}: {error}", path.display()))?)
+}
+
+/// Returns a reader of a segment's content.
+pub(super) fn open(path: &Path) -> Result<Box<dyn Read + Send>, Failed> {
+    let reader = stored(path)?.reader();
+    Ok(reader.map_err(|error| format!("{}: {error}", path.display()))?)
 }

@@ -1,16 +1,15 @@
 //! Finds missing and shortened segments by comparing each header with the end of the segment before
 //! it. That usually takes two short reads for each segment, and verifies nothing. All functions block.
 
-use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use strongroom_audit::Header;
 use strongroom_audit::log::{FIRST_LINK, Link};
-use strongroom_audit::{Header, LogError, LogReader};
 use strongroom_base::UnixMillis;
 use strongroom_store::{read_file, replace_file};
 
+use super::content::StoredSegment;
 use super::segments::LogPosition;
 
 /// Each frame ends with this many bytes of its link.
@@ -108,20 +107,11 @@ pub fn accept(log: &Path, found: &[Break]) -> io::Result<()> {
     replace_file(log, ACCEPTED_FILE, &bytes)
 }
 
-/// Returns the header of a segment that was just opened, if it has an intact one.
-pub(super) fn read_header(segment: &File) -> io::Result<Option<Header>> {
-    match LogReader::new(segment).next() {
-        Some(Ok(frame)) => Ok(Header::from_bytes(&frame.payload)),
-        Some(Err(LogError::Read(error))) => Err(error),
-        Some(Err(LogError::Torn { .. } | LogError::Damaged { .. })) | None => Ok(None),
-    }
-}
-
 /// Returns whether the frame with this `link` ends at `offset` in `segment`.
-pub(super) fn ends_at(segment: &File, offset: u64, link: &Link) -> io::Result<bool> {
-    let mut check = [0; CHECK_BYTES as usize];
-    match segment.read_exact_at(&mut check, offset.saturating_sub(CHECK_BYTES.into())) {
-        Ok(()) => Ok(link.starts_with(&check)),
+pub(super) fn ends_at(segment: &StoredSegment, offset: u64, link: &Link) -> io::Result<bool> {
+    let start = offset.saturating_sub(CHECK_BYTES.into());
+    match segment.read(start..start.saturating_add(CHECK_BYTES.into())) {
+        Ok(check) => Ok(link.starts_with(&check)),
         Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(false),
         Err(error) => Err(error),
     }
@@ -139,26 +129,24 @@ pub(super) fn in_file(path: &Path, error: &io::Error) -> io::Error {
 
 /// Returns the header and the length of a segment, and whether `next` continues it.
 fn examine(path: &Path, next: Option<&Header>) -> io::Result<(Option<Header>, u64, bool)> {
-    let file = File::open(path)?;
-    let length = file.metadata()?.len();
+    let segment = StoredSegment::open(path)?;
     let is_continued = match next {
-        Some(next) => has_frame(&file, length, &next.previous)?,
+        Some(next) => has_frame(&segment, &next.previous)?,
         None => false,
     };
-    Ok((read_header(&file)?, length, is_continued))
+    Ok((segment.header()?, segment.length(), is_continued))
 }
 
-fn has_frame(segment: &File, length: u64, link: &Link) -> io::Result<bool> {
-    if ends_at(segment, length, link)? {
+fn has_frame(segment: &StoredSegment, link: &Link) -> io::Result<bool> {
+    let mut end = segment.length();
+    if ends_at(segment, end, link)? {
         return Ok(true);
     }
-    // After a torn tail or damage, the chain continues from the last intact frame.
-    let mut end = length;
-    while end >= u64::from(CHECK_BYTES) {
+    // After a torn tail or damage, the chain continues from the last intact frame. Such a segment is
+    // never compressed.
+    while segment.is_plain() && end >= u64::from(CHECK_BYTES) {
         let start = end.saturating_sub(CHUNK_BYTES.into());
-        let size = usize::try_from(end.saturating_sub(start)).map_err(io::Error::other)?;
-        let mut chunk = vec![0; size];
-        segment.read_exact_at(&mut chunk, start)?;
+        let chunk = segment.read(start..end)?;
         let mut checks = chunk.windows(CHECK_BYTES.into());
         if checks.any(|check| link.starts_with(check)) {
             return Ok(true);

@@ -2,12 +2,13 @@
 
 use std::collections::VecDeque;
 use std::fs::{File, Metadata};
-use std::io::{self, BufReader};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::log::PayloadKind;
-use strongroom_audit::{Chain, Checkpoint, Frame, Header, LogError, LogReader, Record};
+use strongroom_audit::{Chain, Checkpoint, Frame, Header, LogError, Record};
 
+use super::content::{Unfetched, frames};
 use super::segments::segments;
 use super::{EventIds, LastCheckpoint};
 
@@ -53,7 +54,11 @@ impl Ending {
         let mut read = 0_usize;
         for (number, path) in segments(folder)?.into_iter().rev() {
             ending.last_number = ending.last_number.max(number);
-            let segment = Segment::read(&path)?;
+            let segment = match Segment::read(&path) {
+                // The records of an evicted segment left the outbox long ago.
+                Err(error) if Unfetched::of(&error).is_some() => break,
+                read => read?,
+            };
             if segment.is_damaged {
                 ending.damaged.push((path.clone(), path.metadata()?));
             }
@@ -84,11 +89,10 @@ impl Ending {
 impl Segment {
     fn read(path: &Path) -> io::Result<Self> {
         let mut segment = Self::default();
-        let file = File::open(path)?;
         // What a killed process left may be in memory alone: a segment that goes on from it, and an outbox that is
         // emptied because the log holds its records, must not be on the disk before it.
-        file.sync_all()?;
-        for frame in LogReader::new(BufReader::new(file)) {
+        File::open(path)?.sync_all()?;
+        for frame in frames(path)? {
             match frame {
                 Ok(frame) => segment.take(frame),
                 Err(LogError::Read(error)) => return Err(error),

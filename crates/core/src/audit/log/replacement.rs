@@ -3,16 +3,17 @@
 //! changed or deleted. All functions block.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, ErrorKind};
+use std::io::{self, ErrorKind};
 use std::ops::RangeBounds;
 use std::path::{Path, PathBuf};
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::log::{Frame, Interner, REPLACE_EVENT};
-use strongroom_audit::{Chain, Header, LogError, LogReader, Record, Value};
+use strongroom_audit::{Chain, Header, LogError, Record, Value};
 use strongroom_base::{Env, UnixMillis, hex};
 use strongroom_store::{folder_of, make_folder, read_file, replace_file};
 
+use super::content::{self, StoredSegment};
 use super::segments::{LogPosition, Segment, segment_path, segments};
 use crate::audit::copies::{COPIES_FOLDER, copy_folder};
 use crate::audit::server_events::{encoded, of_server};
@@ -215,9 +216,8 @@ fn prepare(
     ] {
         make_folder(folder)?;
     }
-    let is_whole = segment_path(log, fork.at.segment)
-        .metadata()
-        .is_ok_and(|file| file.len() <= fork.at.offset);
+    let is_whole = StoredSegment::open(&segment_path(log, fork.at.segment))
+        .is_ok_and(|segment| segment.length() <= fork.at.offset);
     let diverged = fork.at.segment.saturating_add(is_whole.into());
     listed.retain(|(number, _)| *number >= diverged);
     for (number, path) in listed {
@@ -274,16 +274,15 @@ impl Successor {
     /// Appends the intact records of the segment at `path`, from `offset` on.
     fn take_over(&mut self, path: &Path, offset: u64) -> io::Result<()> {
         let mut is_damaged = false;
-        let frames =
-            LogReader::new(BufReader::new(File::open(path)?)).map_while(|frame| match frame {
-                Ok(frame) => Some(Ok(frame)),
-                Err(LogError::Read(error)) => Some(Err(error)),
-                Err(LogError::Torn { .. }) => None,
-                Err(LogError::Damaged { .. }) => {
-                    is_damaged = true;
-                    None
-                }
-            });
+        let frames = content::frames(path)?.map_while(|frame| match frame {
+            Ok(frame) => Some(Ok(frame)),
+            Err(LogError::Read(error)) => Some(Err(error)),
+            Err(LogError::Torn { .. }) => None,
+            Err(LogError::Damaged { .. }) => {
+                is_damaged = true;
+                None
+            }
+        });
         // Only frames without a header are left over.
         let mut frames = frames.fuse();
         self.append_frames(&mut frames, offset)?;

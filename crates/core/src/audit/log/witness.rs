@@ -4,8 +4,8 @@
 //! The file is overwritten in place, which needs neither a sync nor free space. It names only
 //! durable frames, so neither an outdated nor a missing one causes a false report. All functions block.
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, BufReader, ErrorKind};
+use std::fs::OpenOptions;
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -15,7 +15,8 @@ use strongroom_audit::{Chain, LogError, LogReader};
 use strongroom_crypto::digest::sha256;
 use strongroom_store::{folder_of, make_folder, read_file};
 
-use super::continuity::{ends_at, in_file, is_absent, read_header};
+use super::content::StoredSegment;
+use super::continuity::{ends_at, in_file, is_absent};
 use super::replacement::{diverged_folder, history, move_segments};
 use super::segments::{LogPosition, segment_path, segments};
 use crate::audit::copies::copy_folder;
@@ -84,7 +85,7 @@ impl End {
 
     /// Returns whether its segment in the folder `log` has this frame.
     pub(super) fn is_in(&self, log: &Path) -> io::Result<bool> {
-        let found = File::open(segment_path(log, self.position.segment))
+        let found = StoredSegment::open(&segment_path(log, self.position.segment))
             .and_then(|file| ends_at(&file, self.position.offset, &self.link));
         match found {
             Err(error) if is_absent(&error) => Ok(false),
@@ -102,7 +103,7 @@ impl End {
             listed => listed?,
         };
         for (number, path) in listed {
-            let header = match File::open(path).and_then(|file| read_header(&file)) {
+            let header = match StoredSegment::open(&path).and_then(|file| file.header()) {
                 // Pruning removed it just now.
                 Err(error) if is_absent(&error) => continue,
                 header => header?,
@@ -128,12 +129,12 @@ impl End {
     /// segment that was only shortened still is one.
     pub(super) fn fork(&self, log: &Path) -> io::Result<LogPosition> {
         let LogPosition { segment, offset } = self.position;
-        let file = match File::open(segment_path(log, segment)) {
+        let file = match StoredSegment::open(&segment_path(log, segment)) {
             Err(error) if is_absent(&error) => return Ok(LogPosition::start_of(segment)),
             opened => opened?,
         };
-        let length = file.metadata()?.len();
-        let is_shortened = match LogReader::new(BufReader::new(file)).find_map(Result::err) {
+        let length = file.length();
+        let is_shortened = match LogReader::new(file.reader()?).skip_intact() {
             Some(LogError::Read(error)) => return Err(error),
             Some(LogError::Damaged { .. }) => false,
             Some(LogError::Torn { .. }) | None => length < offset,
@@ -148,7 +149,8 @@ impl End {
     pub(super) fn set_foreign_aside(&self, log: &Path) -> io::Result<()> {
         let copy = copy_folder(log, &self.log);
         for (number, path) in segments(log)? {
-            if read_header(&File::open(path)?)?.is_some_and(|header| header.writer != self.log) {
+            let header = StoredSegment::open(&path)?.header()?;
+            if header.is_some_and(|header| header.writer != self.log) {
                 make_folder(folder_of(&copy))?;
                 make_folder(&copy)?;
                 move_segments(log, &diverged_folder(&copy), number..=number)?;

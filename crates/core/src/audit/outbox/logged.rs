@@ -2,14 +2,14 @@
 //! search is bounded and ignores unreadable files: a miss only repeats a record.
 
 use std::collections::{BTreeSet, HashSet};
-use std::fs::{self, File};
-use std::io::BufReader;
+use std::fs;
 use std::path::Path;
 
-use strongroom_audit::{Frame, Header, LogReader, Record};
+use strongroom_audit::{Frame, Record};
 use strongroom_base::UnixMillis;
 
 use crate::audit::copies::COPIES_FOLDER;
+use crate::audit::log::content::{self, StoredSegment};
 use crate::audit::log::segments;
 
 /// How far from its own time a record is looked for.
@@ -33,18 +33,16 @@ pub(super) fn find(log: &Path, times: &BTreeSet<UnixMillis>) -> HashSet<String> 
 fn search(folder: &Path, times: &BTreeSet<UnixMillis>, found: &mut HashSet<String>) {
     let (mut ended, mut read) = (i64::MAX, 0);
     for (_, path) in segments(folder).unwrap_or_default().into_iter().rev() {
-        let mut frames = frames(&path);
-        let Some(header) = frames
-            .next()
-            .and_then(|frame| Header::from_bytes(&frame.payload))
-        else {
+        let segment = StoredSegment::open(&path).ok();
+        let segment = segment.filter(|segment| !segment.is_evicted());
+        let Some(Ok(Some(header))) = segment.map(|segment| segment.header()) else {
             continue;
         };
         let from = UnixMillis(header.time.saturating_sub(DISTANCE_MILLIS_MAX));
         let to = UnixMillis(ended.saturating_add(DISTANCE_MILLIS_MAX));
         ended = header.time;
         if read < LAST_SEGMENTS || times.range(from..).next().is_some_and(|time| *time <= to) {
-            let candidates = frames.filter(Frame::is_record).filter(|frame| {
+            let candidates = frames(&path).filter(Frame::is_record).filter(|frame| {
                 Record::time_in(&frame.payload).is_some_and(|time| times.contains(&time))
             });
             let records = candidates.filter_map(|frame| Record::decode(&frame.payload).ok());
@@ -60,6 +58,6 @@ fn search(folder: &Path, times: &BTreeSet<UnixMillis>, found: &mut HashSet<Strin
 }
 
 fn frames(path: &Path) -> impl Iterator<Item = Frame> {
-    let file = File::open(path).into_iter();
-    file.flat_map(|file| LogReader::new(BufReader::new(file)).map_while(Result::ok))
+    let readers = content::frames(path).into_iter();
+    readers.flat_map(|reader| reader.map_while(Result::ok))
 }

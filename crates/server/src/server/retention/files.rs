@@ -1,21 +1,23 @@
 //! Lists, reads, locks and removes the files of segments. Errors name the file.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, BufReader, ErrorKind};
+use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::statvfs;
 use strongroom_audit::log::Link;
 use strongroom_audit::retention::Summary;
 use strongroom_audit::{Header, LogError, LogReader};
+use strongroom_core::audit::log::content::StoredSegment;
 use strongroom_core::audit::log::segments;
-use strongroom_service_cloudtrail::history::summary_path;
+use strongroom_service_cloudtrail::history::index::summary_path;
 
 /// A segment, as it was when it was listed.
 #[derive(Clone)]
 pub(super) struct SegmentFile {
     pub(super) number: u64,
     pub(super) path: PathBuf,
+    /// The length of its file, or the length that an evicted one had.
     pub(super) length: u64,
 }
 
@@ -23,9 +25,9 @@ impl SegmentFile {
     /// Passes its content to `read`.
     pub(super) fn read<T>(
         &self,
-        read: impl FnOnce(BufReader<File>) -> io::Result<T>,
+        read: impl FnOnce(Box<dyn Read + Send>) -> io::Result<T>,
     ) -> io::Result<T> {
-        let result = File::open(&self.path).and_then(|file| read(BufReader::new(file)));
+        let result = StoredSegment::open(&self.path).and_then(|file| read(file.reader()?));
         result.map_err(|error| at(&self.path, &error))
     }
 
@@ -34,11 +36,8 @@ impl SegmentFile {
     }
 
     pub(super) fn header(&self) -> io::Result<Option<Header>> {
-        self.read(|segment| match LogReader::new(segment).next() {
-            Some(Ok(frame)) => Ok(Header::from_bytes(&frame.payload)),
-            Some(Err(LogError::Read(error))) => Err(error),
-            Some(Err(LogError::Torn { .. } | LogError::Damaged { .. })) | None => Ok(None),
-        })
+        let header = StoredSegment::open(&self.path).and_then(|segment| segment.header());
+        header.map_err(|error| at(&self.path, &error))
     }
 
     /// Returns its header, and the link of its last intact frame.
@@ -107,15 +106,15 @@ pub(super) async fn list(log: &Path) -> io::Result<Vec<SegmentFile>> {
     blocking(move || {
         let mut files = Vec::new();
         for (number, path) in segments(&log).map_err(|error| at(&log, &error))? {
-            let length = match fs::metadata(&path) {
-                Ok(found) => found.len(),
+            let segment = match StoredSegment::open(&path) {
+                Ok(segment) => segment,
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 Err(error) => return Err(at(&path, &error)),
             };
             files.push(SegmentFile {
                 number,
                 path,
-                length,
+                length: segment.stored_length(),
             });
         }
         Ok(files)

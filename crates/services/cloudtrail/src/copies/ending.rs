@@ -2,13 +2,12 @@
 //! copy that ends signed off is known to have all of the node's calls.
 
 use std::collections::VecDeque;
-use std::fs::File;
-use std::io::{self, BufReader};
+use std::io;
 use std::path::Path;
 
 use minicbor::{Decode, Encode};
-use strongroom_audit::{Header, LogReader, Record};
-use strongroom_core::audit::log::Durability;
+use strongroom_audit::{Header, Record};
+use strongroom_core::audit::log::{Durability, content};
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Millis;
@@ -32,7 +31,7 @@ impl Ending {
     /// Reads the intact part of a copy's last segment. It blocks.
     pub fn read(segment: &Path) -> io::Result<Self> {
         let (mut header, mut payloads) = (None, VecDeque::new());
-        for frame in LogReader::new(BufReader::new(File::open(segment)?)).map_while(Result::ok) {
+        for frame in content::frames(segment)?.map_while(Result::ok) {
             if frame.is_record() {
                 payloads.push_front(frame.payload);
                 payloads.truncate(RECORDS_MAX);

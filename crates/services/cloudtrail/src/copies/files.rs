@@ -3,15 +3,16 @@
 //! INVARIANT: a copy grows only at its end, by bytes that follow that end in the log.
 
 use std::collections::HashMap;
-use std::fs::{self, File, Metadata, OpenOptions};
-use std::io::{self, BufReader, ErrorKind};
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::fs::{self, File, Metadata};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::log::whole_frames;
-use strongroom_audit::{Header, LogError, LogReader};
+use strongroom_audit::{LogError, LogReader};
+use strongroom_core::audit::log::content::{StoredSegment, write_at};
 use strongroom_core::audit::log::replacement::{diverged_folder, move_segments};
 use strongroom_core::audit::log::segments::{segment_path, sync};
 use strongroom_core::audit::log::{LogPosition, segments};
@@ -141,7 +142,11 @@ impl Copies {
     /// Reads the whole copy in `folder`, and notes any damage.
     pub(super) fn scan(&self, folder: &Path) -> io::Result<()> {
         for (_, path) in list(folder)? {
-            let error = LogReader::new(BufReader::new(File::open(path)?)).find_map(Result::err);
+            let segment = StoredSegment::open(&path)?;
+            if segment.is_evicted() {
+                continue;
+            }
+            let error = LogReader::new(segment.reader()?).skip_intact();
             if let Some(LogError::Damaged { .. } | LogError::Read(_)) = error {
                 return self.note_damage(folder);
             }
@@ -171,15 +176,15 @@ impl Copies {
         } else {
             0
         };
-        let mut options = OpenOptions::new();
-        options.write(true).create(true).truncate(false).mode(0o600);
         ends.remove(folder);
-        let file = options.open(segment_path(folder, segment))?;
-        file.write_all_at(&chunk.bytes, start)?;
-        sync(&file);
-        if start == 0 {
-            sync(&File::open(folder)?);
-        }
+        let file = write_at(
+            folder,
+            LogPosition {
+                segment,
+                offset: start,
+            },
+            &chunk.bytes,
+        )?;
         let offset = start.saturating_add(chunk.bytes.len() as u64);
         let end = LogPosition { segment, offset };
         ends.insert(folder.to_owned(), (version(&file.metadata()?), end));
@@ -226,8 +231,8 @@ pub fn list(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
 
 /// Returns whether the log in `folder` reaches `position`, unless that segment was pruned or skipped.
 pub(crate) fn reaches(folder: &Path, position: LogPosition) -> io::Result<Option<bool>> {
-    match segment_path(folder, position.segment).metadata() {
-        Ok(file) => Ok(Some(position.offset <= file.len())),
+    match StoredSegment::open(&segment_path(folder, position.segment)) {
+        Ok(segment) => Ok(Some(position.offset <= segment.length())),
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let last = list(folder)?.pop().map_or(0, |(number, _)| number);
             Ok((last < position.segment).then_some(false))
@@ -246,9 +251,9 @@ pub(super) fn holds(folder: &Path, tail: &Tail) -> io::Result<Option<bool>> {
 
 /// Returns the end of each intact frame of a segment in `folder`.
 pub(super) fn frame_ends(folder: &Path, segment: u64) -> io::Result<Vec<LogPosition>> {
-    let file = File::open(segment_path(folder, segment))?;
-    let (mut offsets, mut end) = (Vec::new(), file.metadata()?.len());
-    for frame in LogReader::new(BufReader::new(io::Read::take(file, end))) {
+    let file = StoredSegment::open(&segment_path(folder, segment))?;
+    let (mut offsets, mut end) = (Vec::new(), file.length());
+    for frame in LogReader::new(io::Read::take(file.reader()?, end)) {
         match frame {
             Ok(frame) => offsets.push(frame.offset),
             Err(LogError::Torn { offset, .. } | LogError::Damaged { offset, .. }) => end = offset,
@@ -266,10 +271,10 @@ pub(super) fn next(folder: &Path, extent: Extent, tail: &Tail) -> io::Result<Nex
         if !wanted.contains(&segment) {
             continue;
         }
-        let file = File::open(path)?;
+        let file = StoredSegment::open(&path)?;
         let length = match segment == extent.end.segment {
             true => extent.end.offset,
-            false => file.metadata()?.len(),
+            false => file.length(),
         };
         let mut start = 0;
         if segment == tail.end.segment {
@@ -282,7 +287,7 @@ pub(super) fn next(folder: &Path, extent: Extent, tail: &Tail) -> io::Result<Nex
             }
         }
         let end = length.min(start.saturating_add(CHUNK_BYTES_MAX));
-        let mut bytes = read(&file, start, end)?;
+        let mut bytes = file.read(start..end)?;
         // Damaged bytes have no frames, and are copied as they are.
         if end < length
             && let whole @ 1.. = whole_frames(&bytes)
@@ -306,13 +311,10 @@ pub fn last_run(listed: &[(u64, PathBuf)]) -> io::Result<u64> {
         if earlier + 1 == *number {
             continue;
         }
-        let frame = LogReader::new(File::open(path)?)
-            .next()
-            .and_then(Result::ok);
-        let header = frame.and_then(|frame| Header::from_bytes(&frame.payload));
+        let header = StoredSegment::open(path)?.header()?;
         let end = LogPosition {
             segment: *earlier,
-            offset: before.metadata()?.len(),
+            offset: StoredSegment::open(before)?.length(),
         };
         let check = tail_at(folder_of(before), end)?.check;
         if !header.is_some_and(|header| header.previous.starts_with(&check)) {
@@ -350,11 +352,12 @@ fn end(ends: &mut Ends, folder: &Path) -> io::Result<Option<LogPosition>> {
         return Ok(Some(end));
     }
     // A crash can leave bytes that are not durable, or not valid. The next chunk overwrites the latter.
-    let file = File::open(path)?;
-    sync(&file);
+    sync(&File::open(path)?);
     sync(&File::open(folder)?);
-    let end = match LogReader::new(BufReader::new(file)).find_map(Result::err) {
-        None => at(metadata.len()),
+    let segment = StoredSegment::open(path)?;
+    let length = segment.length();
+    let end = match LogReader::new(segment.reader()?).skip_intact() {
+        None => at(length),
         Some(LogError::Torn { offset, .. } | LogError::Damaged { offset, .. }) => at(offset),
         Some(LogError::Read(error)) => return Err(error),
     };
@@ -367,15 +370,9 @@ fn tail(ends: &mut Ends, folder: &Path) -> io::Result<Tail> {
 }
 
 pub(super) fn tail_at(folder: &Path, end: LogPosition) -> io::Result<Tail> {
-    let file = File::open(segment_path(folder, end.segment))?;
-    let check = read(&file, end.offset.saturating_sub(CHECK_BYTES), end.offset)?;
+    let segment = StoredSegment::open(&segment_path(folder, end.segment))?;
+    let check = segment.read(end.offset.saturating_sub(CHECK_BYTES)..end.offset)?;
     Ok(Tail { end, check })
-}
-
-fn read(file: &File, start: u64, end: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; usize::try_from(end - start).map_err(io::Error::other)?];
-    file.read_exact_at(&mut bytes, start)?;
-    Ok(bytes)
 }
 
 fn check_room(folder: &Path) -> io::Result<()> {

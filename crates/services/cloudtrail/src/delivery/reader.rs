@@ -1,16 +1,15 @@
 //! Reads the hot log from a place on. It changes nothing, and tells damage from the end that is still being written.
 
 use std::fmt;
-use std::fs::File;
-use std::io::{self, BufReader};
+use std::io;
 use std::ops::ControlFlow;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
 
-use strongroom_audit::{LogError, LogReader, Record};
+use strongroom_audit::{LogError, Record};
 use strongroom_base::UnixMillis;
-use strongroom_core::audit::log::segments;
+use strongroom_core::audit::log::{content, segments};
 
 use crate::records::LogPositionRecord as Position;
 
@@ -79,12 +78,11 @@ pub(super) fn read(
         if is_past(at) {
             break;
         }
-        let file = match File::open(path) {
+        let mut reader = match content::frames(&path) {
             // Pruning removed it just now, so nothing in it was waiting for delivery.
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             opened => opened?,
         };
-        let mut reader = LogReader::new(BufReader::new(file));
         loop {
             let frame = match reader.next() {
                 None | Some(Err(LogError::Torn { .. })) => break,

@@ -1,212 +1,133 @@
-//! What is remembered of the segments that were read last: where their records stand. A segment can be read forwards only; whoever
-//! asks for its newest records again, or for those before them, reads a small part of it and not all.
+//! Reads a segment into memory for a search, and remembers the last ones for the next page.
 
-use std::fs::File;
-use std::hash::{BuildHasher, RandomState};
-use std::io::{self, BufReader, Empty, Seek, SeekFrom};
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 
-use strongroom_audit::log::{Header, Mark, Summary};
-use strongroom_audit::{Frame, LogError, LogReader, Record};
-use strongroom_base::UnixMillis;
+use strongroom_audit::log::{Mark, SegmentRecords};
+use strongroom_audit::{LogError, LogReader};
+use strongroom_core::audit::log::content::{Content, StoredSegment};
 
-use super::index::version;
-
-/// The most segments that are remembered, of up to 2 MB each.
-const SEGMENTS_MAX: usize = 4;
-/// The records of a part.
-pub(super) const PART_RECORDS: usize = 1024;
+/// The memory of the remembered segments. The last two are kept in any case.
+const MEMORY_BYTES_MAX: usize = 64 << 20;
+const SEGMENTS_MIN: usize = 2;
+const SEGMENTS_MAX: usize = 16;
 
 /// The segments that were read last.
 #[derive(Default)]
 pub(super) struct Known {
-    hasher: RandomState,
-    /// Those with their numbers, the one that was read last at the end.
-    segments: Vec<(u64, Segment)>,
+    /// The one that was read last is at the end.
+    segments: Vec<(PathBuf, Segment)>,
+    is_in_use: bool,
 }
 
-/// What is remembered of a segment.
+/// The intact records of a segment.
+#[derive(Default)]
 pub(super) struct Segment {
-    /// As it stands at the end of what is known.
-    reader: LogReader<Empty>,
-    /// The version of the file in which nothing can follow that.
-    over_in: Option<Vec<u8>>,
-    /// Where it looked damaged the last time.
-    damaged: Option<u64>,
-    /// Where each part begins, and the value of `newest` there.
-    parts: Vec<(Mark, UnixMillis)>,
-    /// The summary of each part.
-    summaries: Vec<Summary>,
-    /// The number of records that were known before the last growth.
-    remembered: usize,
-    /// The latest time of any record so far. The header's time stands for earlier segments.
-    newest: UnixMillis,
-    /// The hashes of all records, in their order.
-    hashes: Vec<u64>,
-}
-
-/// A record, and where it stands.
-pub(super) struct StoredRecord {
-    /// Its place among the records of the segment.
-    pub(super) number: usize,
-    /// Bytes from the start of the segment.
-    pub(super) offset: u64,
-    /// The latest time of any record before it.
-    pub(super) newest_before: UnixMillis,
-    /// What it holds.
-    pub(super) payload: Vec<u8>,
+    pub(super) records: SegmentRecords,
+    /// The offset of the damage that follows them.
+    pub(super) damaged: Option<u64>,
+    /// Whether two reads in a row have found that damage.
+    is_damage_confirmed: bool,
+    version: Vec<u8>,
+    /// For a plain file, the end of the intact frames and the length of the file.
+    end: Option<(Mark, u64)>,
 }
 
 impl Known {
-    /// What is remembered of a segment, brought up to what the file at `path` holds now. Whoever takes it puts it back.
-    pub(super) fn take(&mut self, number: u64, path: &Path) -> io::Result<Segment> {
-        let known = self.segments.iter().position(|(known, _)| *known == number);
-        let known = known.map(|place| self.segments.remove(place));
-        let mut segment = known.map_or_else(Segment::new, |(_, segment)| segment);
-        segment.grow(path, &self.hasher)?;
+    /// Returns the present records of `file`. Call [`Self::put`] afterwards.
+    pub(super) fn take(&mut self, file: &StoredSegment) -> io::Result<Segment> {
+        let known = self
+            .segments
+            .iter()
+            .position(|(path, _)| path == file.path());
+        let mut segment = known
+            .map(|index| self.segments.remove(index).1)
+            .unwrap_or_default();
+        segment.update(file)?;
         Ok(segment)
     }
 
-    /// Remembers a segment, and forgets another if there are too many.
-    pub(super) fn put(&mut self, number: u64, segment: Segment) {
-        if self.segments.len() >= SEGMENTS_MAX {
+    /// Remembers a segment, and forgets others if they take too much memory.
+    pub(super) fn put(&mut self, path: &Path, segment: Segment) {
+        self.segments.push((path.to_owned(), segment));
+        self.is_in_use = true;
+        while self.segments.len() > SEGMENTS_MAX
+            || self.segments.len() > SEGMENTS_MIN && self.memory() > MEMORY_BYTES_MAX
+        {
             self.segments.remove(0);
         }
-        self.segments.push((number, segment));
     }
 
-    /// Whether the remembered segment with this number has a record like `other`'s with that number.
-    pub(super) fn has(&self, number: u64, other: &Segment, record: usize) -> bool {
-        let hash = other.hashes.get(record);
-        let segment = self.segments.iter().find(|(known, _)| *known == number);
-        segment.is_some_and(|(_, segment)| hash.is_some_and(|hash| segment.hashes.contains(hash)))
+    pub(super) fn get(&self, path: &Path) -> Option<&SegmentRecords> {
+        let found = self.segments.iter().find(|(known, _)| known == path);
+        found.map(|(_, segment)| &segment.records)
+    }
+
+    /// Forgets all segments, unless one was read since the last call.
+    pub(super) fn release_if_idle(&mut self) {
+        if !std::mem::take(&mut self.is_in_use) {
+            self.segments.clear();
+        }
+    }
+
+    fn memory(&self) -> usize {
+        let segments = self.segments.iter();
+        segments.map(|(_, segment)| segment.records.memory()).sum()
     }
 }
 
 impl Segment {
-    fn new() -> Self {
-        Self {
-            reader: LogReader::new(io::empty()),
-            over_in: None,
-            damaged: None,
-            parts: Vec::new(),
-            summaries: Vec::new(),
-            remembered: 0,
-            newest: UnixMillis(0),
-            hashes: Vec::new(),
-        }
-    }
-
-    /// Reads what was appended since, up to what is torn or damaged.
-    fn grow(&mut self, path: &Path, hasher: &RandomState) -> io::Result<()> {
-        self.remembered = self.hashes.len();
-        let current = Some(version(&path.metadata()?));
-        if self.over_in == current {
-            return Ok(());
-        }
-        let mut reader = self.open(path, self.reader.mark())?;
-        let earlier_damage = self.damaged.take();
-        loop {
-            let mark = reader.mark();
-            match reader.next() {
-                Some(Ok(frame)) if frame.is_record() => {
-                    if self.hashes.len().is_multiple_of(PART_RECORDS) {
-                        self.parts.push((mark, self.newest));
-                        self.summaries.push(Summary::default());
-                    }
-                    if let Some(summary) = self.summaries.last_mut() {
-                        summary.add(&frame.payload);
-                    }
-                    self.newest = newer(self.newest, &frame.payload);
-                    self.hashes.push(hasher.hash_one(&frame.payload));
-                }
-                Some(Ok(frame)) => {
-                    if let Some(header) = Header::from_bytes(&frame.payload) {
-                        self.newest = UnixMillis(header.time);
-                    }
-                }
-                // A torn end may be one that is being written now.
-                None | Some(Err(LogError::Torn { .. })) => break,
-                // What is being written may look so, too: it is damage when it is seen there again.
-                Some(Err(LogError::Damaged { offset, .. })) => {
-                    self.damaged = Some(offset);
-                    self.over_in = current.filter(|_| earlier_damage == self.damaged);
-                    break;
-                }
-                Some(Err(LogError::Read(error))) => return Err(error),
-            }
-        }
-        self.reader = reader.at(reader.mark(), io::empty());
-        Ok(())
-    }
-
-    fn open(&self, path: &Path, mark: Mark) -> io::Result<LogReader<BufReader<File>>> {
-        let mut file = File::open(path)?;
-        file.seek(SeekFrom::Start(mark.offset()))?;
-        Ok(self.reader.at(mark, BufReader::new(file)))
+    /// Reads the records of `file` up to a torn or damaged frame.
+    pub(super) fn read(file: &StoredSegment) -> io::Result<Self> {
+        let mut segment = Self::default();
+        segment.update(file)?;
+        Ok(segment)
     }
 
     /// Returns whether damage hides its remaining records. In the open segment, the first sign of
     /// damage may be a write in progress.
     pub(super) fn is_damaged(&self, is_closed: bool) -> bool {
-        self.damaged.is_some() && (is_closed || self.over_in.is_some())
+        self.damaged.is_some() && (is_closed || self.is_damage_confirmed)
     }
 
-    /// How many parts have records before `offset`.
-    pub(super) fn parts_before(&self, offset: u64) -> usize {
-        self.parts
-            .partition_point(|(mark, _)| mark.offset() < offset)
+    fn update(&mut self, file: &StoredSegment) -> io::Result<()> {
+        let version = file.version()?;
+        let has_read_all = self.end.is_none_or(|(_, length)| length == file.length());
+        if version == self.version && has_read_all && self.damaged.is_none() {
+            return Ok(());
+        }
+        let earlier_damage = self.damaged;
+        let grown = self
+            .end
+            .filter(|(_, length)| file.is_plain() && *length < file.length());
+        if let Some((mark, _)) = grown {
+            self.add(file, mark, file.read(mark.offset()..file.length())?);
+        }
+        // New frames that do not continue the known ones may belong to a replaced file.
+        if grown.is_none() || self.damaged.is_some() {
+            *self = Self::default();
+            match file.content()? {
+                Content {
+                    bytes,
+                    is_intact: true,
+                } => self.records.extend(bytes),
+                Content { bytes, .. } => self.add(file, Mark::default(), bytes),
+            }
+        }
+        self.is_damage_confirmed = self.damaged == earlier_damage;
+        self.version = version;
+        Ok(())
     }
 
-    /// Returns the offset and the summary of a part.
-    pub(super) fn outline(&self, index: usize) -> Option<(u64, &Summary)> {
-        let (mark, _) = self.parts.get(index)?;
-        Some((mark.offset(), self.summaries.get(index)?))
+    /// Adds the intact frames among the `bytes` from `start` on.
+    fn add(&mut self, file: &StoredSegment, start: Mark, mut bytes: Vec<u8>) {
+        let length = start.offset().saturating_add(bytes.len() as u64);
+        let (end, error) = LogReader::check_from(start, bytes.as_slice());
+        // A torn frame may be one that is being written now.
+        self.damaged = matches!(error, Some(LogError::Damaged { .. })).then_some(end.offset());
+        self.end = file.is_plain().then_some((end, length));
+        let intact = end.offset().saturating_sub(start.offset());
+        bytes.truncate(usize::try_from(intact).unwrap_or(usize::MAX));
+        self.records.extend(bytes);
     }
-
-    /// Returns how many records of a part the last growth had to read.
-    pub(super) fn newly_read(&self, index: usize) -> usize {
-        let first = index.saturating_mul(PART_RECORDS);
-        let end = first.saturating_add(PART_RECORDS).min(self.hashes.len());
-        end.saturating_sub(first.max(self.remembered))
-    }
-
-    /// The records of a part, oldest first.
-    pub(super) fn part(&self, path: &Path, index: usize) -> io::Result<Vec<StoredRecord>> {
-        let Some(&(mark, mut newest)) = self.parts.get(index) else {
-            return Ok(Vec::new());
-        };
-        let first = index.saturating_mul(PART_RECORDS);
-        let count = self.hashes.len().saturating_sub(first).min(PART_RECORDS);
-        let frames = self.open(path, mark)?.filter(is_record_or_error);
-        let stored = |(number, frame): (usize, Result<Frame, LogError>)| {
-            let Frame {
-                offset, payload, ..
-            } = frame.map_err(io::Error::other)?;
-            let newest_before = newest;
-            newest = newer(newest, &payload);
-            Ok(StoredRecord {
-                number,
-                offset,
-                newest_before,
-                payload,
-            })
-        };
-        (first..).zip(frames).take(count).map(stored).collect()
-    }
-
-    /// Whether the record with this number stands in the segment again: after a crash one may stand in the log twice.
-    pub(super) fn comes_again(&self, number: usize) -> bool {
-        let mut rest = self.hashes.iter().skip(number);
-        let hash = rest.next();
-        hash.is_some_and(|hash| rest.any(|other| other == hash))
-    }
-}
-
-fn newer(time: UnixMillis, record: &[u8]) -> UnixMillis {
-    Record::time_in(record).map_or(time, |other| other.max(time))
-}
-
-fn is_record_or_error(frame: &Result<Frame, LogError>) -> bool {
-    frame.as_ref().map_or(true, Frame::is_record)
 }

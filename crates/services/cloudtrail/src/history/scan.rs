@@ -1,27 +1,32 @@
-//! Reads the segments of the log backwards, part by part. What is damaged is passed over, as the verifier's business.
+//! Reads one page of a search, from the newest segment backwards. It skips damaged frames, and
+//! reports that it did.
 
-use std::fs::File;
-use std::io::{self, BufReader};
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::cloudtrail::{Event, Synonyms, events};
-use strongroom_audit::log::{RESTORE_EVENT, SegmentLimits};
-use strongroom_audit::{Header, LogError, LogReader, Record};
+use strongroom_audit::log::{Candidate, RESTORE_EVENT, SegmentLimits, Sieve};
+use strongroom_audit::{Header, LogError, Record};
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::log::content::{StoredSegment, Unfetched};
 use strongroom_core::audit::log::continuity::continuous_since;
 use strongroom_core::audit::log::segments;
 use strongroom_core::storage::records::Millis;
 
 use super::cursor::{Cursor, Place, Rank};
 use super::index::load;
-use super::known::{Known, Segment, StoredRecord};
+use super::known::{Known, Segment};
 use super::selection::Selection;
 use super::{Query, Uses};
 
-/// The most records that one look-up reads; the part in which it is reached is read to its end.
+/// The most records that one look-up decodes. Cheaper work counts against it too.
 const RECORDS_MAX: usize = 262_144;
+/// How many records the sieve examines in the time that one takes to decode.
+const SIFTED_PER_RECORD: usize = 8;
+/// After each run of this many decoded records, a full page may end without a further event.
+pub(super) const RUN_RECORDS: usize = 1024;
 /// What a segment that is passed over counts as, in records: opening it and reading its first record.
 const PASSED_OVER: usize = 64;
 /// The bytes of a summary that count as one record.
@@ -116,6 +121,12 @@ pub struct Page {
     /// Replaces `found` in a summary. Versions up to 0.5.0 return events instead.
     #[n(5)]
     pub uses: Option<Uses>,
+    /// Whether an evicted segment that cannot be fetched may hide events of this page.
+    #[cbor(n(6), default)]
+    pub lacks_evicted: bool,
+    /// See [`restored_at`].
+    #[n(7)]
+    pub restored: Option<Millis>,
 }
 
 /// At most `limit` events of `cursor` that `query` asks for, newest first. Errors: a folder or segment that cannot
@@ -141,9 +152,11 @@ pub(super) fn page_within(
 ) -> io::Result<Page> {
     let before = cursor.map(|cursor| cursor.before);
     let mut segments = segments(folder)?;
-    let mut pruned_before = segments
-        .iter()
-        .find_map(|(_, path)| missing_before(File::open(path).ok()?));
+    let start = segments.iter().find_map(|(_, path)| {
+        let first = StoredSegment::open(path).ok()?;
+        Some((missing_before(&first)?, restored_at(&first)))
+    });
+    let (mut pruned_before, restored) = start.unzip();
     // It opens every segment, so only the first page of a search pays for it.
     if query.filter.is_some() && cursor.is_none() {
         pruned_before = pruned_before.max(continuous_since(&segments)?);
@@ -157,7 +170,7 @@ pub(super) fn page_within(
             uses.regions.insert(query.region.to_string());
             uses.log_start = segments
                 .iter()
-                .find_map(|(_, path)| beginning(path).ok()?)
+                .find_map(|(_, path)| beginning(&StoredSegment::open(path).ok()?).ok()?)
                 .map(Millis::from);
             uses
         });
@@ -171,6 +184,8 @@ pub(super) fn page_within(
         is_past_start: false,
         open: segments.last().map(|(number, _)| *number),
         damaged: None,
+        lacks_evicted: false,
+        sieve: Sieve::new(query.filter.as_ref(), query.start..=query.end),
         selection: Selection::new(limit, cursor.and_then(|cursor| cursor.returned)),
     };
     segments.retain(|(number, _)| before.is_none_or(|before| *number <= before.segment));
@@ -204,6 +219,8 @@ pub(super) fn page_within(
         found,
         next,
         damaged: scan.damaged,
+        lacks_evicted: scan.lacks_evicted,
+        restored: restored.flatten().map(Millis::from),
         follows_sessions: true,
         uses: scan.uses,
         pruned_before: Some(pruned_before.map_or(Millis(0), Millis::from)),
@@ -211,17 +228,20 @@ pub(super) fn page_within(
 }
 
 /// Returns the time before which a log that starts with this segment lacks records, because they
-/// were pruned or a restored backup omitted them. That is the epoch for a whole log, and `None` if
-/// the segment is unreadable.
-pub fn missing_before(segment: File) -> Option<UnixMillis> {
-    let mut frames = LogReader::new(BufReader::new(segment)).map_while(Result::ok);
-    let header = Header::from_bytes(&frames.next()?.payload);
-    let is_restored = frames
-        .next()
-        .and_then(|frame| Record::decode(&frame.payload).ok())
-        .is_some_and(|record| record.operation == RESTORE_EVENT);
-    let header = header.filter(|header| header.sequence > 0 || is_restored);
+/// were pruned. That is the epoch for a whole log, and `None` if the segment is unreadable.
+pub fn missing_before(segment: &StoredSegment) -> Option<UnixMillis> {
+    let header = segment.head().next()?.ok()?;
+    let header = Header::from_bytes(&header.payload);
+    let header = header.filter(|header| header.sequence > 0);
     Some(UnixMillis(header.map_or(0, |header| header.time)))
+}
+
+/// Returns when a log that starts with this segment began, if that was at the restore of a backup
+/// without the earlier log.
+pub fn restored_at(segment: &StoredSegment) -> Option<UnixMillis> {
+    let first = segment.head().map_while(Result::ok).nth(1)?;
+    let first = Record::decode(&first.payload).ok()?;
+    (first.operation == RESTORE_EVENT).then_some(first.time)
 }
 
 /// What follows a segment: all of it is still to be read.
@@ -248,13 +268,15 @@ struct Scan<'q> {
     before: Option<Place>,
     budget: usize,
     /// The segment that was read before this one.
-    newer: Option<u64>,
+    newer: Option<PathBuf>,
     /// Whether the next newer segment began before the time that is asked for.
     is_past_start: bool,
     /// The segment that is being written.
     open: Option<u64>,
     /// A damaged segment that was needed.
     damaged: Option<u64>,
+    lacks_evicted: bool,
+    sieve: Sieve,
     selection: Selection<Found>,
     uses: Option<Uses>,
 }
@@ -264,11 +286,12 @@ impl Scan<'_> {
         if self.budget == 0 {
             return Ok(Ahead::Unread(after(number)));
         }
-        let Some(began) = beginning(path)? else {
+        let file = StoredSegment::open(path)?;
+        let Some(began) = beginning(&file)? else {
             // It has no records, or damage hides them all.
-            let segment = self.known.take(number, path)?;
+            let segment = self.known.take(&file)?;
             self.note_damage(number, &segment);
-            self.known.put(number, segment);
+            self.known.put(path, segment);
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
         };
@@ -283,18 +306,13 @@ impl Scan<'_> {
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
         }
-        let (summary, bytes) = load(path);
+        let (summary, bytes) = load(&file);
         let ahead = if summary.is_some_and(|summary| !self.query.may_match(&summary)) {
             self.spend(PASSED_OVER);
             self.newer = None;
             Ahead::More
         } else {
-            let segment = self.known.take(number, path)?;
-            self.note_damage(number, &segment);
-            let ahead = self.read(number, path, &segment);
-            self.known.put(number, segment);
-            self.newer = Some(number);
-            ahead?
+            self.read(number, &file)?
         };
         // Only now, so that every page gets further than the one before it.
         self.spend(bytes / SUMMARY_BYTES_PER_RECORD);
@@ -306,67 +324,78 @@ impl Scan<'_> {
         })
     }
 
-    /// Scans a segment backwards until the page is complete or the budget is spent.
-    fn read(&mut self, number: u64, path: &Path, segment: &Segment) -> io::Result<Ahead> {
-        let before = self.before.filter(|before| before.segment == number);
-        let mut end = before.unwrap_or(after(number));
-        for index in (0..segment.parts_before(end.offset)).rev() {
-            if self.budget == 0 {
-                return Ok(Ahead::Unread(end));
-            }
-            if let Some((offset, summary)) = segment.outline(index)
-                && !self.query.may_match(summary)
-            {
-                self.spend(segment.newly_read(index).max(1));
-                end.offset = offset;
-                continue;
-            }
-            let mut part = segment.part(path, index)?;
-            part.retain(|stored| stored.offset < end.offset);
-            self.spend(part.len());
-            while let Some(stored) = part.pop() {
-                if !self.offer(number, segment, &stored) {
-                    return Ok(Ahead::Unread(end));
-                }
-                end.offset = stored.offset;
-                // The rest of a part is at hand, and may show that no further page is needed.
-                let may_stop = self.selection.has_overflowed() || part.is_empty() && index > 0;
-                if may_stop && self.selection.is_complete(end, stored.newest_before) {
-                    return Ok(Ahead::Unread(end));
-                }
-            }
+    /// Reads a segment, unless it is evicted and cannot be fetched.
+    fn read(&mut self, number: u64, file: &StoredSegment) -> io::Result<Ahead> {
+        // Each further attempt could wait for a target that hangs.
+        if self.lacks_evicted && file.is_evicted() {
+            return Ok(Ahead::More);
         }
-        Ok(Ahead::More)
+        let segment = match self.known.take(file) {
+            // LookupEvents cannot say that a page is incomplete, so it fails.
+            Err(error) if Unfetched::of(&error).is_some() && self.query.filter.is_some() => {
+                tracing::warn!(%error, segment = number, "a search lacks a part of the audit log");
+                self.lacks_evicted = true;
+                return Ok(Ahead::More);
+            }
+            taken => taken?,
+        };
+        self.note_damage(number, &segment);
+        let ahead = self.select(number, &segment);
+        self.spend(segment.records.count() / SIFTED_PER_RECORD);
+        self.known.put(file.path(), segment);
+        self.newer = Some(file.path().to_owned());
+        Ok(ahead)
     }
 
-    /// Offers the event of a record to the page, if it matches. Returns false if the scan must stop before it.
-    fn offer(&mut self, number: u64, segment: &Segment, stored: &StoredRecord) -> bool {
-        // Whoever cannot read it passes it over.
-        let Ok(record) = Record::decode(&stored.payload) else {
-            return true;
+    /// Scans a segment backwards until the page is complete or the budget is spent.
+    fn select(&mut self, number: u64, segment: &Segment) -> Ahead {
+        let before = self.before.filter(|before| before.segment == number);
+        let mut end = before.unwrap_or(after(number));
+        let newer = self.newer.as_deref().and_then(|path| self.known.get(path));
+        let (query, selection, uses) = (self.query, &mut self.selection, &mut self.uses);
+        // Returns false if the scan must stop before this record.
+        let mut offer = |selection: &mut Selection<Found>, candidate: &Candidate| {
+            // `audit verify` reports a record that cannot be read.
+            let Ok((record, bytes)) = segment.records.decode(candidate) else {
+                return true;
+            };
+            // No account has two events of one call.
+            let Some(event) = events(&record)
+                .into_iter()
+                .find(|event| query.asks_for(event))
+            else {
+                return true;
+            };
+            if let Some(uses) = uses {
+                return uses.add(&event, &query.region);
+            }
+            let rank = Rank {
+                time: event.time().into(),
+                place: Place {
+                    segment: number,
+                    offset: candidate.offset(),
+                },
+            };
+            selection.offer(rank, bytes, || {
+                // A record that is in the log twice is returned from its later place.
+                let is_repeated = segment.records.is_repeated(candidate, newer);
+                (!is_repeated).then(|| Found::of(&event, query))
+            })
         };
-        // No account is told of one call twice.
-        let mut events = events(&record).into_iter();
-        let Some(event) = events.find(|event| self.query.asks_for(event)) else {
-            return true;
-        };
-        if let Some(uses) = &mut self.uses {
-            return uses.add(&event, &self.query.region);
+        let candidates = segment.records.candidates(&mut self.sieve, end.offset);
+        for (decoded, candidate) in (1_usize..).zip(candidates.rev()) {
+            if self.budget == 0 || !offer(selection, &candidate) {
+                return Ahead::Unread(end);
+            }
+            self.budget -= 1;
+            end.offset = candidate.offset();
+            // The next records may show that no further page is needed.
+            let may_stop = selection.has_overflowed() || decoded.is_multiple_of(RUN_RECORDS);
+            if may_stop && selection.is_complete(end, candidate.newest_before) {
+                return Ahead::Unread(end);
+            }
         }
-        let rank = Rank {
-            time: event.time().into(),
-            place: Place {
-                segment: number,
-                offset: stored.offset,
-            },
-        };
-        let (known, newer) = (&*self.known, self.newer);
-        self.selection.offer(rank, stored.payload.len(), || {
-            // A record that is in the log twice is returned from its later place.
-            let is_duplicate = segment.comes_again(stored.number)
-                || newer.is_some_and(|newer| known.has(newer, segment, stored.number));
-            (!is_duplicate).then(|| Found::of(&event, self.query))
-        })
+        Ahead::More
     }
 
     fn note_damage(&mut self, number: u64, segment: &Segment) {
@@ -381,8 +410,8 @@ impl Scan<'_> {
 }
 
 /// The time of the first record of a segment; nothing if it has none.
-fn beginning(path: &Path) -> io::Result<Option<UnixMillis>> {
-    for frame in LogReader::new(BufReader::new(File::open(path)?)) {
+fn beginning(segment: &StoredSegment) -> io::Result<Option<UnixMillis>> {
+    for frame in segment.head() {
         match frame {
             Ok(frame) if frame.is_record() => {
                 if let Ok(record) = Record::decode(&frame.payload) {

@@ -11,8 +11,8 @@ use strongroom_base::Instant;
 use strongroom_base::id::uuid_of_hash;
 
 use super::cursor::{Rank, Returned, digest};
-use super::known::PART_RECORDS;
 use super::rate::Rates;
+use super::scan::RUN_RECORDS;
 use super::selection::SORTED_MAX;
 use super::*;
 
@@ -357,8 +357,8 @@ fn a_clock_that_was_set_back_hides_no_event() {
 }
 
 #[test]
-fn delayed_records_are_sorted_across_parts() {
-    let mut times: Vec<i64> = (10..).take(2 * PART_RECORDS).collect();
+fn delayed_records_are_sorted_across_runs() {
+    let mut times: Vec<i64> = (10..).take(2 * RUN_RECORDS).collect();
     times.extend([20, 1500, 3000]);
     let log = log_at(&[&times], |newest| newest);
     assert_eq!(positions(&log, 500, 500), newest_first(&times));
@@ -401,11 +401,11 @@ fn who_asks_in_many_regions_takes_no_place_of_others() {
     assert!(rates.admit(&account(2), &region(0), now));
 }
 
-/// A log with one segment of three parts, the last with one record.
+/// A log with one segment of three runs, the last with one record.
 fn long_log() -> Log {
     let mut log = Log::new();
     let mut bytes = log.chain.header(1, 0);
-    for number in 0..=2 * PART_RECORDS {
+    for number in 0..=2 * RUN_RECORDS {
         let record = Record {
             event_id: format!("00000000-0000-4000-8000-{number:012}"),
             operation: format!("Op{number}"),
@@ -419,9 +419,9 @@ fn long_log() -> Log {
 }
 
 #[test]
-fn pages_go_through_all_parts_of_a_segment() {
+fn pages_go_through_a_long_segment() {
     let log = long_log();
-    let whole: Vec<_> = (0..=2 * PART_RECORDS)
+    let whole: Vec<_> = (0..=2 * RUN_RECORDS)
         .map(|number| format!("Op{number}"))
         .collect();
     for limit in [50, 1000] {
@@ -441,27 +441,24 @@ fn pages_go_through_all_parts_of_a_segment() {
 }
 
 #[test]
-fn whoever_goes_on_reads_a_part_of_the_segment_only() {
-    let mut log = long_log();
-    let mut known = Known::default();
-    let mut next = |before: Option<Cursor>| {
-        let page = scan::page(&mut known, log.path(), &everything(), before, 50).unwrap();
-        assert_eq!(page.found.len(), 50);
-        page.next
+fn a_remembered_segment_follows_its_file() {
+    let (mut log, mut known) = (Log::new(), Known::default());
+    let mut check = |log: &Log, expected: &[&str]| {
+        let page = scan::page(&mut known, log.path(), &everything(), None, 50).unwrap();
+        assert_eq!(names(&page), expected);
     };
-    let first = next(None);
-    // What is not needed is not read, or nothing could be found behind it. The first record tells when the segment began.
-    let mut bytes = fs::read(log.segment(1)).unwrap();
-    let third = bytes.len() / 3;
-    bytes[1024..third].fill(0);
-    fs::write(log.segment(1), bytes).unwrap();
-    let second = next(first);
-    assert_eq!(next(second).map(|cursor| cursor.before.segment), Some(1));
-    next(None);
-    // What was appended since is found all the same.
-    log.append(1, 7..=7);
-    let newest = scan::page(&mut known, log.path(), &everything(), None, 50).unwrap();
-    assert!(names(&newest).contains(&"Op7"), "{newest:?}");
+    log.begin(1, 1..=2);
+    check(&log, &["Op2", "Op1"]);
+    log.append(1, 3..=3);
+    check(&log, &["Op3", "Op2", "Op1"]);
+    for (numbers, expected) in [
+        (4..=7, &["Op7", "Op6", "Op5", "Op4"][..]),
+        (8..=8, &["Op8"]),
+    ] {
+        fs::remove_file(log.segment(1)).unwrap();
+        log.begin(1, numbers);
+        check(&log, expected);
+    }
 }
 
 /// Events can be a hundred times as long as most are.

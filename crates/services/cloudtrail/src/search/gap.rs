@@ -8,7 +8,7 @@ use strongroom_base::UnixMillis;
 use strongroom_core::storage::records::standbys::ServingStandby;
 
 /// How long a session can outlast the record of its sign-in.
-pub(super) const SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
+pub const SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// Parts of the names of the operations that use an object or a key, in lower case.
 const UNRECORDED: [&str; 6] = ["crypt", "datakey", "object", "sign", "upload", "verify"];
@@ -27,6 +27,8 @@ pub enum Scope {
 pub enum Gap {
     /// Some records cannot be read.
     MissingRecords,
+    /// Only the backup target has some records, and it cannot be read.
+    Evicted,
     /// A standby has answered calls in the period, and only its own log has them.
     ServingStandby,
     /// A node ignores synonyms.
@@ -126,6 +128,9 @@ impl Gap {
         match self {
             Self::MissingRecords => {
                 "A node is absent, or the audit log is damaged or has a gap. An operator can check with `strongroom status` and `strongroom audit verify`."
+            }
+            Self::Evicted => {
+                "Only the backup target has the older records, and the server cannot read them now. An operator can check with `strongroom status`."
             }
             Self::ServingStandby => {
                 "A standby at another site may have answered calls in this period, and only its own log has them. An operator can search there with `strongroom audit list`."

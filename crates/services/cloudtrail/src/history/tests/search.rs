@@ -2,8 +2,11 @@ use strongroom_audit::Resource;
 use strongroom_audit::cloudtrail::{OutcomeFilter, events};
 use strongroom_audit::log::Interner;
 use strongroom_base::fold::fold;
+use strongroom_core::audit::log::content::StoredSegment;
+use strongroom_core::audit::log::shrinking::{compress, evict};
 
 use super::*;
+use crate::history::forward::ForwardScan;
 
 const KEY: &str = "1234abcd-12ab-34cd-56ef-1234567890ab";
 const RECORDS_PER_SEGMENT: u64 = 1500;
@@ -79,11 +82,28 @@ fn log_of(records: &[Record]) -> Log {
 
 /// A segment is summarized only after the file system's clock has advanced.
 fn summarize(log: &Log, segment: u64) {
-    let is_current = |_| {
-        index::update(log.path()).unwrap();
-        index::load(&log.segment(segment)).0.is_some()
+    let file = StoredSegment::open(&log.segment(segment)).unwrap();
+    assert!((0..1_000_000).any(|_| index::summarize(&file).is_ok()));
+}
+
+/// Returns the IDs that the search of a data folder finds, newest first, and its faults.
+fn search_forward(log: &Log, query: &Query) -> (Vec<String>, usize) {
+    let segments = strongroom_core::audit::log::segments(log.path()).unwrap();
+    let segments = Vec::from_iter(segments.into_iter().map(|(_, path)| path));
+    let (mut ids, mut progress) = (Vec::new(), |_| {});
+    let mut scan = ForwardScan::new(&mut progress);
+    let filter = query.filter.as_ref().unwrap();
+    let visit = |record: &Record| {
+        let wanted = events(record)
+            .into_iter()
+            .filter(|event| query.asks_for(event));
+        ids.extend(wanted.map(|event| event.id));
+        std::ops::ControlFlow::<()>::Continue(())
     };
-    assert!((0..1_000_000).any(is_current));
+    scan.scan(&segments, filter, &(query.start..=query.end), visit)
+        .unwrap();
+    ids.reverse();
+    (ids, scan.faults.len() + scan.unfetched.len())
 }
 
 fn search(known: &mut Known, log: &Log, query: &Query) -> Vec<String> {
@@ -116,6 +136,7 @@ fn an_indexed_search_equals_a_plain_scan() {
         let numbers = 0..3 * RECORDS_PER_SEGMENT;
         let records: Vec<_> = numbers.map(|number| random_call(seed, number)).collect();
         let log = log_of(&records);
+        compress(log.path(), &log.segment(2)).unwrap();
         (1..=3).for_each(|segment| summarize(&log, segment));
         let mut known = Known::default();
         for round in 0..40 {
@@ -149,6 +170,11 @@ fn an_indexed_search_equals_a_plain_scan() {
                 "{seed} {query:?}"
             );
             matches += expected.len();
+            assert_eq!(
+                search_forward(&log, &query),
+                (expected, 0),
+                "{seed} {query:?}"
+            );
         }
     }
     assert!(matches > 0);
@@ -275,7 +301,8 @@ fn the_index_finds_the_links_of_a_name_among_its_uses() {
     };
     for (segment, expected) in [(1, true), (2, false)] {
         summarize(&log, segment);
-        let summary = index::load(&log.segment(segment)).0.unwrap();
+        let file = StoredSegment::open(&log.segment(segment)).unwrap();
+        let summary = index::load(&file).0.unwrap();
         assert_eq!(filter.may_match(&summary), expected, "{segment}");
     }
     let event = events(&records[700]).remove(0);
@@ -301,6 +328,7 @@ fn a_stale_or_damaged_summary_hides_nothing() {
         page.damaged
     };
     assert!(search(&mut Known::default(), &log, &denied()).is_empty());
+    assert_eq!(search_forward(&log, &denied()), (Vec::new(), 1));
     assert_eq!(first_page(&mut known), Some(1));
     fs::write(&segment, intact).unwrap();
     assert_eq!(first_page(&mut known), None);
@@ -313,8 +341,32 @@ fn a_stale_or_damaged_summary_hides_nothing() {
     summarize(&log, 1);
     assert_eq!(search(&mut known, &log, &denied()), expected);
     fs::remove_file(&segment).unwrap();
-    index::update(log.path()).unwrap();
+    index::remove_orphans(log.path()).unwrap();
     assert!(!summary.exists());
+}
+
+#[test]
+fn a_search_says_when_it_needs_an_evicted_segment() {
+    let mut records: Vec<_> = (0..2 * RECORDS_PER_SEGMENT).map(call).collect();
+    records[10].outcome = failure("AccessDenied");
+    let log = log_of(&records);
+    for segment in [1, 2] {
+        let path = log.segment(segment);
+        let copy = fs::read(&path).unwrap();
+        compress(log.path(), &path).unwrap();
+        summarize(&log, segment);
+        evict(log.path(), &StoredSegment::open(&path).unwrap(), copy).unwrap();
+    }
+    let later = Query {
+        start: records[1500].time,
+        ..denied()
+    };
+    for (query, unfetched) in [(denied(), 1), (later, 0)] {
+        let found = page(log.path(), &query, None, 1).unwrap();
+        assert_eq!(usize::from(found.lacks_evicted), unfetched);
+        assert_eq!(search_forward(&log, &query), (Vec::new(), unfetched));
+    }
+    assert!(page(log.path(), &everything(), None, 1).is_err());
 }
 
 #[test]
@@ -350,8 +402,8 @@ fn skipped_work_counts_against_the_budget() {
         );
         page.unwrap().next.is_none()
     };
-    assert!(!is_finished(2 * PART_RECORDS));
+    assert!(!is_finished(300));
     (1..=3).for_each(|segment| summarize(&log, segment));
-    assert!(is_finished(2 * PART_RECORDS));
+    assert!(is_finished(300));
     assert!(!is_finished(100));
 }

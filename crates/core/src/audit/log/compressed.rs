@@ -1,0 +1,162 @@
+//! The format of a compressed segment (docs/reference/formats.md): a descriptor in a skippable
+//! Zstandard frame, and then the segment in an ordinary one. `zstd -d` therefore restores it.
+//!
+//! The descriptor has both ends of the segment, so the chain can be followed from one segment to the
+//! next without decompressing either.
+
+use std::io::{self, ErrorKind, Read};
+
+use minicbor::{Decode, Encode};
+use strongroom_audit::log::{FRAME_BYTES_MAX, whole_frames};
+use strongroom_audit::{Header, LogReader};
+use strongroom_crypto::digest::sha256;
+use zstd::bulk::Compressor;
+
+/// RFC 8878 §3.1.2: one of the magic numbers of skippable frames. The first byte of a plain segment
+/// is zero, because it is the highest byte of a frame's length.
+const MAGIC: [u8; 4] = 0x184d_2a53_u32.to_le_bytes();
+/// The magic number and the length of the skippable frame.
+pub(super) const PREFIX_BYTES: usize = 8;
+const FORMAT: u8 = 1;
+/// Most bytes of a segment are random, so higher levels gain little.
+const LEVEL: i32 = 1;
+/// A smaller segment saves too few blocks of the disk.
+pub const COMPRESSIBLE_BYTES_MIN: u64 = 16 << 10;
+/// Bounds the memory for a segment, which exceeds its usual limit while the disk is full.
+pub const CONTENT_BYTES_MAX: u64 = 128 << 20;
+const DESCRIPTOR_BYTES_MAX: usize = 3 * FRAME_BYTES_MAX;
+/// No frame begins with these bytes and no crash leaves them, so every reader stops there with damage.
+const DAMAGE: [u8; 16] = [0xff; 16];
+
+/// Describes the content of a compressed segment.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Descriptor {
+    /// The length of the content.
+    #[n(0)]
+    pub(super) length: u64,
+    /// Its frames up to and including the first record.
+    #[cbor(n(1), with = "minicbor::bytes")]
+    pub(super) head: Vec<u8>,
+    /// The check value of its last frame.
+    #[cbor(n(2), with = "minicbor::bytes")]
+    pub(super) check: [u8; 8],
+    /// The length of the Zstandard frame.
+    #[n(3)]
+    pub(super) frame_bytes: u64,
+}
+
+/// The bytes of a segment.
+pub struct Content {
+    /// The frames, as the server wrote them.
+    pub bytes: Vec<u8>,
+    /// Whether all of them are known to be intact. Otherwise the reader must check the chain.
+    pub is_intact: bool,
+}
+
+impl Descriptor {
+    /// Returns the length of the descriptor's frame, if a file with this `prefix` is compressed.
+    pub(super) fn stored_length(prefix: &[u8]) -> Option<usize> {
+        let length = u32::from_le_bytes(*prefix.strip_prefix(&MAGIC)?.first_chunk()?);
+        let length = usize::try_from(length).ok()?.min(DESCRIPTOR_BYTES_MAX);
+        Some(PREFIX_BYTES + length)
+    }
+
+    /// Reads the descriptor at the start of `stored`, unless it is damaged.
+    pub(super) fn read(stored: &[u8]) -> Option<Self> {
+        let frame = stored.get(PREFIX_BYTES..Self::stored_length(stored)?)?;
+        let (body, hash) = frame.split_last_chunk::<32>()?;
+        let fields = body.strip_prefix(&[FORMAT]);
+        minicbor::decode(fields.filter(|_| sha256(&[body]) == *hash)?).ok()
+    }
+
+    pub(super) fn to_bytes(&self) -> io::Result<Vec<u8>> {
+        let mut body = vec![FORMAT];
+        body.extend(minicbor::to_vec(self).map_err(|_| ErrorKind::InvalidData)?);
+        body.extend(sha256(&[&body]));
+        let length = u32::try_from(body.len()).map_err(|_| ErrorKind::InvalidData)?;
+        Ok([&MAGIC[..], &length.to_le_bytes(), &body].concat())
+    }
+
+    /// Returns whether `content` has the described length and ends.
+    pub(super) fn describes(&self, content: &[u8]) -> bool {
+        content.len() as u64 == self.length
+            && content.starts_with(&self.head)
+            && content.ends_with(&self.check)
+    }
+}
+
+impl Content {
+    /// Returns the content of a file, whether that is compressed or not. If a compressed file is
+    /// damaged, the content is its readable frames, followed by damage.
+    pub fn of_stored(stored: Vec<u8>) -> Self {
+        let Some(start) = Descriptor::stored_length(&stored) else {
+            return Self {
+                bytes: stored,
+                is_intact: false,
+            };
+        };
+        let frame = stored.get(start..).unwrap_or_default();
+        if let Some(descriptor) = Descriptor::read(&stored)
+            && let Ok(length) = usize::try_from(descriptor.length.min(CONTENT_BYTES_MAX))
+            && let Ok(bytes) = zstd::bulk::decompress(frame, length)
+            && descriptor.describes(&bytes)
+        {
+            return Self {
+                bytes,
+                is_intact: true,
+            };
+        }
+        let mut bytes = Vec::new();
+        // The bytes before the error are kept, and the chain shows which of them are right.
+        let _damaged = zstd::Decoder::with_buffer(frame)
+            .and_then(|decoder| decoder.take(CONTENT_BYTES_MAX).read_to_end(&mut bytes));
+        bytes.truncate(whole_frames(&bytes));
+        bytes.extend(DAMAGE);
+        Self {
+            bytes,
+            is_intact: false,
+        }
+    }
+}
+
+/// Returns whether `stored` is a compressed segment without its content.
+pub fn is_evicted(stored: &[u8]) -> bool {
+    Descriptor::stored_length(stored) == Some(stored.len()) && Descriptor::read(stored).is_some()
+}
+
+/// Returns the compressed form of a segment, unless it lacks a header or has a torn or damaged frame.
+///
+/// INVARIANT: the chain of a compressed segment was intact, so its checksum stands for the chain's.
+pub(super) fn compress(content: &[u8]) -> io::Result<Option<Vec<u8>>> {
+    let mut reader = LogReader::new(content);
+    let first = reader.next().and_then(Result::ok);
+    let header = first.and_then(|frame| Header::from_bytes(&frame.payload));
+    let record = reader.find(|frame| frame.as_ref().map_or(true, |frame| frame.is_record()));
+    let head = usize::try_from(reader.mark().offset()).ok();
+    let head = head.and_then(|length| content.get(..length));
+    let (Some(_), Some(Ok(_)), Some(head), Some(check), None) = (
+        header,
+        record,
+        head,
+        content.last_chunk(),
+        reader.skip_intact(),
+    ) else {
+        return Ok(None);
+    };
+    let mut compressor = Compressor::new(LEVEL)?;
+    compressor.include_checksum(true)?;
+    let frame = compressor.compress(content)?;
+    // The result replaces the only copy.
+    if zstd::bulk::decompress(&frame, content.len())? != content {
+        return Err(io::Error::other(
+            "the compressed segment differs from the original",
+        ));
+    }
+    let descriptor = Descriptor {
+        length: content.len() as u64,
+        head: head.to_vec(),
+        check: *check,
+        frame_bytes: frame.len() as u64,
+    };
+    Ok(Some([descriptor.to_bytes()?, frame].concat()))
+}
