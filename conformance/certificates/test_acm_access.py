@@ -81,7 +81,7 @@ def test_a_forgotten_revocation_revives_no_certificate(
         deleted, short = Authority.root(pca), Authority.root(pca, UsageMode="SHORT_LIVED_CERTIFICATE")
         orphan, expired = Managed.request(acm, deleted), Managed.request(acm, short)
         for managed in (orphan, expired):
-            managed.call("revoke_certificate", RevocationReason="KEY_COMPROMISE")
+            managed.call("revoke_certificate", RevocationReason="SUPERSEDED")
         deleted.call("update_certificate_authority", Status="DISABLED")
         deleted.call("delete_certificate_authority", PermanentDeletionTimeInDays=7)
         for _ in range(2):

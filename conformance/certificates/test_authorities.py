@@ -292,7 +292,7 @@ def test_expired_records_and_deleted_authorities_go_away(tmp_path: Path, pass_da
         pca, kms = (client(endpoint, service, "test") for service in ("acm-pca", "kms"))
         root, deleted = Authority.root(pca), Authority.pending(pca, "Deleted")
         short, long = root.issue(Validity=days(1)), root.issue(Validity=days(99))
-        root.revoke(short)
+        root.revoke(short, "SUPERSEDED")
         deleted.call("delete_certificate_authority", PermanentDeletionTimeInDays=7)
         pass_days(endpoint, 9)
         root.revoke(long)
@@ -334,7 +334,7 @@ def test_a_long_lived_crl_drops_an_entry_30_days_after_it_expires(
             client(endpoint, "acm-pca", "test"), RevocationConfiguration={"CrlConfiguration": settings}
         )
         short, long = root.issue(Validity=days(1)), root.issue(Validity=days(99))
-        root.revoke(short)
+        root.revoke(short, "SUPERSEDED")
         assert root.revoked(crls) == {short.serial_number}
         pass_days(endpoint, 32)
         root.revoke(long)

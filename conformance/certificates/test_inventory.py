@@ -130,7 +130,7 @@ def test_certificates_expire_leave_and_survive_a_restart(
     with running(tmp_path) as api:
         root = Authority.root(client(api, "acm-pca", account))
         short, revoked, long = (root.issue(Validity=days(count)) for count in (1, 2, 90))
-        root.revoke(revoked)
+        root.revoke(revoked, "SUPERSEDED")
     with running(tmp_path) as api:
         inventory = AccessApi(api, account)
         advance(api, 3)
@@ -170,12 +170,12 @@ def test_the_command_line_searches_all_authorities_and_revokes(root: Authority, 
         assert text in shell.run(f"! strongroom ca revoke {given}")
 
 
-def test_revoking_without_a_crl_says_so(pca: Client, shell: Shell) -> None:
+def test_revoking_without_a_crl_fails(pca: Client, shell: Shell) -> None:
     root = Authority.root(pca, RevocationConfiguration={"CrlConfiguration": {"Enabled": False}})
-    assert "clients still accept" in shell.run(f"strongroom ca revoke {serial(root.issue())}")
+    assert "clients still accept" in shell.run(f"! strongroom ca revoke {serial(root.issue())}")
 
 
-def test_revoking_with_a_disabled_key_says_so(root: Authority, pca: Client, connect: Connect, shell: Shell) -> None:
+def test_revoking_with_a_disabled_key_fails(root: Authority, pca: Client, connect: Connect, shell: Shell) -> None:
     kms = connect("kms")
     key = kms.create_key(KeyUsage="SIGN_VERIFY", KeySpec="ECC_NIST_P256")["KeyMetadata"]["KeyId"]
     adopter = Authority.root(pca, Tags=[{"Key": "strongroom:key", "Value": key}])
@@ -183,14 +183,28 @@ def test_revoking_with_a_disabled_key_says_so(root: Authority, pca: Client, conn
         first, second = (serial(authority.issue()) for _ in range(2))
         assert "clients still accept" not in shell.run(f"strongroom ca revoke {first}")
         kms.disable_key(KeyId=key_id)
-        assert f"{key_id} is Disabled, so clients still accept" in shell.run(f"strongroom ca revoke {second}")
+        assert f"{key_id} is Disabled, so clients still accept" in shell.run(f"! strongroom ca revoke {second}")
+
+
+def test_a_new_authority_has_a_crl_unless_that_is_declined(pca: Client, shell: Shell) -> None:
+    def create(options: str) -> tuple[str, str | None]:
+        arn = shell.run(f"strongroom ca create {options} 2> notes").strip()
+        return arn, Authority(pca, arn).describe()["RevocationConfiguration"]["CrlConfiguration"].get("CustomCname")
+
+    assert "--no-crl" in shell.run("! strongroom ca create Root")
+    assert pca.list_certificate_authorities()["CertificateAuthorities"] == []
+    root, _ = create("Root --crl-host pki.example.com")
+    assert create(f"Below --parent {root}")[1] == "pki.example.com"
+    without, host = create("Without --no-crl")
+    assert host is None
+    assert "--crl-host" in shell.run(f"! strongroom ca create Below --parent {without}")
 
 
 def test_a_new_authority_has_a_path_length_and_fits_its_parent(pca: Client, shell: Shell) -> None:
     def create(options: str) -> Authority:
         return Authority(pca, shell.run(f"strongroom ca create {options} 2> notes").strip())
 
-    root = create("Root --path-length 2 --days 100")
+    root = create("Root --path-length 2 --days 100 --crl-host pki.example.com")
     middle = create(f"Middle --parent {root.arn} --path-length 1")
     assert "its parent allows less" in (shell.folder / "notes").read_text()
     last = create(f"Last --parent {middle.arn}")

@@ -186,7 +186,7 @@ def test_a_revoked_authority_issues_nothing(pca: Client, connect: Connect, api: 
     issuer = middle.subordinate()
     account, leaf = Endpoint(connect("acm"), connect("iam"), issuer).account(), issuer.issue()
     order = account.order("web.example.com")
-    root.revoke(revoked)
+    root.revoke(revoked, "PRIVILEGE_WITHDRAWN")
     for authority in (middle, issuer):
         with refused("InvalidState", "CN=Middle is revoked"):
             authority.issue()

@@ -341,7 +341,7 @@ def test_wrong_files_and_addresses_of_a_server_are_named(site: Site, initialized
         ("", used, f"{used} is in use by another program; stop it"),
         (f'[hsm]\nlisten = "{used}"', "0", f"[hsm] listen: {used} is in use"),
         (f'[console]\nlisten = "{used}"', used, "`listen` and `[console] listen` both use port"),
-        ("", "192.0.2.1:4599", "192.0.2.1:4599, which is not an address of this machine"),
+        ("allow_plain_http = true", "192.0.2.1:4599", "192.0.2.1:4599, which is not an address of this machine"),
     ]:
         initialized.configure(more, listen=listen)
         initialized.fails(SERVE, part)

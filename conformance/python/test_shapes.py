@@ -70,7 +70,9 @@ def in_our_names(name: str, shape: Shape) -> Shape:
         shape["members"] = [
             [member, referred(reference)] for member, reference in shape["members"].items() if member not in OMITTED
         ]
-    # Our only addition: AWS omits no parameter.
+    # Our additions: a server may lack the listener for CRLs, and AWS omits no parameter.
+    if name == "CreateCertificateAuthorityRequest":
+        shape["members"].append(["RequireCrlListener", "Boolean"])
     if name == "GetParametersByPathResult":
         shape["members"].append(["OmittedByDeny", "Boolean"])
     if name in SECRET:

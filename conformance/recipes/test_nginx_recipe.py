@@ -15,7 +15,7 @@ from cryptography import x509
 from managed import Managed
 from pages import Shell, blocks, free_ports, is_free, process_group
 
-CREATE = 'CA=$(strongroom ca create Root); strongroom ca root "$CA" > root.pem'
+CREATE = 'CA=$(strongroom ca create Root --no-crl); strongroom ca root "$CA" > root.pem'
 NGINX = """
 daemon off;
 pid nginx.pid;

@@ -45,7 +45,7 @@ def test_each_command_gives_its_evidence(tmp_path: pathlib.Path) -> None:
         server.client("secretsmanager").create_secret(Name="cards/number", SecretString="4111", KmsKeyId=key)
         shell, settings = Shell(tmp_path), {**server.settings(), "NO_PROXY": "localhost"}
         shell.run(
-            "strongroom ca create 'Cards CA'",
+            "strongroom ca create 'Cards CA' --no-crl",
             "head -c 32 /dev/urandom > material; strongroom key import material --alias imported",
             **settings,
         )

@@ -75,7 +75,7 @@ class Node(Operator):
             "seal": {"file": "../secret"},
             "metrics": {"listen": f"127.0.0.1:{self.metrics_port}"},
             "hsm": {"sockets": "data/hsm", "listen": f"127.0.0.1:{self.hsm_port}"},
-            "health": {"accept": ACCEPTED_CONDITIONS},
+            "health": {"accept": [*ACCEPTED_CONDITIONS, "no_secret_memory"]},
             "cluster": {"name": name, "listen": f"127.0.0.1:{self.link_port}", "zone": name},
             "cluster.etcd": {},
         }

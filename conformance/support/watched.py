@@ -18,7 +18,7 @@ from pages import free_ports
 
 ACCOUNT = "111122223333"
 # The machine may be short of secret memory or disk space, which all tests share.
-MACHINE_CONDITIONS = {"secret_memory_exhausted", "disk_filling"}
+MACHINE_CONDITIONS = {"no_secret_memory", "secret_memory_exhausted", "disk_filling"}
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 

@@ -50,6 +50,21 @@ def test_the_check_refuses_what_stops_a_start_and_writes_nothing(server: Supervi
         assert expected in server.failure("serve")
 
 
+def test_only_loopback_is_served_without_tls_unless_that_is_allowed(server: Supervised) -> None:
+    server.setup(*SHARES)
+    exposed, local = f'listen = "0.0.0.0:{server.ports[0]}"\n', f'listen = "127.0.0.1:{server.ports[1]}"\n'
+    acme = '[acme]\nurl = "http://pki.example.com"\n'
+    for table in ["", f"{local}[console]\n", f"{local}[vault]\n", local + acme]:
+        text = f'data = "data"\n{table}{exposed}'
+        server.config.write_text(text)
+        assert "allow_plain_http" in server.failure(*CHECK)
+        assert "allow_plain_http" in server.failure("serve")
+        server.config.write_text(f"allow_plain_http = true\n{text}")
+        server.operate(*CHECK)
+    gateway = ["s3", "--service", "s3.sock", "--folder", "objects", "--listen", "0.0.0.0:0"]
+    assert "--allow-plain-http" in server.attempt(server.program, *gateway).stderr
+
+
 def test_the_check_passes_beside_a_running_server_and_warns_of_optional_folders(server: Supervised) -> None:
     server.set_up_with_auto_unseal()
     server.configure(SERVICE.format("s3.amazonaws.com", "s3.sock"))

@@ -129,9 +129,9 @@ def encrypt(site: Site, plaintext: bytes) -> bytes:
 
 
 def conditions(site: Site) -> str:
-    """The server's conditions as JSON, apart from the one disk that all volumes here share."""
+    """The server's conditions as JSON, apart from those of this machine's one disk and its memory."""
     found = json.loads(site.strongroom("status --json"))["conditions"]
-    return json.dumps([one for one in found if one["name"] != "backup_shares_disk"])
+    return json.dumps([one for one in found if one["name"] not in ("backup_shares_disk", "no_secret_memory")])
 
 
 def survive_faults(site: Site) -> None:

@@ -14,7 +14,7 @@ ATTEMPTS = 7
 def test_services_keep_trying_until_their_address_arrives(machine: Machine) -> None:
     set_up(machine, "--auto-unseal")
     gateway = f"strongroom s3 --service {DATA}/s3.sock --folder /var/lib/strongroom-s3/objects --listen 10.0.0.9:9000"
-    machine.edit("strongroom-s3", f"[Service]\nExecStart=\nExecStart={gateway}\n")
+    machine.edit("strongroom-s3", f"[Service]\nExecStart=\nExecStart={gateway} --allow-plain-http\n")
     machine.run(f"sed -i s/0.0.0.0:4598/10.0.0.9:4598/ {CONFIG}\nsystemctl enable strongroom-s3")
     machine.reboot()
     eventually(

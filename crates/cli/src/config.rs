@@ -41,6 +41,9 @@ pub(crate) struct Config {
     pub(crate) listen: SocketAddr,
     /// TLS; plain HTTP without it.
     pub(crate) tls: Option<Tls>,
+    /// Whether listeners without TLS may have addresses other than loopback, as behind a proxy.
+    #[serde(default)]
+    pub(crate) allow_plain_http: bool,
     /// Where the unseal secret comes from; from people without it.
     pub(crate) seal: Option<secret_source::Configured>,
     /// Whether key processes and HSMs refuse to start without secret memory.

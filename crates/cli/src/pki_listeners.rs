@@ -64,7 +64,7 @@ impl Listen {
         }
     }
 
-    /// Binds the listeners, and sets the ACME URL in `settings`.
+    /// Binds the listeners, and notes them in `settings`.
     pub(crate) async fn bind(
         &self,
         scheme: &str,
@@ -78,6 +78,7 @@ impl Listen {
         let default_url = addresses
             .acme
             .map(|address| format!("{scheme}://{address}"));
+        settings.has_crl_listener = crl.is_some();
         settings.acme_url = self.acme_url.clone().or(default_url).map(Into::into);
         Ok((PkiListeners { crl, acme }, addresses))
     }

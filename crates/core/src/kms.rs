@@ -91,6 +91,8 @@ pub struct Settings {
     pub webhooks: Arc<Webhooks>,
     /// Present if a webhook subscribes to events.
     pub audit_watcher: Option<Arc<dyn AuditWatcher>>,
+    /// Whether a listener serves the CRLs.
+    pub has_crl_listener: bool,
     /// The scheme, host and port at which clients reach the ACME listener, if there is one.
     pub acme_url: Option<Arc<str>>,
     /// The same for the listener that unlocks disks.
@@ -138,6 +140,7 @@ impl Settings {
             rotation_functions: Arc::default(),
             webhooks: Arc::default(),
             audit_watcher: None,
+            has_crl_listener: false,
             acme_url: None,
             disks_url: None,
             status_accounts: Arc::default(),

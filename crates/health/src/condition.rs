@@ -52,6 +52,7 @@ conditions! {
     GatewayDown "gateway_down" Critical "The S3 or KMIP gateway is not running.";
     ObjectStoreFailing "object_store_failing" Critical "The S3 gateway's object store is full or does not work.";
     CrashLoop "crash_loop" Critical "A process keeps failing.";
+    NoSecretMemory "no_secret_memory" Warning "No key is in secret memory, so root can read all keys.";
     SecretMemoryExhausted "secret_memory_exhausted" Warning "Secret memory does not hold all keys.";
     ClocksDisagree "clocks_disagree" Warning "The system clock and domain time disagree.";
     DeletionHeld "deletion_held" Warning "Scheduled deletions are suspended.";

@@ -63,7 +63,12 @@ impl Finding {
 
 impl Condition {
     /// The conditions that follow from a choice of the operator, who may accept each by name.
-    pub const ACCEPTABLE: &[Self] = &[Self::NoBackups, Self::NoJournal, Self::BackupSharesDisk];
+    pub const ACCEPTABLE: &[Self] = &[
+        Self::NoBackups,
+        Self::NoJournal,
+        Self::BackupSharesDisk,
+        Self::NoSecretMemory,
+    ];
 
     /// Returns an occurrence that concerns the server.
     pub fn found(self, cause: impl Into<String>, next_step: impl Into<String>) -> Finding {

@@ -10,6 +10,7 @@ use der::oid::db::rfc4519;
 use der::{Decode, Encode};
 use strongroom_aws::acm_pca::CertificateAuthorityConfiguration;
 use strongroom_aws::pem::CERTIFICATE_REQUEST;
+use strongroom_crypto::digest::sha256;
 use x509_cert::SubjectPublicKeyInfo;
 use x509_cert::attr::Attribute;
 use x509_cert::ext::Extension;
@@ -100,6 +101,14 @@ impl Csr {
             extensions,
             key_type,
         })
+    }
+
+    /// Returns the SHA-256 hash of the SubjectPublicKeyInfo, as a certificate's summary has it.
+    ///
+    /// # Errors
+    /// If the key cannot be encoded.
+    pub fn key_hash(&self) -> Result<[u8; 32], Error> {
+        Ok(sha256(&[&self.key.to_der()?]))
     }
 
     /// Checks the subject and the extensions of a new CA.

@@ -121,15 +121,21 @@ fn crash_loop(subject: &str, process: &ProcessStatus) -> Option<Finding> {
     })
 }
 
-/// Reports secret memory that has run out. Many healthy machines have none at all, and
-/// `require_secret_memory` makes that an error.
+/// Reports secret memory that has run out, or that no process has obtained.
 fn secret_memory(protections: &[(String, bool)]) -> Option<Finding> {
     let has = |name: &str, is_held: bool| protections.contains(&(name.to_owned(), is_held));
-    (has(ROOT_KEYS_SECRET, true) && has(SECRET_MEMORY, false)).then(|| {
-        Condition::SecretMemoryExhausted.found(
+    has(SECRET_MEMORY, false).then(|| match has(ROOT_KEYS_SECRET, true) {
+        true => Condition::SecretMemoryExhausted.found(
             "secret memory has run out, so root can read some keys",
             advice(),
-        )
+        ),
+        false => Condition::NoSecretMemory.found(
+            "the server has no secret memory, so root can read all keys",
+            format!(
+                "{}; or add \"no_secret_memory\" to [health] accept, and restart",
+                advice()
+            ),
+        ),
     })
 }
 

@@ -25,6 +25,8 @@ structure! {
         tags: TagList = "Tags";
         usage_mode: CertificateAuthorityUsageMode = "UsageMode";
         service_affiliation: ServiceAffiliation = "ServiceAffiliation";
+        // Not in AWS's model. `strongroom ca create` sets it.
+        require_crl_listener: Boolean = "RequireCrlListener";
     }
 }
 

@@ -239,6 +239,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             rotation_functions,
             webhooks,
             audit_watcher: None,
+            has_crl_listener: false,
             acme_url: None,
             disks_url: None,
             status_accounts: Arc::default(),
@@ -248,7 +249,8 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             tokens,
             enforces_fips_mode: false,
             journal: None,
-            accepted_conditions: Arc::default(),
+            // Its keys are disposable, and its key file opens them anyway.
+            accepted_conditions: Arc::new([strongroom_health::Condition::NoSecretMemory]),
             machine: None,
             development: Some(Arc::new(development)),
         },

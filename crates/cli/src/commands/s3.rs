@@ -66,6 +66,9 @@ pub(crate) struct Arguments {
     /// The private key of the certificate, a PEM file
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
+    /// Serve plain HTTP on an address other than loopback, as behind a proxy that ends TLS
+    #[arg(long, conflicts_with_all = ["certificate", "socket"])]
+    allow_plain_http: bool,
     /// Listen on a Unix socket instead, for a reverse proxy that forwards client information
     /// (docs/operations/s3.md)
     #[arg(long, value_name = "PATH", conflicts_with_all = ["listen", "certificate"])]
@@ -116,6 +119,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return Err(format!(
             "{} is the operators' socket; pass that of [[service]] in the server's configuration",
             service.display()
+        )
+        .into());
+    }
+    let is_exposed = !arguments.listen.ip().to_canonical().is_loopback();
+    if is_exposed && arguments.certificate.is_none() && !arguments.allow_plain_http {
+        return Err(format!(
+            "on {}, objects would cross the network unencrypted\n  pass --certificate and --key; \
+             if a proxy ends TLS and the network to it is protected, pass --allow-plain-http",
+            arguments.listen
         )
         .into());
     }
@@ -362,9 +374,6 @@ async fn listener(
         .map(|(chain, key)| acceptor(chain, key, renewals))
         .transpose()?;
     let scheme = if tls.is_some() { "https" } else { "http" };
-    if tls.is_none() && !address.ip().to_canonical().is_loopback() {
-        tracing::warn!(%address, "serving plain HTTP on a non-loopback address; pass --certificate and --key");
-    }
     Ok((
         Listener::Tcp(listener, tls),
         format!("{scheme}://{address}"),

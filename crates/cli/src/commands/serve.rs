@@ -148,13 +148,6 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
             Some(_) => "https",
             None => "http",
         };
-        warn_of_clear(scheme, addresses.public);
-        for address in addresses.vault.into_iter().chain(addresses.pki.acme) {
-            warn_of_clear(scheme, address);
-        }
-        if let Some(address) = addresses.console {
-            warn_of_clear(scheme, address);
-        }
         if let Some((port, data)) = join_port {
             port.answer_for(Arc::clone(service), data);
         }
@@ -195,15 +188,6 @@ fn next(config: &Path, sources: &Sources) -> String {
     match sources.first() {
         Some(source) => format!("it unseals with the secret from {source}"),
         None => format!("run `{}`", operator::command("unseal", config)),
-    }
-}
-
-fn warn_of_clear(scheme: &str, address: SocketAddr) {
-    if scheme == "http" && !address.ip().to_canonical().is_loopback() {
-        tracing::warn!(
-            %address,
-            "plaintexts and data keys cross the network unencrypted; configure [tls]"
-        );
     }
 }
 

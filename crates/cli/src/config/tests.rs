@@ -98,7 +98,7 @@ fn only_the_conditions_that_an_operator_chooses_can_be_accepted() {
         ("", Some(&[][..])),
         ("'no_journal'", Some(&[Condition::NoJournal][..])),
         (
-            "'no_backups', 'no_journal', 'backup_shares_disk'",
+            "'no_backups', 'no_journal', 'backup_shares_disk', 'no_secret_memory'",
             Some(Condition::ACCEPTABLE),
         ),
         ("'no_backups', 'no_backup'", None),

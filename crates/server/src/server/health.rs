@@ -40,6 +40,7 @@ impl Server {
     /// Returns the conditions that hold, but that [`Self::health`] omits as the operator's choice.
     pub fn accepted_conditions(&self) -> Vec<Finding> {
         let mut findings = self.backups.health();
+        findings.extend(self.checks.findings());
         findings.retain(|finding| self.is_accepted(finding));
         findings
     }

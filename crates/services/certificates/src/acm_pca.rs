@@ -21,6 +21,7 @@ use strongroom_pki as pki;
 
 mod authorities;
 pub(super) mod authority;
+mod compromised_keys;
 mod creation;
 mod crl_entries;
 pub mod crls;
@@ -125,7 +126,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "GetCertificate",
-        "A certificate is deleted 30 days after it expires.",
+        "A certificate is deleted 30 days after it expires, unless its key was compromised.",
     ),
     (
         "IssueCertificate",

@@ -152,15 +152,23 @@ pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
     let described = customer.try_call("DescribeCertificateAuthority", &input);
     let crl = "/CertificateAuthority/RevocationConfiguration/CrlConfiguration/Enabled";
     if described.is_ok_and(|it| it.pointer(crl) == Some(&Value::Bool(false))) {
-        output::note("  the CA publishes no CRL, so clients still accept the certificate");
-    } else if let Some((key, state)) = unusable_key(&mut customer, authority) {
-        let (key, state) = (printable(&key), printable(&state));
-        output::note(&format!(
-            "  the CA's key {key} is {state}, so clients still accept the certificate; enable the \
-             key to publish a new CRL"
-        ));
+        return Err(
+            "the CA publishes no CRL, so clients still accept the certificate\n  \
+             enable its CRL with `aws acm-pca update-certificate-authority \
+             --revocation-configuration`, and install that CRL on the clients"
+                .into(),
+        );
     }
-    Ok(())
+    match unusable_key(&mut customer, authority) {
+        Some((key, state)) => Err(format!(
+            "the CA's key {} is {}, so clients still accept the certificate\n  \
+             enable the key to publish a new CRL",
+            printable(&key),
+            printable(&state)
+        )
+        .into()),
+        None => Ok(()),
+    }
 }
 
 /// Returns the ARN and the state of the CA's key, if the caller may see that it is not enabled.

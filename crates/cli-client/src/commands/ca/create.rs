@@ -41,9 +41,12 @@ pub(super) struct Arguments {
     /// and to 0 for a subordinate CA
     #[arg(long, value_name = "LEVELS", value_parser = clap::value_parser!(u8).range(0..=3))]
     path_length: Option<u8>,
-    /// Publish a CRL, which clients fetch from the server's CRL listener at this address
+    /// The address at which clients reach the server's CRL listener; defaults to that of the parent
     #[arg(long, value_name = "HOST[:PORT]")]
     crl_host: Option<String>,
+    /// Publish no CRL, so that clients accept a revoked certificate until it expires
+    #[arg(long, conflicts_with = "crl_host")]
+    no_crl: bool,
     #[command(flatten)]
     api: Api,
     /// Print JSON
@@ -85,8 +88,14 @@ struct Signing {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let mut customer = open(&arguments.api, arguments.parent.as_deref())?;
-    let signing = match &arguments.parent {
-        Some(parent) => signing_by(&mut customer, parent, arguments.days)?,
+    let describe = |arn: &String| {
+        let input = json!({ "CertificateAuthorityArn": arn });
+        call(&mut customer, "DescribeCertificateAuthority", &input)
+    };
+    let parent = arguments.parent.as_ref().map(describe).transpose()?;
+    let crl_host = crl_host(arguments, parent.as_ref())?;
+    let signing = match &parent {
+        Some(parent) => signing_by(parent, arguments.days)?,
         None => Signing {
             algorithm: arguments.key_type.algorithms().1.to_owned(),
             validity: in_days(arguments.days.unwrap_or(ROOT_DAYS)),
@@ -96,7 +105,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let created = call(
         &mut customer,
         "CreateCertificateAuthority",
-        &creation(arguments),
+        &creation(arguments, crl_host.as_deref()),
     )?;
     let arn = text(&created, "/CertificateAuthorityArn")?;
     if let Err(error) = activate(&mut customer, arguments, &arn, &signing) {
@@ -121,18 +130,27 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
             "  its parent allows less than {SUBORDINATE_DAYS} days; see strongroom ca list"
         ));
     }
-    if arguments.crl_host.is_none() {
-        output::note(
-            "  it publishes no CRL, so clients cannot learn of revocations; see --crl-host",
-        );
-    }
     Ok(())
 }
 
-fn signing_by(customer: &mut Customer, parent: &str, days: Option<u32>) -> Result<Signing, Failed> {
-    let input = json!({ "CertificateAuthorityArn": parent });
-    let described = call(customer, "DescribeCertificateAuthority", &input)?;
-    let mode = text(&described, "/CertificateAuthority/UsageMode").unwrap_or_default();
+/// Returns the address for the CRL distribution point, or `None` for a CA without a CRL. It stays
+/// in every certificate, so it is never guessed from the endpoint.
+fn crl_host(arguments: &Arguments, parent: Option<&Value>) -> Result<Option<String>, Failed> {
+    if arguments.no_crl {
+        return Ok(None);
+    }
+    let pointer = "/CertificateAuthority/RevocationConfiguration/CrlConfiguration/CustomCname";
+    let of_parent = || text(parent?, pointer).ok();
+    let host = arguments.crl_host.clone().or_else(of_parent).ok_or(
+        "a CA needs a CRL, or clients cannot learn of its revocations\n  \
+         pass --crl-host with the address at which they reach the server's CRL listener, or --no-crl",
+    )?;
+    Ok(Some(host))
+}
+
+/// `parent` is the output of DescribeCertificateAuthority.
+fn signing_by(parent: &Value, days: Option<u32>) -> Result<Signing, Failed> {
+    let mode = text(parent, "/CertificateAuthority/UsageMode").unwrap_or_default();
     let usual_days = match mode.as_str() {
         "SHORT_LIVED_CERTIFICATE" => SHORT_LIVED_DAYS,
         _ => SUBORDINATE_DAYS,
@@ -140,7 +158,7 @@ fn signing_by(customer: &mut Customer, parent: &str, days: Option<u32>) -> Resul
     let now = Env::system().clock.now().seconds();
     let usual_end = now + i64::from(usual_days) * DAY_SECONDS;
     // An expired parent keeps the usual validity, so that the server reports its state.
-    let parent_end = described
+    let parent_end = parent
         .pointer("/CertificateAuthority/NotAfter")
         .and_then(Value::as_i64)
         .filter(|end| (now + 1..usual_end + MARGIN_SECONDS).contains(end));
@@ -150,7 +168,7 @@ fn signing_by(customer: &mut Customer, parent: &str, days: Option<u32>) -> Resul
     };
     Ok(Signing {
         algorithm: text(
-            &described,
+            parent,
             "/CertificateAuthority/CertificateAuthorityConfiguration/SigningAlgorithm",
         )?,
         validity,
@@ -172,14 +190,14 @@ fn template(arguments: &Arguments) -> String {
     }
 }
 
-fn creation(arguments: &Arguments) -> Value {
+fn creation(arguments: &Arguments, crl_host: Option<&str>) -> Value {
     let (key_algorithm, signing_algorithm) = arguments.key_type.algorithms();
     let mut subject = Map::new();
     subject.insert("CommonName".to_owned(), arguments.name.as_str().into());
     if let Some(organization) = &arguments.organization {
         subject.insert("Organization".to_owned(), organization.as_str().into());
     }
-    let crl = match &arguments.crl_host {
+    let crl = match crl_host {
         Some(host) => json!({ "Enabled": true, "CustomCname": host }),
         None => json!({ "Enabled": false }),
     };
@@ -191,6 +209,7 @@ fn creation(arguments: &Arguments) -> Value {
             "Subject": subject,
         },
         "RevocationConfiguration": { "CrlConfiguration": crl },
+        "RequireCrlListener": crl_host.map(|_| true),
     })
 }
 

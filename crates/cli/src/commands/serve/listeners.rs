@@ -1,9 +1,36 @@
-//! Compares the addresses of the configured listeners.
+//! Checks the addresses of the configured listeners.
 
 use std::net::SocketAddr;
 
 use crate::Failed;
 use crate::config::Config;
+
+/// The listeners that use `[tls]`. The others have TLS of their own, or carry no secrets.
+const SHARING_TLS: [&str; 4] = [
+    "listen",
+    "[console] listen",
+    "[vault] listen",
+    "[acme] listen",
+];
+
+/// Fails if other machines could reach a listener that needs TLS and has none.
+pub(super) fn check_encrypted(config: &Config) -> Result<(), Failed> {
+    if config.tls.is_some() || config.allow_plain_http {
+        return Ok(());
+    }
+    let is_exposed = |(name, address): &(&str, SocketAddr)| {
+        SHARING_TLS.contains(name) && !address.ip().to_canonical().is_loopback()
+    };
+    match addresses(config).find(is_exposed) {
+        Some((name, address)) => Err(format!(
+            "`{name}` is {address}, but there is no [tls] table, so secrets would cross the network \
+             unencrypted\n  add [tls], or use 127.0.0.1; if a proxy ends TLS and the network to it \
+             is protected, set `allow_plain_http = true` before the first table"
+        )
+        .into()),
+        None => Ok(()),
+    }
+}
 
 /// Fails if two settings name the same port, which the kernel would report as a port in use.
 pub(super) fn check_distinct(config: &Config) -> Result<(), Failed> {

@@ -51,6 +51,7 @@ pub(crate) struct Loaded {
 pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
     data_folder::refuse_zeroized(&config.data)?;
     listeners::check_distinct(config)?;
+    listeners::check_encrypted(config)?;
     if let Some(proxy) = &config.proxy {
         proxy.open()?.check_credentials()?;
     }
@@ -165,6 +166,7 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
         rotation_functions: rotation_functions::open(&config.rotation)?,
         webhooks: webhooks::open(&config.webhook)?,
         audit_watcher: None,
+        has_crl_listener: false,
         acme_url: None,
         disks_url: None,
         status_accounts: status_accounts(config)?,

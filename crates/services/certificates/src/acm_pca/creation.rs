@@ -90,6 +90,13 @@ impl Operation for CreateCertificateAuthority {
     }
 
     async fn run(request: Request<'_>) -> Result<Self::Output, Failure> {
+        let needs_listener = request.input().require_crl_listener.as_ref();
+        if needs_listener.is_some_and(|it| it.0) && !request.kms().settings.has_crl_listener {
+            let message = "The server has no CRL listener, so clients could not fetch the CRL. Add \
+                           a [crl] table to its configuration, or pass --crl to `strongroom dev`. \
+                           For a CA without a CRL, pass --no-crl.";
+            return Err(invalid_args(message).into());
+        }
         let account = request.caller().account;
         let (_guard, request) = lock_and_reauthorize(request, CREATION_LOCK, &account).await?;
         let record = blank_record(&request)?;

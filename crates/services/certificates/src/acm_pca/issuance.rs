@@ -28,7 +28,7 @@ use super::creation::TOKEN_LIFETIME;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, IssueRequestRecord};
 use super::storage_quota::Charge;
-use super::{crls, invalid_args, keys};
+use super::{compromised_keys, crls, invalid_args, keys};
 use crate::acm_pca::queries::CertificateQueries;
 use crate::acm_pca::queries::CertificateWrites;
 
@@ -142,6 +142,7 @@ pub(crate) async fn issue(
     let (kms, record) = (call.kms, &authority.record);
     let now = kms.env.clock.now();
     check_authority(call, record, request, now)?;
+    compromised_keys::refuse(kms, record.name.account, request.csr).await?;
     let key = keys::usable(kms, record)?;
     let serial = Serial::new(kms.env.random_bytes());
     let issuer = match request.template.is_root() {

@@ -16,6 +16,7 @@ use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::Changes;
 use strongroom_pki::{Serial, Summary, crl};
 
+use super::compromised_keys::is_compromise;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, RevocationRecord};
 use super::storage_quota::Charge;
@@ -154,13 +155,7 @@ fn is_compromised_authority(
     certificate: &CertificateRecord,
     reason: RevocationReason,
 ) -> Result<bool, Failure> {
-    let is_compromise = matches!(
-        reason,
-        RevocationReason::KeyCompromise
-            | RevocationReason::CertificateAuthorityCompromise
-            | RevocationReason::AaCompromise
-    );
-    Ok(is_compromise && Summary::of_certificate(&certificate.der)?.is_authority)
+    Ok(is_compromise(reason) && Summary::of_certificate(&certificate.der)?.is_authority)
 }
 
 /// Returns the changes that revoke `certificate` and all others with its key. It may be revoked

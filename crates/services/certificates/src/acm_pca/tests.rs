@@ -242,3 +242,37 @@ async fn a_new_ca_key_and_a_crl_wait_neither_for_ordinary_calls_nor_in_the_share
     let _turns = block();
     timeout(deadline, crl(&bench, root)).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_compromised_key_is_never_certified_again() {
+    let bench = Bench::new().await;
+    let (root, other_root) = (create(&bench, "root").await, create(&bench, "other").await);
+    certify(&bench, &root, 3650).await;
+    certify(&bench, &other_root, 3650).await;
+    let (retired, leaked) = (create(&bench, "old").await, create(&bench, "leaked").await);
+    revoke(&bench, &root, &new_serial(&bench, &root, &retired).await).await;
+    let serial = new_serial(&bench, &root, &leaked).await;
+    let revoked = try_revoke(&bench, &root, &serial, "KEY_COMPROMISE").await;
+    revoked.unwrap();
+    let input = json!({"CertificateAuthorityArn": leaked});
+    let csr = call(&bench, "GetCertificateAuthorityCsr", input).await;
+    for _ in 0..2 {
+        for issuer in [&root, &other_root] {
+            let input = json!({
+                "CertificateAuthorityArn": issuer,
+                "Csr": STANDARD.encode(csr["Csr"].as_str().unwrap()),
+                "SigningAlgorithm": "SHA256WITHECDSA",
+                "Validity": {"Type": "DAYS", "Value": 5},
+            });
+            let caller = bench.root();
+            let issuing =
+                bench.json_with(&caller, "us-east-1", &SERVICE, "IssueCertificate", &input);
+            let refusal = format!("{:?}", Box::pin(issuing).await.unwrap_err());
+            assert!(refusal.contains("revoked as compromised"), "{refusal}");
+            new_serial(&bench, issuer, &retired).await;
+        }
+        // The sweep deletes other certificates and revocations by then.
+        bench.clock.run(DAY * 100);
+        timers::tick(&bench.kms).await.unwrap();
+    }
+}

@@ -20,6 +20,8 @@ use strongroom_core::threads::sharded::locked;
 use strongroom_store::{Cursor, StoreError, Table};
 
 use super::authority::Authority;
+use super::compromised_keys::is_for_compromise;
+use super::queries::Keyed;
 use super::records::{
     AuthorityRecord, CertificateRecord, IssueRequestRecord, PermissionRecord, RETENTION,
     ResourceName, RevocationRecord,
@@ -85,19 +87,17 @@ pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
     };
     sweep::step(kms, |_, it: &AuthorityRecord| Ok(Some(it.name.account))).await?;
     sweep::step(kms, |kms, it: &CertificateRecord| {
-        owner(
-            kms,
-            &it.authority,
-            UnixMillis::from(it.expires).plus(RETENTION),
-        )
+        let mut end = UnixMillis::from(it.expires).plus(RETENTION);
+        if end < retention_time(kms)
+            && let Some(revocation) = kms.records.keyed(&it.components())?
+        {
+            end = kept_until(&revocation.record);
+        }
+        owner(kms, &it.authority, end)
     })
     .await?;
     sweep::step(kms, |kms, it: &RevocationRecord| {
-        owner(
-            kms,
-            &it.authority,
-            UnixMillis::from(it.expires).plus(RETENTION),
-        )
+        owner(kms, &it.authority, kept_until(it))
     })
     .await?;
     sweep::step(kms, |kms, it: &PermissionRecord| {
@@ -108,6 +108,14 @@ pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
         owner(kms, &it.authority, it.expires.into())
     })
     .await
+}
+
+/// Returns when a revocation and its certificate are deleted. A compromised key stays known.
+fn kept_until(revocation: &RevocationRecord) -> UnixMillis {
+    match is_for_compromise(revocation) {
+        true => UnixMillis(i64::MAX),
+        false => UnixMillis::from(revocation.expires).plus(RETENTION),
+    }
 }
 
 /// Reports the deleted CAs, which a server on hold does not purge.
