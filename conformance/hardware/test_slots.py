@@ -63,7 +63,7 @@ def test_an_old_seal_and_its_secret_open_no_later_domain_key(own_server: Server)
     old_key = old.key_of("initial", server.parts("initial"))
     known = old.open(old_key)
     assert known
-    assert "replace it now" in server.remove("initial", by="new")
+    assert "replace it now" in server.remove("initial", by="new", allow_sealed_start=True)
     until(server.node.status, lambda status: status["store"]["surveyed"])
     server.node.command("domain", "rotate")
     server.node.command("domain", "retire", "1")
@@ -100,7 +100,7 @@ def test_a_seal_from_before_a_removal_is_noticed(server: Server, folder: pathlib
 def test_a_new_hsm_refuses_a_removed_secret_until_the_configuration_is_edited(server: Server) -> None:
     server.add("old", *SHARES)
     server.configure(file="old")
-    server.remove("old")
+    server.remove("old", allow_sealed_start=True)
     cluster = Cluster(server.node)
     hsm = cluster.add_hsm(ZONES[0])
     until(lambda: server.node.command("status"), lambda text: "[seal] does not unseal it" in text)
@@ -108,6 +108,22 @@ def test_a_new_hsm_refuses_a_removed_secret_until_the_configuration_is_edited(se
     cluster.wait("UNINITIALIZED", 1)
     server.node.client.delete_hsm(ClusterId=cluster.id, HsmId=hsm)
     until(cluster.shown, lambda shown: not shown["Hsms"])
+
+
+def test_the_slot_of_auto_unseal_stays_until_another_source_works(server: Server, tpm: Swtpm) -> None:
+    server.add("typed", "--passphrase", secret="the passphrase of auto-unseal")
+    server.configure(file="typed")
+    assert "--allow-sealed-start" in server.remove("typed", status=1)
+    # A source that fails now may come back.
+    server.configure(file="absent")
+    assert "--allow-sealed-start" in server.remove("typed", status=1)
+    server.configure(file="typed", tpm=tpm)
+    server.add("tpm", "--tpm")
+    server.remove("typed")
+    assert "--allow-sealed-start" in server.remove("tpm", status=1)
+    server.configure(file="initial", tpm=tpm)
+    server.remove("tpm")
+    assert server.restart() == "initial"
 
 
 def test_the_last_tested_passphrase_or_shares_cannot_be_removed(server: Server, tpm: Swtpm) -> None:

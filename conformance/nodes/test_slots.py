@@ -27,7 +27,8 @@ def test_a_slot_stays_until_every_node_has_opened_another(servers: list[Server])
     follower.add("old", *SHARES)
     dependent.configure(file="old")
     assert dependent.restart() == "old"
-    refusal = follower.remove("old", status=1)
+    assert f": the auto-unseal of node {dependent.node.name} opens no other slot\n" in follower.remove("old", status=1)
+    refusal = follower.remove("old", status=1, allow_sealed_start=True)
     assert f"node {dependent.node.name} cannot take the change: it has opened no other slot" in refusal
     assert refusal.count("cannot take the change") == 1
     assert "old" in leader.slots()

@@ -44,7 +44,7 @@ def test_a_deleted_key_returns_after_its_domain_key_and_slot_are_gone(
     added = node.command("slot", "add", "new", "--shares", "2", "--threshold", "2", "--secret-file", "../secret")
     (site.folder / "new").write_text("\n".join(re.findall(r"srshare1-\w+", added)))
     node.command("slot", "test", "new", "--secret-file", "../new")
-    node.command("slot", "remove", "initial", "--secret-file", "../new")
+    node.command("slot", "remove", "initial", "--allow-sealed-start", "--secret-file", "../new")
     node.command("domain", "rotate")
     node.command("domain", "retire", "1")
     assert "its slot was removed" in recover(node, key, status=1)

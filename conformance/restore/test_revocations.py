@@ -249,7 +249,8 @@ def test_the_removal_of_a_slot_without_a_copy_takes_effect_but_fails(site: Site)
     (site.folder / "new").write_text("\n".join(re.findall(r"srshare1-\w+", added)))
     main.command("slot", "test", "new", *secret)
     with site.outage():
-        assert "could not copy it" in main.command("slot", "remove", "initial", *secret, status=1)
+        printed = main.command("slot", "remove", "initial", "--allow-sealed-start", *secret, status=1)
+        assert "could not copy it" in printed
         assert "initial" not in main.command("slot", "list")
 
 

@@ -131,7 +131,7 @@ def check_changes(api: Api, known: Json) -> None:
 
     server = Server(node)
     server.add("successors", *SHARES, by="officers")
-    server.remove("officers", by="successors")
+    server.remove("officers", by="successors", allow_sealed_start=True)
     node.command("domain", "rotate")
     server.test("token")
 

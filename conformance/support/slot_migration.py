@@ -61,7 +61,7 @@ class Migration:
         if server.file(old).exists():
             # Without a passphrase slot, the command itself refuses a passphrase.
             is_sent = "shares" in old or kind == "passphrase"
-            assert (WRONG_SECRET if is_sent else "invalid share") in server.remove(new, by=old, status=1)
+            assert (WRONG_SECRET if is_sent else "invalid share") in server.remove(new, old, 1, allow_sealed_start=True)
 
         assert server.offer(self.removed[-1], waiting) <= REFUSALS
         unseal = server.unseal if by == new else server.unseal_with_device

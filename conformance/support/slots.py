@@ -60,8 +60,9 @@ class Server:
     def test(self, name: str, status: int = 0) -> str:
         return self.node.command("slot", "test", name, *self._secret_option(name), status=status)
 
-    def remove(self, name: str, by: str = "initial", status: int = 0) -> str:
-        return self.node.command("slot", "remove", name, "--secret-file", str(self.file(by)), status=status)
+    def remove(self, name: str, by: str = "initial", status: int = 0, *, allow_sealed_start: bool = False) -> str:
+        options = ["--allow-sealed-start"] if allow_sealed_start else []
+        return self.node.command("slot", "remove", name, *options, "--secret-file", str(self.file(by)), status=status)
 
     def slots(self) -> dict[str, Json]:
         return {row["name"]: row for row in json.loads(self.node.command("slot", "list", "--json"))}

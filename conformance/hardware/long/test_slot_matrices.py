@@ -48,7 +48,7 @@ def test_a_node_that_missed_the_removal_of_its_slot_waits_for_a_current_secret(f
         for node in nodes:
             Server(node).test("new")
         with killed_after(victim.node, 1, "hsm.seal.new") as reached:
-            leader.remove("initial", by="new")
+            leader.remove("initial", by="new", allow_sealed_start=True)
         assert reached.is_set()
         victim.node.spawn()
         eventually(lambda: "unseal it with a current slot" in victim.node.log())

@@ -108,7 +108,7 @@ def test_unseal_slots(machine: Machine) -> None:
     reader.follow("--ask-pin", enough, "a PIN", "a PIN", "a PIN")
     at_terminal(machine, "strongroom slot remove tpm", enough)
     assert restart(machine) == "hsm"
-    at_terminal(machine, "strongroom slot remove hsm", enough)
+    at_terminal(machine, "strongroom slot remove hsm --allow-sealed-start", enough)
     restart_sealed(machine)
     reader.follow("unseal --slot", "a PIN")
     assert status(machine)["unsealed_by"] == "attended"

@@ -23,8 +23,11 @@ use strongroom_store::Folder;
 use crate::proof::{self, from_hex, to_hex};
 use crate::refusal::Refusal;
 use strongroom_server::server::Server;
+use strongroom_server::server::health::auto_unseal;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+/// A node may have to wait for another KMS, and to hash a passphrase for each slot.
+const AUTO_UNSEAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Asks a node whether its key process can open a proposed seal. Versions without slots do not
 /// answer, which keeps them from receiving a seal that they cannot read.
@@ -36,7 +39,21 @@ impl Message for Check {
     type Reply = Option<Result<(), String>>;
 }
 
+/// Asks a node whether its auto-unseal needs the slot with this name.
+#[derive(Encode, Decode)]
+struct NeedsSlot(#[n(0)] String);
+
+impl Message for NeedsSlot {
+    const KIND: &'static str = "needs-slot";
+    type Reply = Option<Result<bool, String>>;
+}
+
 pub(super) fn register(server: &Server) {
+    server.handle(|server, _, NeedsSlot(name)| async move {
+        server.kms()?;
+        let needs = auto_unseal::needs_slot(&server, &name).await;
+        Some(needs.map_err(|error| error.to_string()))
+    });
     server.handle(|server, _, Check(seal)| async move {
         let kms = server.kms()?;
         let checked = kms.key_process.call(&CheckSeal { seal: &seal }).await;
@@ -52,6 +69,34 @@ pub(super) fn register(server: &Server) {
 /// Lists the slots, also while the server is sealed.
 pub(super) async fn list(server: &Server) -> Result<String, Refusal> {
     Ok(to_hex(&server.key_process_status().await?.slots))
+}
+
+/// Returns a sentence for each node whose next start may stay sealed without the slot `name`.
+pub(super) async fn dependents(server: &Server, name: String) -> Result<Vec<String>, Refusal> {
+    let kms = proof::unsealed(server)?;
+    let Some(nodes) = kms.nodes() else {
+        let needs = auto_unseal::needs_slot(server, &name).await?;
+        let cause = needs.then(|| "auto-unseal opens no other slot".to_owned());
+        return Ok(Vec::from_iter(cause));
+    };
+    let (members, message) = (nodes.members(), NeedsSlot(name));
+    let mut causes = Vec::new();
+    for (id, reply) in nodes
+        .ask_each(nodes.present(), &message, AUTO_UNSEAL_TIMEOUT)
+        .await
+    {
+        let cause = match reply {
+            // A sealed node prevents the removal itself.
+            Ok(None | Some(Ok(false))) => continue,
+            Ok(Some(Ok(true))) => "opens no other slot".to_owned(),
+            Ok(Some(Err(cause))) => format!("cannot be checked: {cause}"),
+            Err(error) => format!("cannot be checked: {error}"),
+        };
+        let member = members.iter().find(|member| member.id == id);
+        let node = member.map_or("", |member| &member.name);
+        causes.push(format!("the auto-unseal of node {node} {cause}"));
+    }
+    Ok(causes)
 }
 
 /// Opens the slot `name` in this node's key process. Without `secrets`, the server fetches the

@@ -135,6 +135,8 @@ replies! {
     Challenge(Challenge),
     /// The slots of `hsm.seal`.
     Slots(Slots),
+    /// The nodes whose auto-unseal needs a slot.
+    SlotDependents(SlotDependents),
     /// The change of the slots is in effect.
     SlotsChanged(SlotsChanged),
     /// The result of a recovery.
@@ -374,6 +376,13 @@ pub struct Challenge {
 pub struct Slots {
     /// Their list, encoded by [`crate::proof::to_hex`].
     pub slots: String,
+}
+
+/// The nodes whose auto-unseal needs a slot.
+#[derive(Serialize, Deserialize)]
+pub struct SlotDependents {
+    /// A sentence for each.
+    pub causes: Vec<String>,
 }
 
 /// The change of the slots is in effect.

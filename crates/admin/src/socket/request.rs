@@ -15,7 +15,8 @@ use super::handlers::{Context, accounts, audit, cluster, resources, seal, status
 use super::reply::{
     Account, Accounts, Answer, AuditGapsAccepted, BucketId, Challenge, ClockConfirmed, Guardrail,
     HeldWork, HsmBackup, Hsms, Invitation, Keys, Missing, NodeConditions, Providers, Recovery,
-    RemovedNode, Reply, Rotated, SealedAll, Slots, SlotsChanged, UnsealProgress, WentBack,
+    RemovedNode, Reply, Rotated, SealedAll, SlotDependents, Slots, SlotsChanged, UnsealProgress,
+    WentBack,
 };
 use super::{Adoption, AnchorAnswer, StatusAnswer};
 use crate::providers::{NewProvider, SessionsEnded, Trusted};
@@ -283,6 +284,11 @@ requests! {
     NewChallenge {} -> Challenge, Leader, seal::new_challenge;
     /// List the slots of `hsm.seal`.
     ListSlots {} -> Slots, Here, seal::list_slots;
+    /// Find the nodes whose auto-unseal needs a slot.
+    ListSlotDependents {
+        /// The slot.
+        pub name: String,
+    } -> SlotDependents, Here, seal::list_slot_dependents;
     /// Open a slot in this node's key process.
     OpenSlot {
         /// The slot.

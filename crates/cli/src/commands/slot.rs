@@ -48,19 +48,25 @@ enum Action {
         secret_file: Option<PathBuf>,
     },
     /// Remove a slot, so that its secret no longer unseals the server
-    Remove {
-        #[command(flatten)]
-        server: Server,
-        /// The slot
-        #[arg(value_parser = parse_name)]
-        name: String,
-        /// Read a current passphrase or shares from this file (- for standard input) instead of
-        /// prompting
-        #[arg(long, value_name = "FILE")]
-        secret_file: Option<PathBuf>,
-    },
+    Remove(Removal),
     /// List the slots, also while the server is sealed
     List(list::Arguments),
+}
+
+#[derive(clap::Args)]
+struct Removal {
+    #[command(flatten)]
+    server: Server,
+    /// The slot
+    #[arg(value_parser = parse_name)]
+    name: String,
+    /// Read a current passphrase or shares from this file (- for standard input) instead of
+    /// prompting
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Remove it even if auto-unseal needs it, so that the next start stays sealed
+    #[arg(long)]
+    allow_sealed_start: bool,
 }
 
 /// A failure after which the change may still take effect.
@@ -83,11 +89,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             name,
             secret_file,
         } => test(server, name, secret_file.as_deref()),
-        Action::Remove {
-            server,
-            name,
-            secret_file,
-        } => remove(server, name, secret_file.as_deref()),
+        Action::Remove(removal) => remove(removal),
         Action::List(arguments) => list::run(arguments),
     }
 }
@@ -158,11 +160,15 @@ fn test(server: &Server, name: &str, file: Option<&Path>) -> Result<(), Failed> 
     Ok(writeln!(Standard, "Slot {name} unseals the server.")?)
 }
 
-fn remove(server: &Server, name: &str, file: Option<&Path>) -> Result<(), Failed> {
+fn remove(removal: &Removal) -> Result<(), Failed> {
+    let (server, name) = (&removal.server, removal.name.as_str());
     let (status, slots) = open_server(server)?;
     let (slot, data) = (&find(&slots, name)?.info, server.data()?);
     let source = server.unseal_sources()?.secret;
-    let mut prover = Prover::ask(server, &slots, file)?;
+    if !removal.allow_sealed_start {
+        refuse_if_needed(server, &slots, name)?;
+    }
+    let mut prover = Prover::ask(server, &slots, removal.secret_file.as_deref())?;
     apply(server, &mut prover, &SlotChange::Remove(name.to_owned()))?;
     if let Some((key, _)) = SlotKey::split(&slot.hardware) {
         if key.exists(&data) {
@@ -184,7 +190,8 @@ fn remove(server: &Server, name: &str, file: Option<&Path>) -> Result<(), Failed
          If someone else knows its secret, run `{}` and retire the old epochs.",
         server.command("domain rotate")
     )?;
-    if let Some(source) = source.filter(|_| !slot.kind.is_hardware()) {
+    if let Some(source) = source.filter(|_| removal.allow_sealed_start && !slot.kind.is_hardware())
+    {
         let remedy = match source {
             Source::Kms(_) => format!("run `{}`", server.command("encrypt-secret")),
             Source::Credential(_) | Source::File(_) => "replace it".to_owned(),
@@ -197,6 +204,31 @@ fn remove(server: &Server, name: &str, file: Option<&Path>) -> Result<(), Failed
         )?;
     }
     Ok(())
+}
+
+/// Fails if the auto-unseal of any node needs the slot `name`.
+fn refuse_if_needed(server: &Server, slots: &[SlotStatus], name: &str) -> Result<(), Failed> {
+    let is_other_recovery = |slot: &SlotStatus| {
+        slot.info.name != name && slot.is_tested && !slot.info.kind.is_hardware()
+    };
+    // The key process keeps the last tested passphrase or shares, and no option overrides that.
+    if !slots.iter().any(is_other_recovery) {
+        return Ok(());
+    }
+    let request = request::ListSlotDependents {
+        name: name.to_owned(),
+    };
+    let causes = server.ask(request)?.causes;
+    if causes.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "slot {name} was not removed, because the next start could stay sealed: {}\n  \
+         give [seal] the secret or device of another slot first, which needs no restart unless it \
+         is a systemd credential, or pass --allow-sealed-start",
+        causes.join("; ")
+    )
+    .into())
 }
 
 /// Returns the status and the slots, or fails before anybody types a secret.

@@ -7,7 +7,8 @@ use strongroom_server::server::Server;
 
 use super::{Context, Outcome};
 use crate::socket::reply::{
-    Challenge, ClockConfirmed, Hsms, Rotated, SealedAll, Slots, SlotsChanged, UnsealProgress,
+    Challenge, ClockConfirmed, Hsms, Rotated, SealedAll, SlotDependents, Slots, SlotsChanged,
+    UnsealProgress,
 };
 use crate::socket::{Refusal, request};
 use crate::{clock, hsms, nodes, proof, slots};
@@ -93,6 +94,14 @@ pub(in crate::socket) async fn list_slots(
 ) -> Outcome<Slots> {
     let slots = slots::list(context.server).await?;
     Ok(Slots { slots })
+}
+
+pub(in crate::socket) async fn list_slot_dependents(
+    context: &Context<'_>,
+    request: request::ListSlotDependents,
+) -> Outcome<SlotDependents> {
+    let causes = slots::dependents(context.server, request.name).await?;
+    Ok(SlotDependents { causes })
 }
 
 pub(in crate::socket) async fn open_slot(

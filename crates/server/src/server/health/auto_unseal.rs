@@ -62,6 +62,52 @@ pub(in crate::server) fn report<'c>(server: &Server, causes: impl IntoIterator<I
     server.checks.post("auto-unseal", findings);
 }
 
+/// Returns whether `[seal]` unseals this server with the slot `name`, and with no other.
+pub async fn needs_slot(server: &Server, name: &str) -> Result<bool, CallError> {
+    let Unsealing::Fetched(secrets) = &server.unsealing else {
+        return Ok(false);
+    };
+    let (secrets, status) = (&**secrets, server.key_process_status().await?);
+    let (named, others): (Vec<_>, Vec<_>) =
+        status.slots.0.iter().partition(|it| it.info.name == name);
+    let Some(slot) = named.first() else {
+        return Ok(false);
+    };
+    // A slot whose device fails is replaced by removing it, but a secret's source may come back.
+    if !opens(server, secrets, slot)
+        .await?
+        .unwrap_or(device_of(slot).is_none())
+    {
+        return Ok(false);
+    }
+    for other in others {
+        if opens(server, secrets, other).await? == Some(true) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Returns whether a source opens `slot`, or `None` if the source for its kind fails.
+async fn opens(
+    server: &Server,
+    secrets: &dyn Secrets,
+    slot: &SlotStatus,
+) -> Result<Option<bool>, CallError> {
+    let is_it = |other: &SlotStatus| other.info.name == slot.info.name;
+    let mut status = server.key_process_status().await?;
+    // Whether a secret is read as a passphrase or as shares depends on all slots without a device.
+    let is_typed = |other: &SlotStatus| device_of(slot).or(device_of(other)).is_none();
+    status.slots.0.retain(|it| is_it(it) || is_typed(it));
+    let Ok(boxes) = secrets.fetch(&status).await else {
+        return Ok(None);
+    };
+    status.slots.0.retain(is_it);
+    Ok(Some(
+        !boxes.is_empty() && is_accepted(server, &status, &boxes).await?,
+    ))
+}
+
 /// Returns why sources fail. Each is asked alone, so that one that works hides no other.
 async fn check(server: &Server, secrets: &dyn Secrets) -> Result<Vec<String>, CallError> {
     let mut failures = Vec::new();
