@@ -31,6 +31,14 @@ def save_login(me: Workstation, expiration: str = "2999-01-01T00:00:00Z") -> Non
     me.write(".cache/strongroom/login.json", json.dumps(login)).chmod(0o600)
 
 
+def test_a_program_does_not_use_the_login(me: Workstation) -> None:
+    me.run("secret put a", b"value")
+    save_login(me)
+    command = "run -s a {} -- strongroom secret get a".format
+    assert me.run(command("--pass-credentials"), **BARE) == b"value"
+    assert b"value" not in me.attempt(command(""), **BARE)[1]
+
+
 def test_a_login_comes_before_the_development_server(me: Workstation) -> None:
     key = me.json("key create --alias files")["Arn"]
     save_login(me)
@@ -81,13 +89,10 @@ def test_variables_that_overrule_a_profile_cause_a_warning(me: Workstation, deve
     assert "AWS_PROFILE=stagin names no usable profile" in me.notes("parameter get /x", AWS_PROFILE="stagin")
 
 
-def test_run_warns_if_the_program_would_call_another_server(me: Workstation, development: Workstation) -> None:
-    me.write(".aws/config", me.profile("same") + development.profile("staging"))
-    for name in ["same", "staging"]:
-        me.run(f"secret put a --profile {name}", b"value")
-    assert f"inherits AWS_ENDPOINT_URL={me.endpoint}" in me.notes("run --profile staging -s a -- true")
-    for options in ["--profile same", "--profile staging --clean-env"]:
-        assert not me.notes(f"run {options} -s a -- true")
+def test_run_passes_on_no_other_server(me: Workstation, development: Workstation) -> None:
+    me.write(".aws/config", development.profile("staging"))
+    me.run("secret put a --profile staging", b"value")
+    assert me.attempt("run --profile staging -s a -- printenv AWS_ENDPOINT_URL") == (1, b"", "")
 
 
 def test_questions_and_destructive_results_name_the_server(me: Workstation) -> None:
@@ -151,7 +156,8 @@ def test_commands_that_print_data_print_json(me: Workstation) -> None:
     assert account in [found["id"] for found in me.json("account list")]
     assert me.json(f"account reset-root {account} --reason test")["SecretAccessKey"]
     assert me.json(f"account guardrail get --account {account}") is None
-    authority = me.json("ca create Root")["CertificateAuthorityArn"]
+    assert "no CRL listener" in me.refused("ca create Root --crl-host pki.example.com")
+    authority = me.json("ca create Root --no-crl")["CertificateAuthorityArn"]
     assert me.json(f"ca root {authority}")["Certificate"].encode() == me.run(f"ca root {authority}")
     eventually(lambda: me.attempt("audit checkpoint")[0] == 0)
     me.write("kept", me.json("audit checkpoint")["checkpoint"])

@@ -130,6 +130,8 @@ def test_a_job_needs_no_key_and_its_log_shows_no_value(job: Job, github: GitHub)
         "strongroom run --file F=shop/env#PEM -- sh -c 'cat $F'",
         "strongroom run --secret ALL=shop/env -- sh -c 'printenv ALL; echo second-line'",
         *(f"strongroom secret export shop/env {form}" for form in ["", "--json", "--format compose"]),
+        *(f"strongroom secret get shop/env {form}" for form in ["", "--json", "--field PEM", "--field PEM --json"]),
+        "password=$(strongroom secret get shop/env --field DB_PASSWORD); echo $password",
         "strongroom secret export shop/env --output file; . ./file; echo $DB_PASSWORD",
     ]:
         shown = log(job.run(command))
@@ -143,6 +145,9 @@ def test_only_the_runner_gets_the_masks(job: Job) -> None:
     for redirection in ["2> notes; cat notes", "2>&1 | tee notes", "2>&1 > /dev/null | cat", "2> >(tee notes >&2)"]:
         noted = job.run(f"{command.format('')} {redirection}")
         assert "not masked" in noted and "add-mask" not in noted
+    # Like that of `sudo tee`, this reader's environment does not show that it belongs to the step.
+    noted = job.run(f"{command.format('')} 2> >(env -i cat > notes); wait $!; cat notes")
+    assert "not masked" in noted and "add-mask" not in noted
     assert job.run(command.format("--no-mask")) == job.run(command.format(""), GITHUB_ENV="") == ""
 
 

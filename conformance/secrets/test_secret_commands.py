@@ -180,13 +180,14 @@ def test_one_refusal_names_every_protected_variable(me: Workstation) -> None:
 def test_a_clean_environment_has_none_of_our_settings(me: Workstation) -> None:
     own = {"AWS_ACCESS_KEY_ID": "own", "AWS_SECRET_ACCESS_KEY": "hunter2"}
     me.run("secret put aws", json.dumps(own).encode())
-    notes = me.notes("run -s aws -- true")
-    assert "AWS_ENDPOINT_URL" in notes and "--clean-env" in notes and "hunter2" not in notes
     ca = str(Path(__file__).parents[1] / "support/attestation-root.pem")
     ours = {"AWS_ENDPOINT_URL_STS": me.endpoint, "AWS_CA_BUNDLE": ca, "NODE_EXTRA_CA_CERTS": ca}
     ours |= {"BAO_TOKEN": "session", "VAULT_TOKEN": "session"}
-    _, output, notes = me.attempt("run -s aws --clean-env -- env", AWS_BUCKET="b", AWS_ROLE_SESSION_NAME="me", **ours)
-    kept = {name: me.environment[name] for name in ["HOME", "PATH"]} | {"AWS_BUCKET": "b"}
+    _, output, notes = me.attempt("run -s aws -- env", AWS_BUCKET="b", AWS_ROLE_SESSION_NAME="me", **ours)
+    kept = {name: me.environment[name] for name in ["HOME", "PATH"]} | {
+        "AWS_BUCKET": "b",
+        "STRONGROOM_IGNORE_LOGIN": "1",
+    }
     kept |= dict.fromkeys(["AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"], "/dev/null")
     assert dict(line.split("=", 1) for line in output.decode().splitlines()) == own | kept
     assert notes == ""
@@ -198,10 +199,42 @@ def test_a_programs_own_aws_key_does_not_reach_this_server(me: Workstation) -> N
     # Creating a client sends nothing.
     script = "import boto3; print(boto3.client('s3', 'eu-west-1', aws_access_key_id='a', aws_secret_access_key='b')"
     program = shlex.join([sys.executable, "-c", f"{script}.meta.endpoint_url)"])
-    _, output, notes = me.attempt(f"run -s store -- {program}")
-    assert output.decode().strip() == me.endpoint
-    assert "STORE" in notes and "--clean-env" in notes and "AKIA" not in notes
-    assert me.run(f"run -s store --clean-env -- {program}") == b"https://s3.eu-west-1.amazonaws.com\n"
+    assert me.run(f"run -s store --pass-credentials -- {program}").decode().strip() == me.endpoint
+    for option in ["", "--clean-env"]:
+        assert me.run(f"run -s store {option} -- {program}") == b"https://s3.eu-west-1.amazonaws.com\n"
+
+
+def test_a_program_reads_another_secret_only_with_the_credentials_passed_on(me: Workstation) -> None:
+    for name in ["shop/api-key", "payroll/db"]:
+        me.run(f"secret put {name}", name.encode())
+    command = "run --secret shop/api-key {} -- strongroom secret get payroll/db".format
+    assert me.attempt(command(""))[:2] == (1, b"")
+    assert me.run(command("--pass-credentials")) == b"payroll/db"
+    assert "cannot be used with" in me.refused(command("--pass-credentials --clean-env"))
+
+
+def test_no_output_replaces_a_symbolic_link(me: Workstation) -> None:
+    me.run("secret put a", b"new")
+    me.run("parameter put /a", b"new")
+    me.run("key create --alias files")
+    me.run("user add dave")
+    target = me.write("target", "old")
+    for name, destination in [("link", target), ("dangling", me.folder / "absent")]:
+        (me.folder / name).symlink_to(destination)
+        commands = ["secret get a", "secret export a", "parameter get /a", "encrypt target -k files"]
+        for command in [*commands, "user rotate-key dave"]:
+            for force in ["", "--force"]:
+                assert "symbolic link" in me.refused(f"{command} --output {name} {force}"), command
+        assert (me.folder / name).readlink() == destination
+    assert (target.read_text(), (me.folder / "absent").exists()) == ("old", False)
+
+
+def test_no_command_calls_aws_because_the_endpoint_is_missing(me: Workstation) -> None:
+    me.write("file", "plaintext")
+    # If the refusal broke, the request would end at this proxy, where nothing listens.
+    variables = {"AWS_ENDPOINT_URL": "", "HTTPS_PROXY": "http://127.0.0.1:1"}
+    for command in ["secret get a", "encrypt file -k files", "key list", "whoami"]:
+        assert "pass --profile for AWS" in me.refused(command, **variables), command
 
 
 def test_bash_completes_names(me: Workstation) -> None:
@@ -221,3 +254,34 @@ def test_bash_completes_names(me: Workstation) -> None:
     ]:
         variables = me.environment | {"COMP_LINE": f"strongroom {line}"}
         assert subprocess.check_output(["bash", "-c", complete, script], env=variables, text=True) == f"{expected}\n"
+
+
+def test_a_prefix_is_read_whole_or_not_at_all(me: Workstation) -> None:
+    for name in ["web/DB", "web/PAYROLL", "web/front/KEY"]:
+        me.run(f"secret put {name}", name.encode())
+    iam = me.client("iam")
+    iam.create_user(UserName="dave")
+    key = iam.create_access_key(UserName="dave")["AccessKey"]
+    dave = {"AWS_ACCESS_KEY_ID": key["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"]}
+
+    def check_partial(cause: str) -> None:
+        status, printed, notes = me.attempt("run --prefix web/ -- echo started", **dave)
+        assert (status, printed) == (125, b"") and cause in notes, notes
+        assert cause in me.refused("secret export --prefix web/", **dave)
+        assert me.run("run --prefix web/ --allow-partial -- printenv DB", **dave) == b"web/DB\n"
+        assert "PAYROLL" not in me.json("secret export --prefix web/ --allow-partial", **dave)
+
+    me.run("allow dave --secret web/DB")
+    check_partial("--allow-partial")
+
+    me.run("allow dave --secret web/*")
+    assert me.run("run --prefix web/ -- printenv PAYROLL", **dave) == b"web/PAYROLL\n"
+    deny = {"Effect": "Deny", "Action": "*", "Resource": "arn:aws:secretsmanager:*:*:secret:web/PAYROLL-*"}
+    document = json.dumps({"Version": "2012-10-17", "Statement": deny})
+    iam.put_user_policy(UserName="dave", PolicyName="deny", PolicyDocument=document)
+    check_partial("--allow-partial")
+    assert me.run("run --prefix web/front/ -- printenv KEY", **dave) == b"web/front/KEY\n"
+
+    document = json.dumps({"Statement": {"Effect": "Allow", "Action": "secretsmanager:ListSecrets", "Resource": "*"}})
+    iam.put_user_policy(UserName="dave", PolicyName="list", PolicyDocument=document)
+    check_partial("web/PAYROLL")

@@ -44,8 +44,9 @@ impl Draft {
     }
 
     /// Begins a draft with a random name, for a folder that others write to. The umask applies to
-    /// `mode`. A crash leaves the draft behind.
+    /// `mode`. A crash leaves the draft behind. Fails as [`refuse_link`] does.
     pub fn beside(target: &Path, mode: u32) -> io::Result<Self> {
+        refuse_link(target)?;
         let mut random = [0; 8];
         SystemRandom.fill(&mut random);
         let name = format!(".strongroom-{}", hex::encode(&random));
@@ -146,6 +147,17 @@ pub fn remove_file(folder: &Path, name: &str) -> io::Result<()> {
     match change_names(folder, || remove_if_present(&path)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         removed => removed,
+    }
+}
+
+/// Fails if `target` is a symbolic link. Replacing it would leave the old content in the file that
+/// it leads to, and following it would let whoever planted it choose what is overwritten.
+pub fn refuse_link(target: &Path) -> io::Result<()> {
+    match target.is_symlink() {
+        true => Err(io::Error::other(
+            "this is a symbolic link; name the file that it leads to, or remove the link",
+        )),
+        false => Ok(()),
     }
 }
 

@@ -99,9 +99,10 @@ pub enum Command {
     /// Run a program with secrets in its environment
     ///
     /// The program replaces this command, so signals and the exit status are its own. If a secret is
-    /// missing or refused, the program does not start, and the exit status is 125.
+    /// missing or refused, the program does not start, and the exit status is 125. The program gets
+    /// none of your credentials, unless you pass --pass-credentials.
     #[command(after_help = help::examples(&[
-        "strongroom run --clean-env --secret shop/env -- ./server --port 8080",
+        "strongroom run --secret shop/env -- ./server --port 8080",
         "strongroom run --secret PGPASSWORD=shop/db#password -- psql",
         "strongroom run --file KUBECONFIG=shop/kubeconfig -- kubectl get pods",
     ]))]
@@ -165,7 +166,7 @@ pub enum Command {
     Access(team::access::Arguments),
     /// Manage certificate authorities, their certificates and ACME
     #[command(after_help = help::examples(&[
-        r#"strongroom ca create "Example Root CA""#,
+        r#"strongroom ca create "Example Root CA" --crl-host pki.example.com:4605"#,
         r#"strongroom ca create "Example Issuing CA" --parent "$ROOT_CA_ARN""#,
         r#"strongroom ca root "$ROOT_CA_ARN" > root.pem"#,
         "strongroom ca certificates --state issued --expires-within 30",

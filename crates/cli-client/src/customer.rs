@@ -103,10 +103,9 @@ impl Api {
 
     /// As [`Api::open`], in the Region of `resource` if that is an ARN.
     pub fn open_for(&self, resource: &str) -> Result<Customer, Failed> {
-        Customer::new(
-            Settings::find(&self.options, &PROCESS, region_of(resource))?,
-            resource,
-        )
+        let settings = Settings::find(&self.options, &PROCESS, region_of(resource))?;
+        self.require_chosen_server(&settings)?;
+        Customer::new(settings, resource)
     }
 
     /// As [`Api::open_for`], for Secrets Manager.
@@ -145,14 +144,19 @@ impl Api {
             ..PROCESS
         };
         let mut settings = Settings::find(&self.options, &context, region_of(secret))?;
-        // A forgotten variable must not send secrets to AWS.
+        self.require_chosen_server(&settings)?;
+        settings.service = service;
+        Customer::new(settings, secret)
+    }
+
+    /// A forgotten variable must not send secrets or plaintexts to AWS.
+    fn require_chosen_server(&self, settings: &Settings) -> Result<(), Failed> {
         if settings.endpoint.is_none() && self.options.profile.is_none() {
             return Err("no endpoint is set; pass --endpoint-url or set \
                  AWS_ENDPOINT_URL, or pass --profile for AWS"
                 .into());
         }
-        settings.service = service;
-        Customer::new(settings, secret)
+        Ok(())
     }
 
     /// Opens KMS or Secrets Manager with a second profile. Of the environment, which describes the
@@ -227,6 +231,7 @@ impl Api {
         if settings.region != *region {
             return Err(format!("the key is in {region}; remove --region").into());
         }
+        self.require_chosen_server(&settings)?;
         let endpoint = endpoint(&settings, region)?;
         log_endpoint(endpoint.uri());
         let Settings {

@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use strongroom_base::durable::{Draft, folder_of};
+use strongroom_base::durable::{Draft, folder_of, refuse_link};
 use strongroom_base::{FileFault, Secret, access};
 pub(crate) use strongroom_credentials::platform::private_draft;
 use tokio::runtime::Handle;
@@ -180,8 +180,8 @@ pub fn check(target: &Path, existing: Existing) -> Result<(), Failed> {
         Ok(found) if !found.is_file() => {
             Err(format!("{} exists and is not a regular file", target.display()).into())
         }
-        Ok(_) if existing == Existing::Stays => Err(exists(target)),
-        _ => Ok(()),
+        Ok(_) if existing == Existing::Stays && !target.is_symlink() => Err(exists(target)),
+        _ => refuse_link(target).map_err(|error| not_created(target, &error).into()),
     }
 }
 

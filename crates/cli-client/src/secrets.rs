@@ -12,6 +12,7 @@ pub(crate) mod references;
 pub(crate) mod replacement;
 pub(crate) mod transfer;
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use base64::Engine;
@@ -43,6 +44,14 @@ const LIST: (&str, &str) = ("ListSecrets", "SecretList");
 pub(crate) enum Content {
     Text(Secret<String>),
     Binary(Secret<Vec<u8>>),
+}
+
+/// The option that accepts a part of a prefix or path.
+#[derive(clap::Args)]
+pub(crate) struct Partial {
+    /// Leave out the values below a prefix or path that you may not read, instead of failing
+    #[arg(long = "allow-partial")]
+    pub(crate) is_allowed: bool,
 }
 
 /// A client of Secrets Manager.
@@ -230,7 +239,7 @@ impl Secrets {
                 .list_or_own(LIST, below(prefix), TOKENS, (AssetType::Secret, prefix))?
             {
                 Listing::All(found) => Listing::All(sorted(found, prefix)),
-                own @ Listing::Own(_) => own,
+                own @ Listing::Own { .. } => own,
             },
         )
     }
@@ -240,19 +249,33 @@ impl Secrets {
     pub(crate) fn get_all(
         &mut self,
         prefix: &str,
+        partial: &Partial,
         without_value: fn(&str) -> Result<(), Failed>,
     ) -> Result<Vec<(String, Content)>, Failed> {
+        let listing = self.list_or_own(prefix)?;
+        if !listing.is_complete() && !partial.is_allowed {
+            return Err(format!(
+                "you may not be allowed to read every secret whose name starts with \"{prefix}\"\n  \
+                 name each secret, or pass --allow-partial to use only those that you can read"
+            )
+            .into());
+        }
+        let is_left_out = Cell::new(false);
+        let is_expected = |code: &str, message: &str| {
+            let is_denial = code.starts_with("AccessDenied");
+            is_left_out.set(message == ALL_VERSIONS_DELETED || is_denial && partial.is_allowed);
+            is_left_out.get() || code == NOT_FOUND
+        };
         let mut values = Vec::new();
-        for secret in self
-            .list_or_own(prefix)?
-            .noted(AssetType::Secret)
-            .into_items("Name")
-        {
+        for secret in listing.into_items("Name") {
             let name = text(&secret, "Name");
             let rest = name.strip_prefix(prefix).unwrap_or(name).to_owned();
-            match self.find_version(name, None)? {
-                Some(content) => values.push((rest, refuse_placeholder(name, content)?)),
-                None if self.has_only_deleted_versions(name) => {}
+            match self.call_unless_refused(&is_expected, "GetSecretValue", name, json!({}))? {
+                Some(response) => {
+                    let content = Content::of_response(&response)?;
+                    values.push((rest, refuse_placeholder(name, content)?));
+                }
+                None if is_left_out.get() => {}
                 None => without_value(name)?,
             }
         }
@@ -264,13 +287,6 @@ impl Secrets {
             .into());
         }
         Ok(values)
-    }
-
-    fn has_only_deleted_versions(&mut self, name: &str) -> bool {
-        let read = self
-            .0
-            .try_call("GetSecretValue", &json!({ "SecretId": name }));
-        matches!(read, Err(NotDone::Refused { message, .. }) if message == ALL_VERSIONS_DELETED)
     }
 
     /// Returns the descriptions of all versions, oldest first.

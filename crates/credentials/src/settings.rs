@@ -21,11 +21,17 @@ use crate::shell::load_command;
 use crate::table::printable;
 use crate::{Failed, output};
 
+/// The variable with which `strongroom run` keeps its program from using the saved login.
+pub const IGNORE_LOGIN: &str = "STRONGROOM_IGNORE_LOGIN";
+
 /// The environment and login of this process.
 pub const PROCESS: Context<'static> = Context {
     service_id: "kms",
     variable: &variable,
-    load_login: Login::load,
+    load_login: |endpoint| match variable(IGNORE_LOGIN) {
+        Some(_) => Ok(None),
+        None => Login::load(endpoint),
+    },
     process_time_max: None,
 };
 

@@ -166,6 +166,7 @@ structure! {
         permissions: HeldPermissionList = "Permissions", required;
         other_regions: TextList = "OtherRegions", required;
         denied_actions: TextList = "DeniedActions", required;
+        has_whole_folder: Switch = "HasWholeFolder";
     }
 }
 

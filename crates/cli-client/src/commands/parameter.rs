@@ -14,6 +14,7 @@ use crate::customer::{Api, Asked, Customer};
 use crate::export::Destination;
 use crate::files::Existing;
 use crate::json::{self, member, text};
+use crate::secrets::masks::Masking;
 use crate::secrets::{Content, TOKENS, transfer};
 use crate::table::{printable, table};
 use crate::{Failed, input, output, platform};
@@ -62,6 +63,8 @@ struct Target {
 
 #[derive(clap::Args)]
 struct Get {
+    #[command(flatten)]
+    masking: Masking,
     #[command(flatten)]
     destination: Destination,
     #[command(flatten)]
@@ -133,6 +136,7 @@ impl Target {
 
 fn get(
     Get {
+        masking,
         destination,
         target,
     }: &Get,
@@ -141,14 +145,14 @@ fn get(
     let input = json!({ "Name": target.name, "WithDecryption": true });
     let response = target.open()?.call(&Asked::of("GetParameter"), &input)?;
     let parameter = member(&response, "Parameter");
+    let content = Content::of_text(text(parameter, "Value"));
+    if text(parameter, "Type") == SECURE {
+        masking.hide_content(&content)?;
+    }
     if target.json {
         writeln!(out, "{}", without_controls(format!("{parameter:#}")))?;
     } else {
-        transfer::write_value(
-            &mut out,
-            destination,
-            &Content::of_text(text(parameter, "Value")),
-        )?;
+        transfer::write_value(&mut out, destination, &content)?;
     }
     out.finish()
 }

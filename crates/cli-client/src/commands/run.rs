@@ -19,7 +19,7 @@ use crate::customer::{Api, Customer};
 use crate::private_folder::PrivateFolder;
 use crate::secrets::environment::{Environment, Naming, Variables, is_variable};
 use crate::secrets::masks::Masking;
-use crate::secrets::{self, Content, Secrets, parameters};
+use crate::secrets::{self, Content, Partial, Secrets, parameters};
 use crate::{Failed, input, output, platform};
 
 // The exit statuses of env(1).
@@ -50,11 +50,16 @@ pub struct Arguments {
     /// Pass each parameter below this path, named by the rest of its name; may be repeated
     #[arg(long, value_name = "PATH", value_parser = input::identifier)]
     parameter_path: Vec<String>,
-    /// Start the program even if a policy denies some parameters below a path
-    #[arg(long, requires = "parameter_path")]
-    allow_partial: bool,
-    /// Do not pass on your AWS credentials, endpoints, Region and CA, the profiles in ~/.aws, or a Vault token
+    #[command(flatten)]
+    partial: Partial,
+    /// Let the program use your AWS credentials, endpoints, Region, CA and profiles, your login and
+    /// your Vault token
+    ///
+    /// It can then read every secret that you can, and sends its AWS calls where you do.
     #[arg(long)]
+    pass_credentials: bool,
+    /// Do not pass on your credentials; this is the default
+    #[arg(long, hide = true, conflicts_with = "pass_credentials")]
     clean_env: bool,
     /// Keep trying for this long, such as 30s or 2m, while the server is stopped, sealed or starting
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
@@ -160,12 +165,9 @@ fn prepare(arguments: &Arguments) -> Result<(Command, Option<PrivateFolder>), Fa
         .as_ref()
         .is_some_and(|customer| customer.source() == github::SOURCE);
     // Its runtime ends here, so that no other thread takes the signals of a program.
-    let server = customer.map(|customer| customer.url()).transpose()?;
+    drop(customer);
     let mut variables = environment.finish()?;
     variables.extend(overrides);
-    if let Some(server) = server.filter(|_| arguments.api.is_named() && !arguments.clean_env) {
-        inherited::warn_of_other_server(&server, &variables);
-    }
     let texts = variables.values().map(|value| value.expose().as_str());
     let of_files = files.iter().filter_map(|(_, content)| content.text());
     arguments.masking.hide(texts.chain(of_files))?;
@@ -179,17 +181,17 @@ fn command(arguments: &Arguments, variables: &Variables, is_job: bool) -> Result
     let (program, words) = arguments.program.split_first().ok_or("name a program")?;
     let mut command = platform::command(program);
     command.args(words);
-    match arguments.clean_env {
-        true => inherited::withhold(&mut command),
-        false => inherited::warn_of_credentials(variables),
+    let is_clean = arguments.clean_env || !arguments.pass_credentials;
+    if is_clean {
+        inherited::withhold(&mut command);
     }
-    if arguments.clean_env && is_job {
+    if is_clean && is_job {
         for name in github::REQUEST_VARIABLES {
             command.env_remove(name);
         }
     }
     for (name, value) in variables {
-        let is_withheld = arguments.clean_env && inherited::is_setting(name);
+        let is_withheld = is_clean && inherited::is_setting(name);
         if std::env::var_os(name).is_some() && !is_withheld {
             output::note(&format!(
                 "strongroom: a secret replaces the variable {name}"
@@ -207,7 +209,7 @@ impl Reader {
         environment: &mut Environment<'_>,
     ) -> Result<(), Failed> {
         for prefix in &arguments.prefix {
-            let values = self.secrets.get_all(prefix, |name| {
+            let values = self.secrets.get_all(prefix, &arguments.partial, |name| {
                 Err(format!("{name} has no value; store one, or delete the secret").into())
             })?;
             environment.add_all(prefix, &values);
@@ -258,7 +260,7 @@ fn add_parameters(
 ) -> Result<(), Failed> {
     for path in &arguments.parameter_path {
         let found = parameters::get_all(customer, path)?;
-        if found.is_partial && !arguments.allow_partial {
+        if found.is_partial && !arguments.partial.is_allowed {
             return Err(format!(
                 "a policy denies you some parameters below {path}\n  \
                  to start the program without them, pass --allow-partial"

@@ -18,6 +18,7 @@ use crate::confirmation::Confirmation;
 use crate::customer::Api;
 use crate::export::Destination;
 use crate::json::{self, member, text};
+use crate::secrets::masks::Masking;
 use crate::secrets::{Content, Secrets, transfer};
 use crate::table::{printable, table};
 use crate::{Failed, help, input, output, platform};
@@ -111,6 +112,8 @@ struct Get {
     #[arg(long, value_name = "ID", value_parser = input::identifier)]
     version_id: Option<String>,
     #[command(flatten)]
+    masking: Masking,
+    #[command(flatten)]
     destination: Destination,
     #[command(flatten)]
     target: Target,
@@ -194,6 +197,7 @@ fn get(arguments: &Get) -> Result<(), Failed> {
         content = content.field(&target.name, field)?;
         response = content.text().into();
     }
+    arguments.masking.hide_content(&content)?;
     if target.json {
         writeln!(out, "{}", without_controls(format!("{response:#}")))?;
     } else {

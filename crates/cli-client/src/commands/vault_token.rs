@@ -6,6 +6,7 @@ use strongroom_base::id::Region;
 use strongroom_base::{Secret, input};
 
 use crate::customer::Api;
+use crate::secrets::masks::Masking;
 use crate::{Failed, json, output};
 
 #[derive(clap::Args)]
@@ -19,6 +20,8 @@ pub struct Arguments {
     /// Limit the token to reading, writing and listing secrets, as servers up to 0.5.0 require
     #[arg(long)]
     kv_only: bool,
+    #[command(flatten)]
+    masking: Masking,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -43,6 +46,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     };
     let secret = credentials.secret_access_key.expose();
     let token = BearerToken::issue(scope, id, secret, &region).encode();
+    arguments
+        .masking
+        .hide([token.expose().as_str()].into_iter())?;
     if arguments.json {
         return Ok(json::print(
             &serde_json::json!({ "token": token.expose() }),

@@ -18,7 +18,11 @@ pub(crate) enum Listing {
     /// The items of the service's own list.
     All(Vec<Value>),
     /// The names that `allow` gave the caller. A key's name is an alias, with its ARN beside it.
-    Own(Vec<OwnName>),
+    Own {
+        names: Vec<OwnName>,
+        /// Whether the server has confirmed that no other name is in the listed folder.
+        is_complete: bool,
+    },
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -28,9 +32,17 @@ pub(crate) struct OwnName {
 }
 
 impl Listing {
+    /// Returns whether the list is known to lack nothing.
+    pub(crate) fn is_complete(&self) -> bool {
+        match self {
+            Self::All(_) => true,
+            Self::Own { is_complete, .. } => *is_complete,
+        }
+    }
+
     /// Tells the user if the list has only their own names.
     pub(crate) fn noted(self, kind: AssetType) -> Self {
-        if let Self::Own(_) = self {
+        if let Self::Own { .. } = self {
             output::note(&format!(
                 "strongroom: you may not list all {}s, so these are only those that `allow` gave you",
                 kind.as_str()
@@ -43,7 +55,7 @@ impl Listing {
     pub(crate) fn into_items(self, member: &str) -> Vec<Value> {
         match self {
             Self::All(items) => items,
-            Self::Own(names) => names
+            Self::Own { names, .. } => names
                 .into_iter()
                 .map(|own| Value::from_iter([(member, own.name)]))
                 .collect(),
@@ -84,12 +96,12 @@ impl Customer {
         if !is_denial || self.switch_to(Service::STRONGROOM).is_err() {
             return Err(failure);
         }
-        let names = self.own_names(kind, start);
+        let listing = self.own_names(kind, start);
         self.use_service(service)?;
-        names?.map(Listing::Own).ok_or(failure)
+        listing?.ok_or(failure)
     }
 
-    fn own_names(&mut self, kind: AssetType, start: &str) -> Result<Option<Vec<OwnName>>, Failed> {
+    fn own_names(&mut self, kind: AssetType, start: &str) -> Result<Option<Listing>, Failed> {
         // The audit log thus tells `access --unused` on which permissions this listing depends.
         let request = DescribeOwnAccessRequest {
             kind: Some(kind),
@@ -121,7 +133,10 @@ impl Customer {
             }
         }
         names.retain(|own| own.name.starts_with(start));
-        Ok((!held.is_empty()).then(|| Vec::from_iter(names)))
+        Ok((!held.is_empty()).then(|| Listing::Own {
+            names: Vec::from_iter(names),
+            is_complete: own.has_whole_folder.as_ref().is_some_and(|switch| switch.0),
+        }))
     }
 
     fn names_below(&mut self, kind: AssetType, prefix: &str) -> Result<Vec<OwnName>, Failed> {

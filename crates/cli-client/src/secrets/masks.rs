@@ -7,11 +7,15 @@ use std::io::{self, Write};
 use serde_json::Value;
 use strongroom_base::Secret;
 
+use super::Content;
 use crate::customer::variable;
 use crate::{Failed, output, platform};
 
 /// The processes of a step have this variable, but the runner does not.
 const STEP_VARIABLE: &str = "GITHUB_ENV";
+/// The runner hides a mask wherever it occurs, and drops each output of the job that contains it.
+/// Shorter texts, such as `1`, `prod` or `false`, occur everywhere, and their gaps give them away.
+const MASK_CHARS_MIN: usize = 6;
 
 /// The option that turns masks off.
 #[derive(clap::Args)]
@@ -22,6 +26,16 @@ pub(crate) struct Masking {
 }
 
 impl Masking {
+    /// Hides `content`, also in the form that it has in JSON.
+    pub(crate) fn hide_content(&self, content: &Content) -> Result<(), Failed> {
+        let text = content
+            .text()
+            .map(str::to_owned)
+            .or_else(|| content.base64());
+        let quoted = Secret::new(Value::from(text).to_string());
+        self.hide([quoted.expose().as_str()].into_iter())
+    }
+
     /// Hides `values` from now on, if this process is a step of a job. Standard output may be data,
     /// and the runner reads standard error too.
     pub(crate) fn hide<'v>(&self, values: impl Iterator<Item = &'v str>) -> Result<(), Failed> {
@@ -73,7 +87,8 @@ fn add_value(value: &str, masks: &mut BTreeSet<String>) {
 fn add_lines(value: &str, masks: &mut BTreeSet<String>) {
     let lines = value.split(['\r', '\n']).map(str::trim);
     let is_content = |line: &&str| !line.chars().all(|letter| "{}[],'\"".contains(letter));
-    masks.extend(lines.filter(is_content).map(str::to_owned));
+    let is_long = |line: &&str| line.chars().count() >= MASK_CHARS_MIN;
+    masks.extend(lines.filter(is_content).filter(is_long).map(str::to_owned));
 }
 
 /// The parser limits the depth, and each level of quoting doubles the escapes.

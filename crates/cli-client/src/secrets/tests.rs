@@ -267,15 +267,21 @@ proptest! {
 }
 
 #[test]
-fn masks_cover_each_line_and_member_but_no_bare_punctuation() {
+fn masks_cover_each_line_and_member_but_no_short_text_or_bare_punctuation() {
     for (value, masks) in [
-        ("50%0A", vec!["50%250A"]),
-        ("a\r\n\n ::error::b\rc", vec!["::error::b", "a", "c"]),
+        ("50%0Aoff", vec!["50%250Aoff"]),
         (
-            "{\n\"k\": [\"x\\ny\"]\n}",
-            vec![r#""k": ["x\ny"]"#, "x", "y"],
+            "first-line\r\n\n ::error::b\rlast-line",
+            vec!["::error::b", "first-line", "last-line"],
         ),
-        ("[7391]", vec!["7391", "[7391]"]),
+        (
+            "{\n\"k\": [\"inner-x\\ninner-y\"]\n}",
+            vec![r#""k": ["inner-x\ninner-y"]"#, "inner-x", "inner-y"],
+        ),
+        ("[739104]", vec!["739104", "[739104]"]),
+        (r#"[1,"prod"]"#, vec![r#"[1,"prod"]"#]),
+        ("false", vec![]),
+        ("]]}]},", vec![]),
         (" ", vec![]),
     ] {
         let expected = String::from_iter(masks.iter().map(|it| format!("::add-mask::{it}\n")));

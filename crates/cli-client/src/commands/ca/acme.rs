@@ -14,6 +14,7 @@ use crate::Failed;
 use crate::customer::{Api, Customer, IAM};
 use crate::input::{self, identifier};
 use crate::output::{self, Standard};
+use crate::secrets::masks::Masking;
 
 /// The tag that names the CA of an endpoint.
 pub(super) const AUTHORITY_TAG: &str = "strongroom:authority";
@@ -43,6 +44,8 @@ pub(super) struct Arguments {
     /// How long clients can register with the credentials; unlimited by default
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u16).range(1..))]
     register_days: Option<u16>,
+    #[command(flatten)]
+    masking: Masking,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -129,6 +132,7 @@ fn set_up(
         text(&credentials, "/KeyId")?,
         text(&credentials, "/MacKey")?,
     );
+    arguments.masking.hide([mac_key.as_str()].into_iter())?;
     if arguments.json {
         let settings = json!({
             "EndpointUrl": url, "KeyId": key_id, "MacKey": mac_key,

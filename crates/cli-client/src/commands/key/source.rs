@@ -63,7 +63,8 @@ pub(super) fn search_or_list(customer: &mut Customer, input: &Value) -> Result<P
 /// Describes the keys that `allow` gave a caller who may not list keys. Any other `error` is final.
 fn own(customer: &mut Customer, error: &NotDone) -> Result<Page, Failed> {
     let listing = customer.own_after(error, OPERATION, AssetType::Key, "")?;
-    let (Listing::Own(names), mut page) = (listing.noted(AssetType::Key), Page::default()) else {
+    let (Listing::Own { names, .. }, mut page) = (listing.noted(AssetType::Key), Page::default())
+    else {
         return Err(unexpected());
     };
     customer.switch_to(Service::KMS)?;

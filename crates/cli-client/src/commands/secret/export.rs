@@ -10,7 +10,7 @@ use crate::export::Destination;
 use crate::secrets::environment::{Environment, Naming, Variables};
 use crate::secrets::formats::Format;
 use crate::secrets::masks::Masking;
-use crate::secrets::{self, Content, Secrets};
+use crate::secrets::{self, Content, Partial, Secrets};
 use crate::{Failed, input, output};
 
 #[derive(clap::Args)]
@@ -31,6 +31,8 @@ pub(super) struct Arguments {
     /// The program that reads the .env file; defaults to shell
     #[arg(long, conflicts_with = "json")]
     format: Option<Format>,
+    #[command(flatten)]
+    partial: Partial,
     #[command(flatten)]
     naming: Naming,
     #[command(flatten)]
@@ -78,7 +80,7 @@ fn render(arguments: &Arguments) -> Result<(String, Variables), Failed> {
         }
     } else {
         let prefix = arguments.prefix.as_deref();
-        let values = secrets.get_all(prefix.unwrap_or_default(), |name| {
+        let values = secrets.get_all(prefix.unwrap_or_default(), &arguments.partial, |name| {
             output::note(&format!("strongroom: {name} has no value, and is left out"));
             Ok(())
         })?;

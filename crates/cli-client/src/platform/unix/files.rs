@@ -3,7 +3,7 @@
 use std::fs::{self, File, Metadata};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, fchown};
 use std::path::{Path, PathBuf};
-use std::{env, io};
+use std::{env, io, iter};
 
 use rustix::event::{Timespec, poll};
 use strongroom_base::durable::Draft;
@@ -18,7 +18,7 @@ const LOOK_PAUSE: Timespec = Timespec {
 };
 
 /// Returns whether standard error is a pipe of its own, which no process with this process's value
-/// of `variable` reads. Only Linux shows the readers.
+/// of `variable` reads, and which the first such process was given. Only Linux shows the readers.
 pub(crate) fn is_error_output_for_outsider(variable: &str) -> bool {
     let Ok(errors) = duplicate(io::stderr()).and_then(|file| file.metadata()) else {
         return false;
@@ -46,7 +46,11 @@ pub(crate) fn is_error_output_for_outsider(variable: &str) -> bool {
             .is_ok_and(|it| it.mode() & 0o400 != 0)
             && link.metadata().is_ok_and(is_same)
     };
+    // A reader of another user, as in `2> >(sudo tee log)`, is hidden, but its pipe is a new one.
+    let ancestors = iter::successors(parent(Path::new("/proc/self")), |it| parent(it));
+    let first = ancestors.filter(is_insider).last();
     errors.file_type().is_fifo()
+        && first.is_none_or(|shell| shell.join("fd/2").metadata().is_ok_and(is_same))
         && !is_merged
         // Only Linux shows who reads a pipe.
         && cfg!(target_os = "linux")
@@ -54,6 +58,13 @@ pub(crate) fn is_error_output_for_outsider(variable: &str) -> bool {
             .filter(is_insider)
             .flat_map(|process| list(&process.join("fd")))
             .any(is_reader)
+}
+
+/// Returns the folder in /proc of the parent of `process`.
+fn parent(process: &Path) -> Option<PathBuf> {
+    let status = fs::read_to_string(process.join("status")).ok()?;
+    let id = status.lines().find_map(|line| line.strip_prefix("PPid:"))?;
+    Some(Path::new("/proc").join(id.trim()))
 }
 
 /// Waits briefly until the pipe of standard error is empty.

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
     ActionList, AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, HeldPermission,
-    HeldPermissionList, HolderType, ListOwnNamesRequest, ListOwnNamesResponse, Marker,
+    HeldPermissionList, HolderType, ListOwnNamesRequest, ListOwnNamesResponse, Marker, Switch,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Requester, Target, Thing};
 use strongroom_core::call::Call;
@@ -99,7 +99,10 @@ impl Operation for DescribeOwnAccess {
         let start = input.prefix.as_ref().map_or("", |start| start.as_str());
         permissions
             .retain(|it| input.kind.is_none_or(|kind| kind == it.kind) && it.has_names_in(start));
+        let is_whole = input.kind == Some(AssetType::Secret)
+            && has_whole_folder(call, &permissions, start).await?;
         Ok(DescribeOwnAccessResponse {
+            has_whole_folder: is_whole.then_some(Switch(true)),
             permissions: HeldPermissionList(permissions),
             other_regions: text_list(regions),
             denied_actions: text_list(denied),
@@ -200,6 +203,40 @@ fn rights_on_prefix(
         KmsException::AccessDenied,
         "You have no access to this prefix. DescribeOwnAccess lists those that you were given.",
     ))
+}
+
+/// Returns whether `permissions` let the caller use every secret in `folder`. Only a permission on
+/// a prefix that includes the folder counts, and only whole folders are examined, so that the
+/// answer does not spell out the name of another secret.
+async fn has_whole_folder(
+    call: &Call<'_>,
+    permissions: &[HeldPermission],
+    folder: &str,
+) -> Result<bool, Failure> {
+    let (kind, mut rights) = (AssetType::Secret, Vec::new());
+    for prefix in permissions.iter().map(|held| held.name.as_str()) {
+        let stem = prefix.strip_suffix('*').filter(|stem| stem.ends_with('/'));
+        if stem.is_some_and(|stem| folder.starts_with(stem)) {
+            rights.extend(rights_on_prefix(call, kind, prefix)?);
+        }
+    }
+    if rights.is_empty() || !folder.ends_with('/') {
+        return Ok(false);
+    }
+    let mut after = String::new();
+    loop {
+        let names = names_after(call, kind, folder, &after).await?;
+        let Some(last) = names.last() else {
+            return Ok(true);
+        };
+        after.clone_from(last);
+        for name in names {
+            aside().await;
+            if !is_usable(call, &Scope::named(call, kind, &name)?, &rights)? {
+                return Ok(false);
+            }
+        }
+    }
 }
 
 async fn names_after(
