@@ -76,7 +76,7 @@ def test_one_command_makes_a_ready_cluster(site: Site) -> None:
     assert sorted(path.name for path in site.file.parent.iterdir()) == [f"{ready['cluster-id']}.crt", "pkcs11.toml"]
     assert "choose another --name" in site.setup(status=1)
     assert site.clusters() == [("ACTIVE", 2)]
-    second = json.loads(site.setup("--name", "second", "--hsms", "1", "--mode", "NON_FIPS"))["data"]
+    second = json.loads(site.setup("--name", "second", "--hsms", "1", "--mode", "FIPS"))["data"]
     assert (ready["slot"], second["slot"]) == (0, 1)
     site.check_ready()
 
@@ -88,7 +88,7 @@ def test_nobody_else_can_activate_an_unfinished_cluster(site: Site) -> None:
     [served] = site.folder.glob("data/hsm/cluster-*/pkcs11.toml")
     activate = ("cluster", "activate", "--password", "another password")
     assert "Only the `strongroom cloudhsm setup`" in site.cloudhsm(*activate, status=1, STRONGROOM_PKCS11=str(served))
-    assert "other mode" in site.setup("--mode", "NON_FIPS", status=1)
+    assert "other mode" in site.setup("--mode", "FIPS", status=1)
     site.setup()
     assert site.clusters() == [("ACTIVE", 2)]
     site.check_ready()

@@ -12,8 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+import dev_server
 import pytest
 from audit_failures import expect_failure, expect_use
+from botocore.exceptions import ClientError
 from importing import imported, pkcs8
 from pages import block, free_ports
 from secret_server import SecretServer
@@ -202,3 +204,19 @@ def test_a_flood_fills_neither_the_audit_log_nor_a_quota_nor_the_listener(server
         for _ in range(1100):
             idle.enter_context(socket.create_connection(("127.0.0.1", server.disk_port), None, ("127.0.0.3", 0)))
         assert send(url, point)[0] == 200
+
+
+def test_the_right_to_tag_opens_no_network(server: Server) -> None:
+    server.add("tagged")
+    key = server.client_of("kms").describe_key(KeyId="alias/disks/tagged")["KeyMetadata"]["Arn"]
+
+    def tag(actions: list[str], name: str, value: str) -> None:
+        user = server.create_user({"Effect": "Allow", "Action": actions, "Resource": "*"})
+        dev_server.client(server.endpoint, "kms", user).tag_resource(
+            KeyId=key, Tags=[{"TagKey": name, "TagValue": value}]
+        )
+
+    tag(["kms:TagResource"], "team", "web")
+    with pytest.raises(ClientError, match="kms:PutKeyPolicy"):
+        tag(["kms:TagResource"], "strongroom:disk-networks", "127.0.0.0/8")
+    tag(["kms:TagResource", "kms:PutKeyPolicy"], "strongroom:disk-networks", "127.0.0.0/8")

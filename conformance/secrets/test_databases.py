@@ -257,6 +257,16 @@ def test_an_expired_mariadb_password_rotates(site: Site, mariadb: Database) -> N
     assert mariadb.query(site.rotate(mariadb, SINGLE, arn), ORDERS) == [(1,)]
 
 
+def test_the_runner_connects_only_to_listed_hosts(site: Site, postgresql: Database) -> None:
+    # The resolver takes this spelling for loopback, but the runner does not.
+    arn = site.enroll(postgresql, host="127.1", ssl=False)
+    assert "DATABASE_HOSTS" in site.failure(postgresql, SINGLE, arn)
+    site.runner.environment["DATABASE_HOSTS"] = "db.example.com, 127.1"
+    site.runner.kill()
+    site.runner.start()
+    assert site.rotate(postgresql, SINGLE, arn)["password"] != FIRST_PASSWORD
+
+
 def test_the_certificate_is_verified(site: Site, database: Database) -> None:
     assert "certificate" in site.failure(database, SINGLE, site.enroll(database, host="localhost", ssl=True))
 

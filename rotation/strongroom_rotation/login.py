@@ -3,6 +3,7 @@
 import dataclasses
 import ipaddress
 import json
+import os
 import re
 import ssl
 from typing import Any
@@ -52,6 +53,9 @@ def parse(engine: Engine, secret: str | None) -> Login:
     host = text(document, "host")
     if not HOST.fullmatch(host):
         raise RotationError('"host" must be one host name or IP address')
+    # Whoever can write the secret must not choose where the runner connects.
+    if not is_loopback(host) and host.lower() not in listed_hosts():
+        raise RotationError('"host" is not in DATABASE_HOSTS; add it there, in the environment of the runner')
     return Login(
         host=host,
         port=port(document.get("port", engine.default_port)),
@@ -61,6 +65,11 @@ def parse(engine: Engine, secret: str | None) -> Login:
         uses_tls=uses_tls(document.get("ssl", not is_loopback(host))),
         document=document,
     )
+
+
+def listed_hosts() -> list[str]:
+    """The hosts besides loopback that the operator allows."""
+    return os.environ.get("DATABASE_HOSTS", "").lower().replace(",", " ").split()
 
 
 def checked_username(engine: Engine, username: str) -> str:

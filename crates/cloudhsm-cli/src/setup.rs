@@ -37,8 +37,9 @@ pub(super) struct Arguments<S: BackupServer> {
     /// The name of the crypto user, whose PIN is NAME:PASSWORD
     #[arg(long, default_value = "user", value_name = "NAME", value_parser = name)]
     username: String,
-    /// The cluster's permanent mode. Ed25519, systemd-cryptenroll and GnuPG need NON_FIPS
-    #[arg(long, value_enum, default_value = "FIPS")]
+    /// The cluster's permanent mode. With FIPS, it cannot unlock the disks that systemd-cryptenroll
+    /// enrolls, and lacks Ed25519 and GnuPG's decryption
+    #[arg(long, value_enum, default_value = "NON_FIPS")]
     mode: Mode,
     /// The number of HSMs, one in each zone from a on
     #[arg(long, default_value_t = 2, value_name = "NUMBER", value_parser = clap::value_parser!(u8).range(1..=3))]

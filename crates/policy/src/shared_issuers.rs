@@ -54,6 +54,8 @@ const PERSON_CLAIMS: &[&str] = &[
     "sub",
     "email",
     "hd",
+    // The server fills this from the provider's `groups_claim`.
+    "groups",
     "id",
     "oid",
     "user_id",

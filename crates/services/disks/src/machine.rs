@@ -21,7 +21,7 @@ pub const ALIAS_PREFIX: &str = "alias/disks/";
 /// The tag that repeats the name, so that a moved alias never gives a machine another key.
 pub const NAME_TAG: &str = "strongroom:disk";
 /// The tag with the networks that may unlock, separated by spaces.
-pub const NETWORKS_TAG: &str = "strongroom:disk-networks";
+pub const NETWORKS_TAG: &str = strongroom_service_kms::DISK_NETWORKS_TAG;
 
 const NAME_BYTES_MAX: usize = 64;
 

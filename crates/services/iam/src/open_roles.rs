@@ -1,5 +1,6 @@
 //! Reports roles that trust every customer of a shared identity provider. IAM refuses such a trust
-//! policy, but one that an earlier version accepted stays in force, as in AWS.
+//! policy, but one that an earlier version accepted stays in force, as in AWS. Like AWS, it also
+//! accepts one that trusts every account of a public issuer, such as Google.
 
 use std::collections::HashMap;
 
@@ -10,7 +11,7 @@ use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::repository::{EntityName, Repository};
 use strongroom_core::storage::scan::Listed;
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
-use strongroom_policy::{Grammar, Policy, open_trust};
+use strongroom_policy::{Grammar, Policy, public_trust};
 use strongroom_store::{Cursor, Table};
 
 pub(crate) const JOB: &str = "the check of trust policies";
@@ -71,7 +72,7 @@ pub(crate) async fn report(kms: &Kms) -> Result<(), Failure> {
 
 fn finding(role: &RoleRecord) -> Option<Finding> {
     // A policy that cannot be parsed admits nobody.
-    let open = open_trust(&Policy::parse_kept(&role.trust, Grammar::Trust).ok()?)?;
+    let open = public_trust(&Policy::parse_kept(&role.trust, Grammar::Trust).ok()?)?;
     let (name, account) = (&role.entity.name, role.entity.account);
     let finding = Condition::RoleTrustOpen.found(
         format!(

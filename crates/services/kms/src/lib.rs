@@ -50,6 +50,7 @@ pub mod uses;
 mod versions;
 
 pub use key_stores::{TokenSigner, key_metadata, token_public_key};
+pub use tags::DISK_NETWORKS_TAG;
 
 /// The operations and background work of KMS.
 pub static DEFINITION: Definition = Definition {

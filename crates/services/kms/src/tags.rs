@@ -8,10 +8,11 @@ use strongroom_aws::kms::{
     TagResourceRequest, UntagResourceRequest,
 };
 use strongroom_aws::shape::NoOutput;
-use strongroom_aws::text;
-use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_aws::text::{self, Where};
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Requester, Target, Thing};
+use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::storage::key::CHANGEABLE;
+use strongroom_core::storage::key::{CHANGEABLE, Key};
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
@@ -19,6 +20,9 @@ use strongroom_store::Expect;
 
 use crate::versions::retirement;
 use crate::{paging, transit};
+
+/// The tag with the networks that may unlock a machine's disks, separated by spaces.
+pub const DISK_NETWORKS_TAG: &str = "strongroom:disk-networks";
 
 /// KMS quotas: tags per key.
 pub(super) const TAGS_MAX: usize = 50;
@@ -89,6 +93,7 @@ impl Operation for TagResource {
         tags::merge(&mut record.tags, added, KeyCase::Sensitive, TAGS_MAX)
             .map_err(|_| refuse_with(KmsException::Tag, text::TOO_MANY_TAGS))?;
         transit::require_settings_kept(key, &record.tags)?;
+        require_network_permission(request.call(), key, &record.tags)?;
         retirement::require_permission(request.call(), key, &record.tags)?;
         retirement::require_primary_first(&request.kms().records, key, &record.tags)?;
         request
@@ -96,6 +101,24 @@ impl Operation for TagResource {
             .await?;
         Ok(NoOutput)
     }
+}
+
+/// Requires the permission to change the policy of `key` if `tags` change its disk networks, whose
+/// machines use the key without credentials. Errors: AccessDeniedException.
+fn require_network_permission(
+    call: &Call<'_>,
+    key: &Key,
+    tags: &[TagRecord],
+) -> Result<(), Failure> {
+    let [old, new] = [key.record.tags.as_slice(), tags].map(|tags| {
+        let found = tags.iter().find(|tag| tag.key == DISK_NETWORKS_TAG);
+        found.map(|tag| tag.value.as_str())
+    });
+    if old == new {
+        return Ok(());
+    }
+    let target = (&Thing::Key(key), Where::Resource(&key.arn));
+    Requester::of_call(call)?.require(call, "kms:PutKeyPolicy", target, &|_| {})
 }
 
 /// KMS API, UntagResource. Tags that the key does not have are ignored.

@@ -49,3 +49,21 @@ async fn a_stored_open_role_is_reported_until_it_is_fixed_or_deleted() {
     bench.delete_role(ACCOUNT, "Build").await;
     assert!(findings(&bench).await.is_empty());
 }
+
+#[tokio::test]
+async fn a_role_for_every_google_account_is_reported() {
+    let bench = Bench::new().await;
+    for (claim, count) in [("groups", 0), ("aud", 1)] {
+        let statement = json!({
+            "Effect": "Allow",
+            "Principal": {"Federated": "accounts.google.com"},
+            "Action": "sts:AssumeRoleWithWebIdentity",
+            "Condition": {"StringEquals": {format!("accounts.google.com:{claim}"): "example.com"}},
+        });
+        let trust = json!({"Version": "2012-10-17", "Statement": statement}).to_string();
+        let entity = bench.entity(ACCOUNT, "/", claim, "AROA");
+        let role = people::role(entity, PoliciesRecord::default(), &trust);
+        bench.store(&role).await;
+        assert_eq!(findings(&bench).await.len(), count, "{claim}");
+    }
+}

@@ -22,7 +22,6 @@ use crate::client::{self, Client, number, text};
 use crate::error::{Error, is};
 use crate::parameters::Parameters;
 use crate::response::{Response, write_json};
-use crate::route::SECRET;
 
 const UNREADABLE: Cause = Cause::Encoding("the current version of a Vault secret");
 
@@ -200,17 +199,14 @@ async fn put(
     }
 }
 
-/// Returns whether `path` names a transit operation, and `data` has its input. The KV mount that clients
-/// assume has no operations.
+/// Returns whether `path` names a transit operation, and `data` has its input.
 fn is_transit_request(path: &str, data: &Json<'_>) -> bool {
     let has = |name: &str| data.get(name).is_some() || data.get("batch_input").is_some();
-    let mut segments = path.split('/');
-    segments.next() != Some(SECRET)
-        && segments.any(|segment| match segment {
-            "encrypt" => has("plaintext"),
-            "decrypt" | "rewrap" => has("ciphertext"),
-            "hash" | "hmac" | "sign" | "verify" => has("input"),
-            "datakey" => has("bits") || has("context"),
-            _ => false,
-        })
+    path.split('/').skip(1).any(|segment| match segment {
+        "encrypt" => has("plaintext"),
+        "decrypt" | "rewrap" => has("ciphertext"),
+        "hash" | "hmac" | "sign" | "verify" => has("input"),
+        "datakey" => has("bits") || has("context"),
+        _ => false,
+    })
 }

@@ -119,7 +119,8 @@ async fn a_transit_request_is_never_stored_as_a_secret() {
             false,
         ),
         ("a/data/hash", json!({"input": "AA=="}), false),
-        ("secret/data/verify/job", json!({"input": "a"}), true),
+        ("secret/data/encrypt/k", json!({"plaintext": "AA=="}), false),
+        ("secret/data/verify/job", json!({"token": "a"}), true),
         ("a/data/sign/k", json!({"algorithm": "rsa"}), true),
         ("a/data/notes/k", json!({"plaintext": "AA=="}), true),
     ] {
