@@ -169,6 +169,9 @@ def test_the_chart_has_the_backup_and_audit_settings_of_the_package() -> None:
     packaged = tomllib.loads((CHART.parents[1] / "strongroom.toml").read_text())
     assert settings["backup"] == packaged["backup"] | {"folder": settings["backup"]["folder"]}
     assert settings["audit"] == packaged["audit"]
+    assert settings["enforce_fips_mode"] and packaged["enforce_fips_mode"]
+    [config, _] = of_kind(render({"enforceFipsMode": False}), "ConfigMap")
+    assert not tomllib.loads(config["data"]["strongroom.toml"])["enforce_fips_mode"]
 
 
 def test_only_the_init_container_gets_a_token_and_it_can_only_patch_the_record() -> None:

@@ -126,6 +126,7 @@ def test_setup_asks_for_another_disk_and_its_server_notices_a_reverted_data_disk
         packaged = tomllib.loads((ROOT / "packaging/strongroom.toml").read_text())
         assert settings["backup"] == packaged["backup"] | {"folder": str(disk)}
         assert settings["audit"] == packaged["audit"]
+        assert settings["enforce_fips_mode"] and packaged["enforce_fips_mode"]
 
         process, shares = server.start(), shares_in(printed)
         server.unseal(shares)
@@ -154,7 +155,8 @@ def test_setup_asks_for_another_disk_and_its_server_notices_a_reverted_data_disk
 
 def test_the_configuration_of_an_earlier_package_is_replaced_too(server: NewServer) -> None:
     server.install_package()
-    server.config.write_text(re.sub(r"(?s)\n\[(backup|audit)]\n.*?\n\n", "\n", server.config.read_text()))
+    earlier = server.config.read_text().replace("enforce_fips_mode = true\n", "")
+    server.config.write_text(re.sub(r"(?s)\n\[(backup|audit)]\n.*?\n\n", "\n", earlier))
     assert set(tomllib.loads(server.config.read_text())) == {"data", "listen", "service"}
     assert "The packaged file is now" in server.setup(*SHARES)
 

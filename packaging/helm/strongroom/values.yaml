@@ -269,6 +269,8 @@ serviceMonitor:
 listenAddress: 0.0.0.0
 logFormat: json
 requireSecretMemory: false
+# New CloudHSM clusters with the mode FIPS refuse the mechanisms that AWS refuses in that mode.
+enforceFipsMode: true
 
 # Further tables of strongroom.toml. They go into a ConfigMap, so name secrets only as files.
 extraConfig: ""

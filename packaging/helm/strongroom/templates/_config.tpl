@@ -23,6 +23,7 @@
 data = "/data/server"
 listen = "{{ $host }}:4599"
 require_secret_memory = {{ .Values.requireSecretMemory }}
+enforce_fips_mode = {{ ne (toString .Values.enforceFipsMode) "false" }}
 
 [tls]
 certificate = "/secrets/tls/tls.crt"

@@ -194,8 +194,8 @@ pub(super) fn has_packaged_settings(file: &Path) -> bool {
     found
         .zip(settings(PACKAGED))
         .is_some_and(|(found, mut packaged)| {
-            // An upgrade keeps the file of an earlier package, which lacks these tables.
-            for table in ["backup", "audit"] {
+            // An upgrade keeps the file of an earlier package, which lacks these settings.
+            for table in ["enforce_fips_mode", "backup", "audit"] {
                 if !found.contains_key(table) {
                     packaged.remove(table);
                 }
