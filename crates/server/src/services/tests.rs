@@ -60,6 +60,8 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::Account, ["iam:ListOpenIDConnectProviders"]) => {}
             // Whoever can delete an access key or deny a role everything can end its sessions.
             (ResourceKind::Named(_), ["iam:DeleteAccessKey", _]) => {}
+            // SettleShares prepares one of these calls.
+            (ResourceKind::Named(_), ["iam:DeleteUser", "iam:DeleteRole", _]) => {}
             // ListObjects names the spaces too.
             (ResourceKind::Account, ["kmip:ListObjects"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}

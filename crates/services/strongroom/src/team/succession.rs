@@ -14,6 +14,7 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::threads::aside::aside;
 
+use super::assets::note_pattern;
 use super::given::Given;
 use super::holder::Holder;
 use super::iam::{Iam, with_remark};
@@ -215,6 +216,9 @@ impl<'s> Succession<'s> {
             }
             None => return Err(missing_choice(&described.0)),
             Some(_) => {}
+        }
+        for shared in self.shares() {
+            note_pattern(self.iam.call, &shared.permission.pattern);
         }
         if let Some(successor) = &successor {
             self.require_backing(successor)?;

@@ -716,6 +716,20 @@ async fn a_revocation_settles_only_the_shares_that_it_names() {
 }
 
 #[tokio::test]
+async fn the_share_of_an_owner_whom_iam_has_deleted_can_be_revoked_alone() {
+    let team = with_shared_secret().await;
+    team.give("dave", "secret shop/db", "write", None).await;
+    let mut input = request("dave", "secret shop/db", "", None);
+    input["SharedBy"] = team.bench.user("lead").unique_id().into();
+    let (group, user) = (("GroupName", "leads"), ("UserName", "lead"));
+    team.iam("RemoveUserFromGroup", &[group, user]).await;
+    team.iam("DeleteUser", &[user]).await;
+    let answer = team.root("RevokeAccess", input).await;
+    assert_eq!(answer["Removed"].as_array().unwrap().len(), 1);
+    assert_eq!(team.dave().await["Permissions"][0]["Level"], "write");
+}
+
+#[tokio::test]
 async fn an_owner_revokes_only_what_it_could_give_again() {
     for (own, seconds, given, is_revoked) in [
         ("read share", None, "read", true),
