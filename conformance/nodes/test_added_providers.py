@@ -1,10 +1,12 @@
-"""`strongroom provider` on three nodes."""
+"""`strongroom provider` and `[[oidc]]` on several nodes."""
 
 import json
 from pathlib import Path
 
 import mock_issuer
 import nodes
+from botocore.exceptions import ClientError
+from deployment import eventually
 from mock_issuer import METADATA, assume, create_role
 
 
@@ -38,3 +40,28 @@ def test_a_change_on_one_node_applies_on_all_when_it_returns(tmp_path: Path) -> 
         check("b")
         second.command("provider", "remove", issuer.host, "--yes")
         check("")
+
+
+def test_the_last_node_that_drops_a_table_ends_the_remaining_sessions(tmp_path: Path) -> None:
+    with mock_issuer.running() as issuer, nodes.running(tmp_path, "ab", configuration=issuer.table()) as cluster:
+        leader, [follower] = cluster.leader(), cluster.followers()
+        role = create_role(leader.connect("iam"), nodes.ACCOUNT, issuer.host)
+        request = {"RoleArn": role, "RoleSessionName": "job", "WebIdentityToken": issuer.token("first")}
+
+        def is_valid(node: nodes.Node, session: nodes.Credentials) -> bool:
+            try:
+                return bool(node.connect("sts", session).get_caller_identity())
+            except ClientError as error:
+                return bool(error.response["Error"]["Code"] != "InvalidClientTokenId")
+
+        def end_by_restart(node: nodes.Node) -> None:
+            session = leader.connect("sts").assume_role_with_web_identity(**request)["Credentials"]
+            assert all(is_valid(each, session) for each in cluster)
+            node.stop()
+            node.configure()
+            node.start()
+            eventually(lambda: not any(is_valid(each, session) for each in cluster))
+
+        cluster.more_configuration = ""
+        end_by_restart(follower)
+        end_by_restart(leader)
