@@ -64,6 +64,9 @@ pub enum Step {
     Revert,
     /// It does so once or twice while the target is empty or damaged, whose files return later.
     RevertWithoutEvidence,
+    /// It lacks only the last file, which is damaged at the start and repaired before the operator keeps
+    /// the store. Only scripts have this step.
+    RevertBeforeDamage,
     /// It crashes while it creates a key, and starts before its target does.
     LosePower,
     /// A copy of the data folder runs beside the server for a while.

@@ -239,6 +239,11 @@ fn resuming_takes_the_changes_of_a_repaired_journal() {
     assert_eq!(outcomes, ["repaired", "caught up to resume", "restored"]);
 }
 
+#[test]
+fn a_recovery_accepts_the_choice_about_a_repaired_journal() {
+    check_script(&[RevertBeforeDamage, RecoverLost], &["restored"]);
+}
+
 /// With this seed, the target loses its record of the copies, and ends with seven journals.
 #[test]
 fn a_recovery_accepts_the_choice_about_many_journals() {

@@ -21,6 +21,7 @@ use strongroom_health::Condition;
 use strongroom_store::replica::transfer;
 use strongroom_store::{Folder, Kind, MemoryShared, Sqlite, SqliteOptions};
 
+use super::copies::KEEP_STORE;
 use super::server::{Running, runtime};
 use super::target::TargetState;
 use super::world::{World, copy_tree};
@@ -118,6 +119,20 @@ impl World {
             _ => {}
         }
         self.recover();
+    }
+
+    pub(super) fn revert_before_damage(&mut self) {
+        self.copy();
+        let (snapshot, aside) = (self.duplicate_main(), self.new_folder());
+        self.new_key().unwrap();
+        copy_tree(&self.setup.target, &aside);
+        let file = self.damage_last_file();
+        self.replace_main(&snapshot);
+        self.look_around();
+        fs::remove_file(file).unwrap();
+        copy_tree(&aside, &self.setup.target);
+        let kept = self.main().ask(KEEP_STORE).unwrap();
+        assert_eq!(kept.comparison.lost_keys(), 1);
     }
 
     pub(super) fn lose_power(&mut self) {

@@ -149,6 +149,7 @@ impl World {
             Step::Snapshot => self.snapshot(),
             Step::Revert => self.revert(),
             Step::RevertWithoutEvidence => self.revert_without_evidence(),
+            Step::RevertBeforeDamage => self.revert_before_damage(),
             Step::LosePower => self.lose_power(),
             Step::Clone => self.run_clone(),
             Step::Revoke => self.revoke(number),
