@@ -17,6 +17,9 @@ const SYNC_DELAY_MAX: Duration = Duration::from_millis(10);
 /// How long after the first record that is not signed for a checkpoint is asked for, if nobody waits: so that
 /// the answer is there when the sync is due.
 const ASK_DELAY: Duration = Duration::from_millis(8);
+/// The least time between two checkpoints that nobody waits for. A checkpoint is larger than most
+/// records, so one for each would be most of a quiet log.
+const ASK_INTERVAL_MIN: Duration = Duration::from_millis(250);
 /// For an answer that is later, nobody who waits for a sync waits.
 const ANSWER_WAIT_MAX: Duration = Duration::from_millis(20);
 /// After an answer that did not come, the next is asked for.
@@ -42,6 +45,8 @@ pub(super) struct Keeper {
     signing: Arc<Signing>,
     pending: Option<PendingSignature>,
     requests: u64,
+    /// When the last signature was requested.
+    asked_at: Option<Instant>,
     /// The callers of `settle` that wait for a signature, each with its deadline.
     settling: Vec<(Instant, Done)>,
 }
@@ -59,6 +64,7 @@ impl Keeper {
             signing,
             pending: None,
             requests: 0,
+            asked_at: None,
             settling: Vec::new(),
         }
     }
@@ -122,6 +128,7 @@ impl Keeper {
         if self.signing.ask(self.requests, what) {
             let request = self.requests;
             self.pending = Some(PendingSignature { request, at: now });
+            self.asked_at = Some(now);
             let mut writer = self.shared.writer();
             // What was written meanwhile is not in it.
             let is_all = writer.covered().is_some_and(|(_, now, _)| now == sequence);
@@ -213,12 +220,11 @@ impl Keeper {
         if let Some(pending) = &self.pending {
             return Some(later(pending.at, ASK_AGAIN));
         }
-        let delay = if writer.waiting.is_empty() && self.settling.is_empty() {
-            ASK_DELAY
-        } else {
-            Duration::ZERO
-        };
-        Some(later(since, delay))
+        if !writer.waiting.is_empty() || !self.settling.is_empty() {
+            return Some(since);
+        }
+        let earliest = self.asked_at.map(|at| later(at, ASK_INTERVAL_MIN));
+        earliest.max(Some(later(since, ASK_DELAY)))
     }
 
     fn sync_due(&self, writer: &Writer) -> Option<Instant> {

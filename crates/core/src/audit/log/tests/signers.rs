@@ -1,4 +1,4 @@
-//! Checkpoints: of every synced batch while somebody signs, and never at the price of waiting.
+//! Checkpoints: at once for those who wait, four times a second otherwise, and never at the price of waiting.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -51,6 +51,27 @@ async fn who_waits_for_the_disk_has_a_checkpoint_too() {
             (u64::from(number) + 1, 0)
         );
     }
+}
+
+#[tokio::test]
+async fn records_that_nobody_waits_for_share_a_checkpoint_four_times_a_second() {
+    let bench = Bench::new();
+    let log = bench.open_signed();
+    let started = std::time::Instant::now();
+    for number in 0..30 {
+        append(&log, number..number + 1).await;
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    while log
+        .status()
+        .last_checkpoint
+        .is_none_or(|last| last.sequence < 30)
+    {
+        assert!(started.elapsed() < Duration::from_secs(60), "no checkpoint");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    let asked = u128::try_from(bench.signer.asked().len()).unwrap();
+    assert!(asked <= 1 + started.elapsed().as_millis() / 250, "{asked}");
 }
 
 #[tokio::test]
