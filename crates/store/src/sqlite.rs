@@ -23,6 +23,7 @@ use crate::replay::Replay;
 
 mod draft;
 mod failure;
+mod index;
 mod keys;
 mod listing;
 mod manifest;
@@ -97,6 +98,8 @@ pub struct Sqlite {
     free_bytes_reserve: u64,
     queue: Option<SyncSender<Request>>,
     writer: Option<JoinHandle<()>>,
+    /// Dropped after the connections; see [`index::keep`].
+    _index: Option<File>,
     _lock: Arc<Lock>,
 }
 
@@ -211,6 +214,9 @@ impl Sqlite {
     /// Opens the store of `folder`, or makes an empty one if the folder never had one. Stays open
     /// in part when the file is damaged in part; see [`Sqlite::health`].
     pub fn open(folder: &Folder, options: SqliteOptions) -> Result<Self, OpenError> {
+        let is_full =
+            statvfs(folder.path()).is_ok_and(|disk| free_bytes(&disk) < options.free_bytes_reserve);
+        let index = is_full.then(|| index::keep(folder.path())).flatten();
         let opened = open::open(folder.path())?;
         let path = store_path(folder.path());
         let readers = Readers::new(path, opened.reader);
@@ -258,6 +264,7 @@ impl Sqlite {
             free_bytes_reserve: options.free_bytes_reserve,
             queue: Some(queue),
             writer: Some(writer),
+            _index: index,
             _lock: folder.share_lock(),
         })
     }
