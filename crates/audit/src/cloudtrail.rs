@@ -7,6 +7,7 @@ use strongroom_crypto::digest::sha256;
 
 use crate::record::{Identity, IdentityKind, Outcome, Record, Resource};
 
+mod assets;
 mod body;
 mod data;
 mod defaults;
@@ -27,7 +28,7 @@ pub use lookup::Named;
 pub use sessions::{SessionQuery, started_session};
 pub use uses::Use;
 
-pub use crate::name::{is_long_serial, session_name};
+pub use crate::name::{denied_resource, is_long_serial, session_name};
 pub use crate::synonyms::Synonyms;
 
 /// The errorCode of every refusal for want of permission, whatever the service calls it (CloudTrail User Guide,
@@ -60,6 +61,14 @@ pub const DECISION: &str = "strongroom:decision";
 /// The member of a record's additional data that names the person behind a role session. Events
 /// show it in their session context.
 pub const STARTED_BY: &str = "strongroom:startedBy";
+
+/// The member of a record's additional data that names the user who sent a command to the admin socket.
+pub const OPERATOR: &str = "operator";
+/// The member that names the user who had logged in, if that is another.
+pub const OPERATOR_LOGIN: &str = "operatorLogin";
+/// The member that lists the resources and folders whose access a call concerns, where its
+/// parameters do not identify them.
+pub const RESOURCE_ARNS: &str = "resourceArns";
 
 /// A record as one account is told of it.
 #[derive(Clone, Debug)]

@@ -229,7 +229,7 @@ pub(crate) fn bucket_of(arn: &str) -> &str {
 }
 
 /// Returns the ARN in the message of a denial.
-pub(crate) fn denied_resource(message: &str) -> Option<&str> {
+pub fn denied_resource(message: &str) -> Option<&str> {
     let (_, rest) = message
         .strip_prefix("User: ")?
         .split_once(" on resource: ")?;

@@ -224,9 +224,16 @@ interface AuditRecord {
   errorMessage?: string;
   tlsDetails?: object;
   serviceEventDetails?: { reason?: string; user?: string };
-  requestParameters?: { encryptionContext?: Record<string, string>; roleSessionName?: string } | null;
+  additionalEventData?: { operator?: string; operatorLogin?: string; resourceArns?: string[] };
+  requestParameters?: {
+    encryptionContext?: Record<string, string>;
+    roleSessionName?: string;
+    resources?: { type: string; name: string }[];
+    resource?: { type: string; name: string } | string;
+    narrowing?: { from?: { type: string; name: string } };
+  } | null;
   responseElements?: { assumedRoleUser?: { arn?: string } } | null;
-  resources?: { ARN?: string }[];
+  resources?: { ARN?: string; ARNPrefix?: string }[];
   userIdentity: {
     type?: string;
     userName?: string;

@@ -4,6 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
+use super::assets::{folder_mark, may_change_folder_of};
 use super::sessions::STARTING_OPERATIONS;
 use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, SessionQuery};
 use crate::log::Summary;
@@ -209,7 +210,9 @@ impl Filter {
             && self.request.as_ref().is_none_or(is_request)
             && !(self.excludes_console_reads && event.is_console_read())
             && (self.principal.is_none() || self.is_caller(event))
-            && (self.resource.is_none() || event.has_resource(&|name| self.is_resource(name)))
+            && (self.resource.is_none()
+                || event.has_resource(&|name| self.is_resource(name))
+                || self.resources().any(|name| event.changes_folder_of(name)))
     }
 
     /// Returns false only if it selects no event of the summarized records.
@@ -236,7 +239,10 @@ impl Filter {
                     .principals()
                     .chain(&self.synonyms.sessions)
                     .any(has_name))
-            && (self.resource.is_none() || self.resources().any(has_name))
+            && (self.resource.is_none()
+                || self
+                    .resources()
+                    .any(|name| has_name(name) || may_change_folder_of(summary, name)))
     }
 
     /// Returns names of which every record that it selects has one, unless there are no such names.
@@ -251,7 +257,8 @@ impl Filter {
             return is_by_name.then(|| principals.chain(resources).chain(operations).collect());
         }
         if self.resource.is_some() {
-            Some(resources.collect())
+            let folders = self.resources().filter_map(|name| folder_mark(name));
+            Some(resources.chain(folders).collect())
         } else if self.principal.is_some() {
             Some(principals.collect())
         } else if self.outcome == Some(OutcomeFilter::Denied) {

@@ -2,7 +2,7 @@
 
 use strongroom_aws::RESOURCE_TYPES;
 
-use super::Event;
+use super::{Event, OPERATOR, OPERATOR_LOGIN};
 use crate::name::{
     Name, OBJECT_CONTEXT, after_slash, bucket_of, denied_resource, is_unsearched, role_id,
 };
@@ -85,6 +85,14 @@ impl Event<'_> {
                 .map(Name::in_any_case)
                 .any(test)
             || self.has_token_person(test)
+            || self.has_operator(test)
+    }
+
+    fn has_operator(&self, test: Test<'_>) -> bool {
+        let additional = self.record.additional.as_ref();
+        let name = |member| additional?.get(member)?.as_text();
+        let names = [OPERATOR, OPERATOR_LOGIN].into_iter().filter_map(name);
+        self.record.identity.kind == IdentityKind::Internal && names.map(Name::plain).any(test)
     }
 
     /// Tests `HOST:claim` and the claim, for a sign-in with a token and the calls of its session.
@@ -158,6 +166,7 @@ impl Event<'_> {
             .chain(self.served_bucket())
             .map(Name::of)
             .any(test)
+            || self.has_asset(test)
             || values
                 .into_iter()
                 .flatten()
@@ -194,6 +203,10 @@ impl Event<'_> {
     /// A name that is no ARN refers to the caller's account and the Region of the call.
     fn name_in<'n>(&'n self, member: &str, text: &'n str) -> Option<Name<'n>> {
         let service = self.record.service.as_str();
+        // Any other text there is an asset, or a key whose ARN the record has.
+        if (service, member) == ("strongroom", "resource") {
+            return Name::of_arn(text);
+        }
         let of_path = RESOURCE_TYPES.iter().find(|declared| {
             declared.service == service && declared.path_members.contains(&member)
         });

@@ -1,3 +1,5 @@
+mod assets;
+
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};
 use strongroom_base::UnixMillis;

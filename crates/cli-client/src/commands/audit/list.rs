@@ -14,7 +14,7 @@ use strongroom_aws::time::{end_of_second, iso8601, start_of_second, typed};
 use strongroom_base::id::Region;
 use strongroom_base::{Env, UnixMillis, csv, input};
 
-use super::row;
+use super::row::{self, Row};
 use super::source::{self, Coverage, Pages};
 use crate::customer::{Api, Customer, region_of, unexpected};
 use crate::progress::Meter;
@@ -279,13 +279,9 @@ impl Arguments {
     pub fn write(&self, out: &mut dyn Write, event: &str) -> Result<(), Failed> {
         match self.format() {
             Format::Json => writeln!(out, "{event}")?,
-            Format::Text => writeln!(
-                out,
-                "{}",
-                printable(row::line(&serde_json::from_str(event)?).trim_end())
-            )?,
+            Format::Text => writeln!(out, "{}", serde_json::from_str::<Row>(event)?.line())?,
             Format::Csv => {
-                let cells = row::cells(&serde_json::from_str(event)?);
+                let cells = serde_json::from_str::<Row>(event)?.cells();
                 out.write_all(csv::row(cells.map(|cell| printable(&cell))).as_bytes())?;
             }
         }

@@ -14,7 +14,7 @@ use strongroom_aws::time::parse_iso8601;
 
 use super::past_call::{Decision, DeniedCall, Statement};
 use crate::Failed;
-use crate::commands::audit::row;
+use crate::commands::audit::row::{self, Row};
 use crate::commands::audit::source::{Pages, call};
 use crate::customer::{Customer, unexpected};
 use crate::table::printable;
@@ -64,9 +64,10 @@ pub(super) fn access(
 /// Explains the call with the request ID or event ID `id`. Fails unless it was denied.
 pub(super) fn past_call(customer: &mut Customer, id: &str) -> Result<DeniedCall, Failed> {
     let event = find(customer, id)?;
+    let shown: Row = serde_json::from_value(event.clone())?;
     let member = |pointer| row::text(&event, &[pointer]).to_owned();
     let (operation, time, message) = (
-        row::operation(&event),
+        shown.operation(),
         member("/eventTime"),
         member("/errorMessage"),
     );
@@ -82,7 +83,7 @@ pub(super) fn past_call(customer: &mut Customer, id: &str) -> Result<DeniedCall,
     let response: ExplainDenialResponse = call(customer, "ExplainDenial", &input)?;
     Ok(DeniedCall {
         allowed: false,
-        principal: row::principal(&event).to_owned(),
+        principal: shown.principal().to_owned(),
         operation,
         time,
         source_address: member("/sourceIPAddress"),

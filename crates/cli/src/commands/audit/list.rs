@@ -2,7 +2,6 @@
 
 use std::io::Write;
 
-use strongroom_audit::cloudtrail::Event;
 use strongroom_base::input;
 use strongroom_cli_client::commands::audit::list::{self, Format};
 use strongroom_cli_client::commands::audit::source::Coverage;
@@ -38,20 +37,14 @@ fn search_folder(arguments: &Arguments, out: &mut dyn Write) -> Result<Coverage,
         options.filter(),
         region.as_ref(),
         &options.period(),
-        |record, events| {
-            if options.format() != Format::Text {
-                return events
-                    .iter()
-                    .try_for_each(|event| options.write(out, &event.json()));
-            }
-            write!(out, "{} {record}", record.event_id)?;
-            if let Some(session) = events.iter().find_map(Event::signed_in_as) {
-                write!(out, " {}", session.escape_debug())?;
-            }
-            if let Some(person) = events.iter().find_map(Event::started_by) {
-                write!(out, " started by {}", person.escape_debug())?;
-            }
-            Ok(writeln!(out)?)
+        |_, events| {
+            // The caller's event comes first, and says all that those of other accounts do.
+            let shown = match options.format() {
+                Format::Text => 1,
+                Format::Json | Format::Csv => events.len(),
+            };
+            let mut events = events.iter().take(shown);
+            events.try_for_each(|event| options.write(out, &event.json()))
         },
     )
 }

@@ -44,32 +44,41 @@ export function callerOf({ record }) {
   return [
     person && [resourceLink(person), " as "],
     resourceLink(name),
-    invokedBy && name !== invokedBy && h("small", {}, `through ${invokedBy}`),
+    type && invokedBy && name !== invokedBy && h("small", {}, `through ${invokedBy}`),
     type === "WebIdentityUser" && name !== userName && h("small", {}, `subject ${userName}`),
   ];
 }
 
-/** Returns the ARN of whoever started the caller's session, if the record has it. @param {AuditRecord} record */
-export function personOf({ userIdentity: { type, sessionContext } }) {
+/** Returns whoever started the caller's session or login, if the record says. @param {AuditRecord} record */
+export function personOf({ userIdentity: { type, sessionContext }, additionalEventData }) {
+  if (!type) return additionalEventData?.operatorLogin;
   return type === "FederatedUser" ? sessionContext?.sessionIssuer?.arn : sessionContext?.startedBy;
 }
 
 /** A sign-in belongs to the session that it began or requested. @param {AuditRecord} record */
-export function principalOf({ userIdentity: caller, requestParameters, responseElements, serviceEventDetails }) {
+export function principalOf(record) {
+  const { userIdentity: caller, requestParameters, responseElements } = record;
+  if (!caller.type) return record.serviceEventDetails?.user ?? record.additionalEventData?.operator ?? "Internal";
   const names =
     caller.type === "WebIdentityUser"
       ? [responseElements?.assumedRoleUser?.arn, requestParameters?.roleSessionName, caller.userName]
-      : [caller.arn, serviceEventDetails?.user, caller.accountId, caller.invokedBy];
+      : [caller.arn, caller.accountId, caller.invokedBy];
   return names.find(Boolean) ?? "";
 }
 
+/** Returns the resources as `strongroom audit list` names them. @param {AuditRecord} record */
+export function resourceNames(record) {
+  const arns = (record.resources ?? []).map((resource) => resource.ARN ?? resource.ARNPrefix ?? "");
+  const names = [...assetsOf(record), ...arns, ...(record.additionalEventData?.resourceArns ?? [])];
+  return names.length > 0 ? names : [deniedResource(record)];
+}
+
 /** @param {ParsedEvent} event */
-export function resourcesOf(event) {
-  const names = [
-    ...new Set([...(event.Resources ?? []).map((resource) => resource.ResourceName), deniedResource(event)]),
-  ];
+export function resourcesOf({ Resources, record }) {
+  const listed = (Resources ?? []).map((resource) => resource.ResourceName);
+  const names = [...new Set([...listed, ...(record.additionalEventData?.resourceArns ?? []), deniedResource(record)])];
   const arns = names.filter(parseArn);
-  return arns.length > 0 ? arns : names.filter(Boolean);
+  return [...assetsOf(record), ...(arns.length > 0 ? arns : names.filter(Boolean))];
 }
 
 /** Returns the address of a denied event's explanation. @param {ParsedEvent} event */
@@ -96,7 +105,14 @@ function result(event) {
   return [outcome(event), event.record.errorCode && h("small", {}, event.record.errorCode)];
 }
 
-/** The event of a denied call may name its resource only in the message. @param {ParsedEvent} event */
-function deniedResource({ record }) {
+/** The event of a denied call may name its resource only in the message. @param {AuditRecord} record */
+function deniedResource(record) {
   return /perform: [\w-]+:\w+ on resource: "?(arn:[^\s"]+)/.exec(record.errorMessage ?? "")?.[1] ?? "";
+}
+
+/** Returns the references by type and name in a call of Strongroom's own API. @param {AuditRecord} record */
+function assetsOf({ eventSource, requestParameters: parameters }) {
+  if (eventSource !== "strongroom" || !parameters) return [];
+  const all = [...(parameters.resources ?? []), parameters.resource, parameters.narrowing?.from];
+  return all.filter((asset) => typeof asset === "object").map((asset) => `${asset.type}:${asset.name}`);
 }

@@ -3,7 +3,7 @@
 import { csvRow, exportFile } from "../../ui/export.js";
 import { flash } from "../../ui/flash.js";
 import { gapsOf } from "./coverage.js";
-import { personOf, principalOf } from "./events.js";
+import { personOf, principalOf, resourceNames } from "./events.js";
 import { eventPages } from "./lookup.js";
 
 /** @typedef {import("./lookup.js").Search} Search */
@@ -21,7 +21,7 @@ const COLUMNS = [
   ["source_address", (record) => record.sourceIPAddress],
   ["result", (record) => record.errorCode ?? "Success"],
   ["message", (record) => record.errorMessage],
-  ["resources", (record) => record.resources?.map((resource) => resource.ARN).join(" ")],
+  ["resources", (record) => resourceNames(record).join(" ")],
   ["event_id", (record) => record.eventID],
   ["request_id", (record) => record.requestID],
   ["parameters", (record) => record.requestParameters && JSON.stringify(record.requestParameters)],
