@@ -72,5 +72,8 @@ pub(super) async fn unseal(
         Some(RunState::Failing(explanation)) => format!("{id}: {explanation}"),
         _ => format!("{id} is not waiting for an unseal secret; check `strongroom status`"),
     })?;
+    if let Ok(progress) = &reply {
+        server.record_hsm_secret(id, progress).await;
+    }
     reply.map_err(|error| std::fmt::from_fn(|out| error.describe(id, out)).to_string())
 }

@@ -15,6 +15,7 @@ use std::task::Context;
 use std::time::Duration;
 
 use strongroom_base::file_fault::without_input;
+use strongroom_core::audit::operator::{self, Operator};
 use strongroom_core::nodes::NodeId;
 use strongroom_core::threads::queue::Party;
 use strongroom_core::threads::{scope, uncopied};
@@ -94,8 +95,14 @@ async fn accept_all(server: Arc<Server>, listener: UnixListener) {
     .await;
 }
 
-async fn converse(server: &Arc<Server>, mut stream: UnixStream) -> io::Result<()> {
-    let peer = stream.peer_cred()?.uid();
+async fn converse(server: &Arc<Server>, stream: UnixStream) -> io::Result<()> {
+    let peer = stream.peer_cred()?;
+    let operator = Operator::of_process(peer.uid(), peer.pid());
+    let conversation = pin!(converse_with(server, stream, peer.uid()));
+    operator::act_for(Some(operator), conversation).await
+}
+
+async fn converse_with(server: &Arc<Server>, mut stream: UnixStream, peer: u32) -> io::Result<()> {
     let (read, mut write) = stream.split();
     let mut lines = BufReader::new(read.take(LINE_BYTES_MAX));
     let answer = if peer != 0 && peer != rustix::process::geteuid().as_raw() {

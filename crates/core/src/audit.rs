@@ -6,6 +6,7 @@ pub mod copies;
 pub mod data_event;
 pub mod keys;
 pub mod log;
+pub mod operator;
 pub mod outbox;
 pub mod pending_events;
 pub mod recorded;

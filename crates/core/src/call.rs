@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use strongroom_audit::cloudtrail::{DECISION, foreign_bucket_details};
+use strongroom_audit::cloudtrail::{DECISION, RESOURCE_ARNS, foreign_bucket_details};
 use strongroom_audit::record::RecordView;
 use strongroom_audit::{Outcome, Record, RecordError, Resource, Tls, Value};
 use strongroom_base::UnixMillis;
@@ -33,6 +33,9 @@ pub use identity::audit_identity;
 
 /// The principal of this service, where it passes a call on.
 const SELF: &str = "kms.amazonaws.com";
+
+/// The most of [`RESOURCE_ARNS`] that is recorded. Additional data that is too large is omitted as a whole.
+const CONCERNED_BYTES_MAX: usize = 20 * 1024;
 
 /// Where a call came from.
 #[derive(Clone, Debug)]
@@ -328,6 +331,21 @@ impl<'c> Call<'c> {
     /// Notes something else that is recorded, under this name.
     pub fn note_additional(&self, name: &str, value: Value) {
         self.trail().additional.push((name.to_owned(), value));
+    }
+
+    /// Notes the ARN of a resource or folder whose access the call concerns, in [`RESOURCE_ARNS`].
+    pub fn note_concerned(&self, arn: &str) {
+        let (item, mut trail) = (Value::from(arn), self.trail());
+        let mut members = trail.additional.iter_mut();
+        if let Some((_, Value::List(arns))) = members.find(|(name, _)| name == RESOURCE_ARNS) {
+            let bytes: usize = arns.iter().filter_map(Value::as_text).map(str::len).sum();
+            if bytes + arn.len() <= CONCERNED_BYTES_MAX && !arns.contains(&item) {
+                arns.push(item);
+            }
+            return;
+        }
+        let member = (RESOURCE_ARNS.to_owned(), Value::List(vec![item]));
+        trail.additional.push(member);
     }
 
     /// Notes why the call is denied.

@@ -23,6 +23,7 @@ mod standby_reads;
 mod standby_status;
 pub mod tamper;
 pub mod tls_review;
+mod unseal_records;
 mod unsealing;
 pub mod x509;
 
@@ -40,7 +41,8 @@ use strongroom_backup::{Backups, Site};
 use strongroom_base::{Env, Random};
 use strongroom_core::audit;
 use strongroom_core::audit::audit_folder;
-use strongroom_core::audit::log::{AuditLog, AuditOptions, AuditStatus, Durability};
+use strongroom_core::audit::log::{AuditLog, AuditOptions, AuditStatus, Claim};
+use strongroom_core::audit::operator;
 use strongroom_core::audit::server_events;
 use strongroom_core::audit::server_events::encoded;
 use strongroom_core::domain::{DomainError, Rotation};
@@ -283,6 +285,7 @@ pub struct Server {
     /// The process that runs now: dropping it ends it. Nothing after an operator sealed the service.
     process: std::sync::Mutex<Option<Box<dyn Send>>>,
     by_itself: ByItself,
+    unseal_attempts: unseal_records::Attempts,
     hold: SealHold,
     tamper: Tamper,
     notices: Arc<Notices>,
@@ -319,7 +322,6 @@ impl Server {
     }
 
     async fn start_with(options: Options) -> Result<Arc<Self>, StartError> {
-        retention::make_room_to_start(&audit_folder(options.folder.path()));
         // Both take longer than opening the store, and need nothing of it.
         let key_processes = Ahead::start(options.program, sockets_for(&options.workers));
         let key_processes = key_processes.map_err(StartError::KeyProcess)?;
@@ -424,6 +426,7 @@ impl Server {
             key_process,
             process: std::sync::Mutex::default(),
             by_itself: ByItself::default(),
+            unseal_attempts: unseal_records::Attempts::default(),
             notices: Arc::default(),
             gateway_health: Arc::default(),
             kmip_gateways: KmipGateways::default(),
@@ -544,7 +547,7 @@ impl Server {
         reason: String,
     ) -> Result<Mismatch, StartError> {
         let server = Arc::clone(self);
-        let accepting = strongroom_workers::spawn(async move {
+        let accepting = strongroom_workers::spawn(operator::inherit(async move {
             let _changing = server.changing.lock().await;
             if server.kms().is_some() {
                 return Err(StartError::Anchor(AnchorError::Fits));
@@ -567,7 +570,7 @@ impl Server {
             let mismatch = accepted.map_err(StartError::Anchor)?;
             server.open_records().await?;
             Ok(mismatch)
-        });
+        }));
         let lost = Err(StartError::Anchor(CallError::Lost.into()));
         accepting.await.unwrap_or(lost)
     }
@@ -578,7 +581,7 @@ impl Server {
         let record = server_events::of_rollback(&self.env, &mismatch, reason);
         let record = record.ok().and_then(|record| encoded(&record).ok());
         let record = record.ok_or(AnchorError::NotAudited)?;
-        let appended = self.audit.append(record, Durability::Synced).await;
+        let appended = self.audit.append_reserved(record, Claim::Sealing).await;
         appended.map_err(|_| AnchorError::NotAudited)?;
         tracing::warn!(%mismatch, reason, "accepted a store that does not match its anchor");
         self.store_anchor.fasten(statement).await?;
@@ -599,12 +602,12 @@ impl Server {
     /// Rotates the domain key, see [`domain::rotate`]. Once begun it goes on, whoever asked for it.
     pub async fn rotate_domain(self: &Arc<Self>) -> Result<Rotation, DomainError> {
         let server = Arc::clone(self);
-        let rotating = strongroom_workers::spawn(async move {
+        let rotating = strongroom_workers::spawn(operator::inherit(async move {
             let _changing = server.changing.lock().await;
             let kms = server.kms().ok_or(DomainError::Sealed)?;
             kms.check_room()?;
             domain::rotate(&kms, &server.folder).await
-        });
+        }));
         rotating
             .await
             .unwrap_or(Err(DomainError::KeyProcess(CallError::Lost)))
@@ -613,11 +616,11 @@ impl Server {
     /// Retires an epoch, see [`domain::retire`]. Once begun it goes on, whoever asked for it.
     pub async fn retire_epoch(self: &Arc<Self>, epoch: u32) -> Result<(), DomainError> {
         let server = Arc::clone(self);
-        let retiring = strongroom_workers::spawn(async move {
+        let retiring = strongroom_workers::spawn(operator::inherit(async move {
             let _changing = server.changing.lock().await;
             let kms = server.kms().ok_or(DomainError::Sealed)?;
             domain::retire(&kms, &server.folder, epoch).await
-        });
+        }));
         retiring
             .await
             .unwrap_or(Err(DomainError::KeyProcess(CallError::Lost)))

@@ -1,8 +1,10 @@
 //! Operators' questions on one of several nodes: the leader answers those that change records.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
+use strongroom_core::audit::operator::{self, Operator};
 use strongroom_core::nodes::Message;
 
 use super::handlers::accounts::not_created;
@@ -11,9 +13,9 @@ use super::{Answer, Question};
 use strongroom_server::accounts::{self, Drafted};
 use strongroom_server::server::{Server, StartError};
 
-/// A [`Question`] as JSON. The reply is an [`Answer`] as JSON.
+/// A [`Question`] as JSON, and its operator, whom version 0.7.0 omits and ignores. The reply is an [`Answer`] as JSON.
 #[derive(Encode, Decode)]
-struct Ask(#[n(0)] String);
+struct Ask(#[n(0)] String, #[n(1)] Option<Operator>);
 
 impl Message for Ask {
     const KIND: &'static str = "operator";
@@ -21,11 +23,14 @@ impl Message for Ask {
 }
 
 pub(super) fn register(server: &Server) {
-    server.handle(|server, asking, Ask(question)| async move {
+    server.handle(|server, asking, Ask(question, operator)| async move {
         let nodes = server.nodes()?;
         let lead = nodes.lead()?;
         let answer = match serde_json::from_str(&question) {
-            Ok(question) => super::answer(&server, question, asking).await,
+            Ok(question) => {
+                let answering = pin!(super::answer(&server, question, asking));
+                operator::act_for(operator, answering).await
+            }
             Err(_) => refused("the leader does not know this command; finish the upgrade first"),
         };
         drop(lead);
@@ -61,7 +66,9 @@ pub(super) async fn answer(server: &Arc<Server>, question: Question) -> Answer {
         }
         Place::Here | Place::Copy => super::answer(server, question, nodes.id()).await,
         Place::Leader => match serde_json::to_string(&question) {
-            Ok(question) => Answer::relayed(nodes.ask_leader(&Ask(question)).await),
+            Ok(question) => {
+                Answer::relayed(nodes.ask_leader(&Ask(question, operator::current())).await)
+            }
             Err(error) => refused(error.to_string()),
         },
     }

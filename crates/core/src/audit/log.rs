@@ -8,16 +8,18 @@ pub mod continuity;
 mod ending;
 mod keeper;
 mod known;
+mod opening;
 pub mod replacement;
 mod reserve;
 pub mod segments;
 pub mod shrinking;
 mod signing;
+mod space;
 mod status;
 mod witness;
 mod writer;
 
-pub use reserve::ReserveState;
+pub use reserve::{Claim, ReserveState};
 pub use segments::{LogPosition, segments};
 pub use signing::{CheckpointSigner, Signature, SignatureAnswer, ToSign};
 pub use status::{AuditStatus, LastCheckpoint};
@@ -30,7 +32,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak, mpsc};
 use std::thread::JoinHandle;
 
-use arc_swap::ArcSwapOption;
 use strongroom_audit::log::{Chain, PAYLOAD_BYTES_MAX, PayloadKind, SegmentLimits};
 use strongroom_base::Env;
 use strongroom_store::make_folder;
@@ -40,8 +41,7 @@ use ending::Ending;
 use keeper::{Keeper, Message};
 use known::Known;
 use replacement::Fork;
-use reserve::Reserve;
-use segments::Segment;
+use reserve::{Reason, Reserve};
 use signing::Signing;
 use status::Cells;
 use witness::Witness;
@@ -83,7 +83,7 @@ pub struct NotWritten;
 /// What may differ between servers.
 #[derive(Clone, Copy, Debug)]
 pub struct AuditOptions {
-    /// What is kept allocated for the day the disk is full, in bytes.
+    /// The most that is kept allocated for a full disk, in bytes.
     pub reserve_bytes: u64,
 }
 
@@ -110,17 +110,15 @@ pub struct AuditLog {
     signing: Arc<Signing>,
     shared: Arc<Shared>,
     known: Mutex<Known>,
-    /// The only payload that is accepted, if others are refused.
-    admitted: ArcSwapOption<Vec<u8>>,
     observer: OnceLock<Observer>,
     keeper: Option<JoinHandle<()>>,
 }
 
-/// The log that this process writes, and its first segment in that log.
+/// The log that this process writes, and the position of its first write.
 #[derive(Clone, Copy)]
 struct Origin {
     id: [u8; 16],
-    segment: u64,
+    start: LogPosition,
 }
 
 /// What writers and the keeper share.
@@ -136,20 +134,22 @@ struct Shared {
 struct Entry {
     payload: Vec<u8>,
     durability: Durability,
+    claim: Claim,
     done: Done,
 }
 
 impl AuditLog {
     /// Opens the log in `folder`, which is made if need be, in a segment of its own that goes on from the last
     /// intact frame: what a crash left behind it stays as it is. If the folder lacks the end that
-    /// [`AuditLog::note_end`] noted, the log goes on from that end instead, and reports it as lost.
+    /// [`AuditLog::note_end`] noted, the log goes on from that end instead, and reports it as lost. On a full
+    /// disk it continues the last segment, if that is intact.
     ///
     /// # Errors
     /// When the folder cannot be read, or no segment can be begun.
     pub fn open(folder: &Path, env: &Env, options: AuditOptions) -> io::Result<Self> {
         make_folder(folder)?;
         replacement::finish(folder)?;
-        let mut reserve = Reserve::take(folder, options.reserve_bytes)?;
+        let mut reserve = Reserve::new(folder, options.reserve_bytes);
         let mut ending = Ending::read(folder)?;
         let mut witness = Witness::read(folder)?.filter(|witness| !witness.end.is_replaced(folder));
         if let Some(witness) = &mut witness
@@ -157,6 +157,7 @@ impl AuditLog {
         {
             let end = witness.end;
             (ending.chain, ending.last_checkpoint) = (Some(end.chain()), None);
+            ending.intact_length = None;
             ending.last_number = ending.last_number.max(end.position.segment);
             witness.lost.get_or_insert(end);
             // Otherwise the next start could take the new segment for the rest of a pruned log.
@@ -164,19 +165,23 @@ impl AuditLog {
                 tracing::warn!(%error, "cannot note that the audit log has lost its end");
             }
         }
-        let mut chain = match ending.chain {
+        let mut chain = match ending.chain.take() {
             Some(chain) => chain,
             None => Chain::new(env.random_bytes()),
         };
         let id = chain.writer();
         let cells = Arc::new(Cells::new(Arc::clone(&env.clock)));
+        let now = env.clock.now();
+        let segment = opening::first_segment(folder, &ending, &mut chain, &mut reserve, now)?;
         cells.begin(chain.sequence(), ending.last_checkpoint, reserve.state());
-        let number = ending.last_number.saturating_add(1);
-        let mut create = || Segment::create(folder, number, &mut chain, env.clock.now());
-        let segment = match create() {
-            Err(error) if reserve::is_full(&error) && reserve.give_back() => create()?,
-            created => created?,
+        let start = match segment.is_resumed() {
+            true => segment.end(),
+            false => LogPosition::start_of(segment.number()),
         };
+        for (path, found) in &mut ending.damaged {
+            // The release of a reserve changes the status of its file.
+            *found = path.metadata()?;
+        }
 
         let (sender, messages) = mpsc::sync_channel(MESSAGES_MAX);
         let sender = Arc::new(sender);
@@ -195,17 +200,13 @@ impl AuditLog {
         let keeper = thread.spawn(move || keeper.run(&messages))?;
         Ok(Self {
             folder: folder.to_owned(),
-            origin: Mutex::new(Origin {
-                id,
-                segment: number,
-            }),
+            origin: Mutex::new(Origin { id, start }),
             damaged: ending.damaged,
             noting: Mutex::default(),
             messages: Some(sender),
             signing,
             shared,
             known: Mutex::new(Known::new(ending.event_ids)),
-            admitted: ArcSwapOption::empty(),
             observer: OnceLock::new(),
             keeper: Some(keeper),
         })
@@ -226,7 +227,16 @@ impl AuditLog {
     /// # Errors
     /// [`NotWritten`] when it is no record's payload, too much waits, or it cannot be written.
     pub async fn append(&self, payload: Vec<u8>, durability: Durability) -> Result<(), NotWritten> {
-        let wait = self.send(payload, durability, Arrival::Direct)?;
+        let wait = self.send(payload, durability, Claim::Ordinary, Arrival::Direct)?;
+        wait.await.map_err(|_| NotWritten)?
+    }
+
+    /// Appends a record durably, with the part of the reserve that `claim` opens on a full disk.
+    ///
+    /// # Errors
+    /// As of [`AuditLog::append`].
+    pub async fn append_reserved(&self, payload: Vec<u8>, claim: Claim) -> Result<(), NotWritten> {
+        let wait = self.send(payload, Durability::Synced, claim, Arrival::Direct)?;
         wait.await.map_err(|_| NotWritten)?
     }
 
@@ -262,7 +272,7 @@ impl AuditLog {
     ) -> Result<(), NotWritten> {
         let waits: Vec<_> = records
             .into_iter()
-            .map(|(payload, durability)| self.send(payload, durability, arrival))
+            .map(|(payload, durability)| self.send(payload, durability, Claim::Ordinary, arrival))
             .collect::<Result<_, _>>()?;
         for wait in waits {
             wait.await.map_err(|_| NotWritten)??;
@@ -295,9 +305,10 @@ impl AuditLog {
         locked(&self.origin).id
     }
 
-    /// Returns the position from which this process has written the log.
+    /// Returns the start of the first segment to which this process has written. After a start on a
+    /// full disk, that segment begins with records of earlier processes.
     pub fn opened_at(&self) -> LogPosition {
-        LogPosition::start_of(locked(&self.origin).segment)
+        LogPosition::start_of(locked(&self.origin).start.segment)
     }
 
     /// Replaces the log of a server whose store takes changes that another run made, whose log had
@@ -325,7 +336,7 @@ impl AuditLog {
         if fork.log != self.id() {
             return Ok(());
         }
-        let mut trusted = self.opened_at();
+        let mut trusted = locked(&self.origin).start;
         if let Some(lost) = writer.lost() {
             lost.set_foreign_aside(&self.folder)?;
             let next = lost.position.segment.saturating_add(1);
@@ -334,7 +345,7 @@ impl AuditLog {
         let (first, segment, chain) = replacement::run(env, &self.folder, fork, trusted)?;
         *locked(&self.origin) = Origin {
             id: chain.writer(),
-            segment: first,
+            start: LogPosition::start_of(first),
         };
         writer.switch_to(segment, chain);
         drop(writer);
@@ -460,16 +471,22 @@ impl AuditLog {
         self.shared.writer().limit_segments(limits)
     }
 
-    /// Starts a new segment. If that fails, it logs the cause and continues in the current one.
+    /// Starts a new segment, on a full disk once there is room. If that fails, it logs the cause and
+    /// continues in the current one.
     pub fn begin_segment(&self) {
-        self.shared.writer().begin_segment();
-        // The reserve may have been released for it.
-        self.shared.call_keeper();
+        self.leave_segment(Reason::Routine);
     }
 
-    /// Refuses every record but `payload`, until it is called with `None`.
-    pub fn admit_only(&self, payload: Option<Vec<u8>>) {
-        self.admitted.store(payload.map(Arc::new));
+    /// As [`AuditLog::begin_segment`], but also on a full disk, if the reserve still has the space
+    /// for a next segment.
+    pub fn begin_segment_for_pruning(&self) {
+        self.leave_segment(Reason::Pruning);
+    }
+
+    fn leave_segment(&self, reason: Reason) {
+        self.shared.writer().begin_segment(reason);
+        // The keeper looks for room if the reserve is no longer whole.
+        self.shared.call_keeper();
     }
 
     /// Tells how many outbox entries cannot be read.
@@ -491,14 +508,10 @@ impl AuditLog {
         &self,
         payload: Vec<u8>,
         durability: Durability,
+        claim: Claim,
         arrival: Arrival,
     ) -> Result<oneshot::Receiver<Result<(), NotWritten>>, NotWritten> {
-        let is_admitted = self
-            .admitted
-            .load()
-            .as_deref()
-            .is_none_or(|only| *only == payload);
-        if !is_admitted || !Self::takes(&payload) || !self.shared.cells.enter_queue(WAITING_MAX) {
+        if !Self::takes(&payload) || !self.shared.cells.enter_queue(WAITING_MAX) {
             return Err(NotWritten);
         }
         if let Some(observe) = self.observer.get() {
@@ -508,6 +521,7 @@ impl AuditLog {
         let entry = Entry {
             payload,
             durability,
+            claim,
             done,
         };
         let number = workers::number();

@@ -5,6 +5,7 @@ use strongroom_base::Env;
 use strongroom_base::id::{AccountId, Region, uuid};
 use strongroom_hsm_api::anchor::Position;
 
+use crate::audit::operator;
 use crate::failure::{Cause, Failure};
 use crate::key_process::anchor::Mismatch;
 use crate::storage::key::Key;
@@ -64,12 +65,15 @@ pub fn put_hold(env: &Env, changes: Changes) -> Result<Changes, Failure> {
     Ok(changes.put_outbox(&record.event_id, &encoded(&record)?))
 }
 
-/// The record of an operator's `operation` on `account`.
+/// The record of an operator's `operation` on `account`. It names the [operator](operator::current), if there is one.
 pub fn of_account(env: &Env, operation: &str, account: &AccountId) -> Result<Record, Cause> {
     let region = HOME_REGION
         .parse()
         .map_err(|_| Cause::Invariant("the home Region is invalid"))?;
-    Ok(event(env, OPERATORS, operation, account, region))
+    Ok(Record {
+        additional: operator::current().map(|operator| operator.to_additional()),
+        ..event(env, OPERATORS, operation, account, region)
+    })
 }
 
 /// Returns the record of an `operation` that belongs to no account.

@@ -11,7 +11,6 @@ mod files;
 mod gaps;
 mod obstacle;
 mod pruner;
-mod reserve;
 mod stating;
 mod survey;
 
@@ -23,6 +22,7 @@ use arc_swap::ArcSwapOption;
 use strongroom_audit::retention::Retention;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::operator;
 use strongroom_health::{Condition, Finding};
 use tokio::sync::Mutex;
 
@@ -35,7 +35,6 @@ use pruner::Pruner;
 pub use batch::Faults;
 
 pub use pruner::Pruned;
-pub(super) use reserve::make_room_to_start;
 
 /// The pause between two looks at the log or the disk.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -88,10 +87,10 @@ impl Server {
             )
         })?;
         let server = Arc::clone(self);
-        let pruning = strongroom_workers::spawn(async move {
+        let pruning = strongroom_workers::spawn(operator::inherit(async move {
             let mut pruner = server.retention.pruner.lock().await;
             pruner.prune_before(&server, cutoff, faults).await
-        });
+        }));
         pruning.await.map_err(|error| error.to_string())
     }
 
@@ -130,9 +129,6 @@ impl Server {
     pub(super) fn start_retention(&self, settings: Retention) {
         let settings = self.retention.settings.get_or_init(|| settings);
         self.audit.limit_segments(settings.segment_limits());
-        if let Err(error) = reserve::top_up(self.audit.folder()) {
-            tracing::warn!(%error, "cannot reserve space for pruning the audit log on a full disk");
-        }
         strongroom_workers::spawn(keep_pruning(self.itself.clone()));
         strongroom_workers::spawn(gaps::watch_open_segment(self.itself.clone()));
         strongroom_workers::spawn(watch_disk(self.itself.clone()));
@@ -150,9 +146,6 @@ async fn keep_pruning(server: Weak<Server>) {
 async fn run_round(server: Arc<Server>) -> Duration {
     let mut pruner = server.retention.pruner.lock().await;
     let started = server.env.clock.monotonic();
-    let log = server.audit.folder().to_owned();
-    // The start has reported a lasting failure.
-    let _ = files::blocking(move || reserve::top_up(&log)).await;
     server.check_closed_segments(&mut pruner).await;
     let mut pruned = Pruned::default();
     let obstacle = pruner.apply_retention(&server, &mut pruned).await.err();

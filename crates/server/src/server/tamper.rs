@@ -12,7 +12,7 @@ use strongroom_audit::record::NOT_DESTROYED;
 use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
 use strongroom_base::Clock;
-use strongroom_core::audit::log::Durability;
+use strongroom_core::audit::log::Claim;
 use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::key_process::ExitWatch;
 use strongroom_core::kms::Kms;
@@ -249,7 +249,7 @@ impl Server {
             };
             if self
                 .audit
-                .append(payload, Durability::Synced)
+                .append_reserved(payload, Claim::Sealing)
                 .await
                 .is_err()
             {
@@ -313,12 +313,16 @@ impl Server {
     /// Appends an event to the audit log, also while the server is sealed. If the disk refuses it,
     /// it follows when there is room.
     pub(super) async fn audit_hold(&self, operation: &str, details: Value) {
-        let Some(payload) = self.hold_record(operation, details) else {
-            return;
-        };
+        if let Some(payload) = self.hold_record(operation, details) {
+            self.append_or_retry(operation, payload).await;
+        }
+    }
+
+    /// As [`Server::audit_hold`], for an encoded record.
+    pub(super) async fn append_or_retry(&self, operation: &str, payload: Vec<u8>) {
         if self
             .audit
-            .append(payload.clone(), Durability::Synced)
+            .append_reserved(payload.clone(), Claim::Sealing)
             .await
             .is_ok()
         {
@@ -329,7 +333,7 @@ impl Server {
         strongroom_workers::spawn(async move {
             while let Some(log) = log.upgrade()
                 && log
-                    .append(payload.clone(), Durability::Synced)
+                    .append_reserved(payload.clone(), Claim::Sealing)
                     .await
                     .is_err()
             {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use strongroom_audit::Value;
 use strongroom_base::Secret;
+use strongroom_core::audit::operator;
 use strongroom_core::domain;
 use strongroom_core::domain::DomainError;
 use strongroom_core::key_process::CallError;
@@ -177,7 +178,10 @@ impl Server {
         else {
             return self.seal_in_order().await;
         };
-        let sealing = strongroom_workers::spawn(async move { server.seal_in_order().await });
+        let sealing =
+            strongroom_workers::spawn(operator::inherit(
+                async move { server.seal_in_order().await },
+            ));
         if !matches!(
             tokio::time::timeout(HOLD_FLUSH_TIME_MAX, sealing).await,
             Ok(Ok(()))
@@ -243,23 +247,27 @@ impl Server {
         let command = Unseal { secret: boxed };
         let progress = self.key_process.call(&command).await;
         let progress = progress.map_err(key_process_failed)?;
-        if progress.outcome == UnsealOutcome::Opened {
-            // The end of the hold removes the file that lists the unaudited alarms.
-            self.audit_alarms().await;
-            if let Err(error) = self.end_hold(&hold).await {
-                self.key_process.disconnect();
-                drop(self.take_process());
-                return Err(error);
-            }
-            if let Some(cause) = hold {
-                self.store_seal_hold();
-                self.audit_hold("EndSealHold", Value::texts([("cause", cause.text())]))
-                    .await;
-            }
-            self.by_itself.is_held.store(false, Ordering::Relaxed);
-            self.notices.change(|noted| noted.sealed = None);
-            self.open_records().await?;
+        if progress.outcome != UnsealOutcome::Opened {
+            self.record_secret(&progress, None).await;
+            return Ok(progress);
         }
+        // The end of the hold removes the file that lists the unaudited alarms.
+        self.audit_alarms().await;
+        let ended = self.end_hold(&hold).await;
+        self.record_secret(&progress, ended.as_ref().err()).await;
+        if let Err(error) = ended {
+            self.key_process.disconnect();
+            drop(self.take_process());
+            return Err(error);
+        }
+        if let Some(cause) = hold {
+            self.store_seal_hold();
+            self.audit_hold("EndSealHold", Value::texts([("cause", cause.text())]))
+                .await;
+        }
+        self.by_itself.is_held.store(false, Ordering::Relaxed);
+        self.notices.change(|noted| noted.sealed = None);
+        self.open_records().await?;
         Ok(progress)
     }
 

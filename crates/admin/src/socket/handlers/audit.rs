@@ -5,6 +5,7 @@ use strongroom_core::access::strictness;
 use strongroom_server::server::retention::Pruned;
 
 use super::{Context, Outcome};
+use crate::nodes;
 use crate::socket::reply::AuditGapsAccepted;
 use crate::socket::{Refusal, request};
 
@@ -39,6 +40,9 @@ pub(in crate::socket) async fn accept_silent_standby(
         .accept_silent_standby(&request.name)
         .await
         .map_err(Refusal::Refused)?;
+    let (kms, details) = (context.kms()?, [("standby", request.name.as_str())]);
+    let recorded = nodes::audit(&kms, "AcceptSilentStandby", details).await;
+    recorded.map_err(Refusal::Refused)?;
     Ok(AuditGapsAccepted { gaps })
 }
 

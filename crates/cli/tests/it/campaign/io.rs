@@ -47,7 +47,7 @@ const TO_BE_MADE: &[&str] = &[
     "aws.env.new",
 ];
 /// What is given up and made anew when it cannot be synced: nothing rests on it yet.
-const MADE_ANEW: &[&str] = &[".new", ".new-journal", "reserve"];
+const MADE_ANEW: &[&str] = &[".new", ".new-journal"];
 
 /// One call of a kind fails, or that one and all after it.
 struct Fault {

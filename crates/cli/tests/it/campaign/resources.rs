@@ -242,7 +242,14 @@ fn attack_on_a_full_disk() -> Attacks {
     disk.fill(4 << 20);
     attack(&burglar, 1);
     disk.fill(0);
+    let mut client = server.client();
     let closed = (2..ROUNDS_MAX).find(|round| {
+        for call in 0..25 {
+            let context = json!({"filler": format!("{round:04}{call:04}").repeat(500)});
+            let input =
+                json!({"KeyId": "alias/none", "Plaintext": "QUJD", "EncryptionContext": context});
+            client.call("Encrypt", &input);
+        }
         attacks.note(State::Full, attack(&burglar, *round).forged);
         disk.fill(0);
         disk.reserve() == "used-up"

@@ -21,13 +21,7 @@ const SERVED_MIN: usize = 3;
 const KEYS: usize = 25;
 const AREA_BYTES_MAX: usize = 600;
 /// Files that nothing is read from: the server's lock, what it tells shells, and room on the disk.
-const TELLS_NOTHING: &[&str] = &[
-    "lock",
-    "aws.env",
-    "audit/reserve",
-    "audit/pruning-reserve",
-    "store.db-shm",
-];
+const TELLS_NOTHING: &[&str] = &["lock", "aws.env", "audit/next", "store.db-shm"];
 
 /// How a file rots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -320,27 +314,20 @@ fn origins(folder: &Path, data: &Path) -> (Vec<Origin>, Vec<Known>) {
     let mut server = Server::dev(&program(), data);
     let mut known = fill(&server, KEYS);
     server.kill();
-    keep(data, &earlier_killed);
+    copy_folder(data, &earlier_killed);
     server.restart();
     assert!(server.terminate().success());
-    keep(data, &earlier_ended);
+    copy_folder(data, &earlier_ended);
     server.restart();
     change(&server, &mut known);
     server.kill();
-    keep(data, &killed);
+    copy_folder(data, &killed);
     server.restart();
     assert!(server.terminate().success());
-    keep(data, &ended);
+    copy_folder(data, &ended);
     let pairs = [(ended, earlier_ended), (killed, earlier_killed)];
     let origins = pairs.map(|(now, earlier)| Origin::new(now, earlier));
     (origins.into(), known)
-}
-
-/// A copy without the room that the audit log keeps free.
-fn keep(data: &Path, copy: &Path) {
-    copy_folder(data, copy);
-    fs::remove_file(copy.join("audit/reserve")).unwrap();
-    fs::remove_file(copy.join("audit/pruning-reserve")).unwrap();
 }
 
 /// Changes each record once, so that there are earlier ones.

@@ -24,6 +24,8 @@ const SEGMENTS_MAX: usize = 2;
 pub(super) struct Ending {
     /// The number of the last segment, 0 without any.
     pub(super) last_number: u64,
+    /// The length of that segment, if it is intact and the chain ends with it.
+    pub(super) intact_length: Option<u64>,
     /// The chain, at its last intact frame; none of a log without one.
     pub(super) chain: Option<Chain>,
     /// The last checkpoint, unless it is too far back.
@@ -39,6 +41,8 @@ pub(super) struct Ending {
 struct Segment {
     frames: usize,
     is_damaged: bool,
+    /// Its length, if nothing follows its last intact frame.
+    intact_length: Option<u64>,
     chain: Option<Chain>,
     checkpoint: Option<LastCheckpoint>,
     payloads: VecDeque<Vec<u8>>,
@@ -68,6 +72,8 @@ impl Ending {
             }
             if read == 0 {
                 ending.chain.clone_from(&segment.chain);
+                let is_last = number == ending.last_number && segment.chain.is_some();
+                ending.intact_length = segment.intact_length.filter(|_| is_last);
             }
             ending.take(segment);
             read = read.saturating_add(1);
@@ -92,7 +98,9 @@ impl Segment {
         // What a killed process left may be in memory alone: a segment that goes on from it, and an outbox that is
         // emptied because the log holds its records, must not be on the disk before it.
         File::open(path)?.sync_all()?;
-        for frame in frames(path)? {
+        let (mut reader, mut is_intact) = (frames(path)?, true);
+        for frame in reader.by_ref() {
+            is_intact &= frame.is_ok();
             match frame {
                 Ok(frame) => segment.take(frame),
                 Err(LogError::Read(error)) => return Err(error),
@@ -107,6 +115,7 @@ impl Segment {
                 }
             }
         }
+        segment.intact_length = is_intact.then(|| reader.mark().offset());
         Ok(segment)
     }
 

@@ -1,160 +1,194 @@
-//! The reserve: room on the disk that is kept allocated, so that a full disk stops changes before it stops the
-//! log. It holds zeros and is never read.
+//! The reserve: disk space with which the log goes on while the disk is full.
+//!
+//! The space is allocated to the open segment beyond its end, and a small part to the empty file
+//! that becomes the next segment. Unlike a file that is deleted to make room, it does not become
+//! free before it is used, so no other writer can take it. It outlasts the process. On a
+//! copy-on-write file system, an allocation does not guarantee later writes.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
-use rustix::io::Errno;
+use rustix::fs::{StatVfs, statvfs};
 
-const FILE: &str = "reserve";
-/// How much more than the reserve must be free before it is taken back: else the next records would want it again.
+use super::segments::{Segment, open_own};
+use super::space::{allocate, free_bytes, held_bytes, is_full};
+
+/// The files in which version 0.7.0 and earlier kept their reserves.
+const FORMER_FILES: [&str; 2] = ["reserve", "pruning-reserve"];
+/// The empty file that becomes the next segment.
+pub(super) const NEXT_FILE: &str = "next";
+/// The reserve takes at most an eighth of a small disk.
+const DISK_SHARE: u64 = 8;
+/// The most that calls must leave of the reserve. It holds the records of about 2,000 starts.
+const FLOOR_BYTES_MAX: u64 = 1 << 20;
+/// What a full allocation leaves free. Otherwise the next records would end it again.
 const MARGIN_BYTES: u64 = 1 << 20;
-const CHUNK_BYTES: usize = 1 << 16;
+/// The least that is worth an allocation.
+const STEP_BYTES_MIN: u64 = 1 << 16;
 
 /// How much of the reserve there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReserveState {
-    /// Nothing is left, and the last record found no space: only calls that end access succeed.
+    /// Calls have used their part: only those that end access succeed.
     UsedUp,
-    /// It was given back to the disk, and the log lives on it: ordinary changes are refused.
+    /// The disk cannot replace what the log has used: ordinary changes are refused.
     InUse,
     /// All of it.
     Whole,
 }
 
+/// How much of the reserve a record may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Claim {
+    /// All but its last part.
+    Ordinary,
+    /// Also most of that part, for a record without which the server cannot open or must not close.
+    Sealing,
+    /// All of it, for a statement of pruning and for checkpoints.
+    Pruning,
+}
+
+/// Why the log leaves a segment. On a full disk, that returns the segment's reserve to the file
+/// system, where another program can take it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reason {
+    /// It can wait until the disk has room.
+    Routine,
+    /// Pruning is to remove the segment. The next one must have room for the statement.
+    Pruning,
+    /// The segment can take no more records.
+    Unusable,
+}
+
 /// The reserve of one log.
 pub(super) struct Reserve {
-    file: File,
+    /// The part of the open segment.
     bytes: u64,
+    /// What ordinary records leave of it.
+    floor: u64,
     state: ReserveState,
 }
 
 impl Reserve {
-    /// Allocates `bytes` in `folder`, unless they are. On a disk without so much room the reserve counts as in use.
-    ///
-    /// # Errors
-    /// When the file cannot be made at all.
-    pub(super) fn take(folder: &Path, bytes: u64) -> io::Result<Self> {
-        let file = OpenOptions::new()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .mode(0o600)
-            .open(folder.join(FILE))?;
-        let mut reserve = Self {
-            file,
-            bytes,
-            state: ReserveState::InUse,
-        };
-        if reserve.is_allocated() || reserve.allocate().is_ok() {
-            reserve.state = ReserveState::Whole;
-        } else {
-            tracing::error!(
-                "the disk has no space for the audit log's reserve; most changes are refused until you free space"
-            );
+    /// Sizes a reserve of at most `bytes_max` for the log in `folder`. It allocates nothing yet.
+    pub(super) fn new(folder: &Path, bytes_max: u64) -> Self {
+        for name in FORMER_FILES {
+            // A file that stays only wastes its space.
+            let _ = fs::remove_file(folder.join(name));
         }
-        Ok(reserve)
+        let size = |disk: StatVfs| disk.f_blocks.saturating_mul(disk.f_frsize);
+        let disk = statvfs(folder).map(size).ok().filter(|bytes| *bytes > 0);
+        let total = disk.map_or(bytes_max, |disk| bytes_max.min(disk / DISK_SHARE));
+        let floor = FLOOR_BYTES_MAX.min(total / 8);
+        Self {
+            bytes: total.saturating_sub(2 * floor),
+            floor,
+            state: ReserveState::Whole,
+        }
     }
 
     pub(super) fn state(&self) -> ReserveState {
         self.state
     }
 
-    /// Gives the reserve back to the disk; whether there was anything to give.
-    pub(super) fn give_back(&mut self) -> bool {
-        if self.state != ReserveState::Whole {
-            return false;
+    /// Returns whether the log in `folder` should leave its segment now.
+    pub(super) fn allows(&self, reason: Reason, folder: &Path) -> bool {
+        match reason {
+            Reason::Routine => free_bytes(statvfs(folder)) >= self.next_bytes() + MARGIN_BYTES,
+            Reason::Pruning => self.prepare_next(folder),
+            Reason::Unusable => true,
         }
-        tracing::error!(
-            "the disk is full: the audit log is using its reserve, and most changes are refused until you free space"
-        );
-        self.state = ReserveState::InUse;
-        self.release();
-        true
     }
 
-    /// Notes that a record found no space although the reserve is given back.
+    /// Returns whether a start should continue `last`, rather than give up its reserve.
+    pub(super) fn keeps(&self, last: &Segment) -> bool {
+        last.held() >= STEP_BYTES_MIN && !self.allows(Reason::Routine, last.folder())
+    }
+
+    /// Makes sure that `segment` has room for `bytes`, besides the part that `claim` must leave.
+    ///
+    /// # Errors
+    /// If the disk lacks that room.
+    pub(super) fn admit(
+        &self,
+        segment: &mut Segment,
+        bytes: usize,
+        claim: Claim,
+    ) -> io::Result<()> {
+        let left = match claim {
+            // Otherwise short records would succeed between failures.
+            Claim::Ordinary if self.state == ReserveState::UsedUp => self.floor + STEP_BYTES_MIN,
+            Claim::Ordinary => self.floor,
+            Claim::Sealing => self.floor / 4,
+            Claim::Pruning => 0,
+        };
+        segment.hold(left.saturating_add(bytes as u64), 0)
+    }
+
+    /// Notes that a record with this `claim` was appended to `segment`, and replaces what it used.
+    pub(super) fn note_written(&mut self, segment: &mut Segment, claim: Claim) {
+        match self.state {
+            ReserveState::Whole if segment.held() < self.bytes => self.retake(segment, 0),
+            ReserveState::UsedUp if claim == Claim::Ordinary => self.enter(ReserveState::InUse),
+            _ => {}
+        }
+    }
+
+    /// Notes that a record found no space.
     pub(super) fn use_up(&mut self) {
-        if self.state == ReserveState::InUse {
-            tracing::error!(
+        self.enter(ReserveState::UsedUp);
+    }
+
+    /// Allocates the whole reserve if the disk has room for it, and returns whether it is whole.
+    pub(super) fn fill(&self, segment: &mut Segment) -> bool {
+        // In steps, so that few writes wait for an allocation.
+        let step = (self.bytes / 64).max(STEP_BYTES_MIN);
+        self.prepare_next(segment.folder())
+            && (segment.held() >= self.bytes
+                || segment.hold(self.bytes + step, MARGIN_BYTES).is_ok())
+    }
+
+    /// Allocates the whole reserve, or else the `released` bytes that another segment has just held.
+    pub(super) fn retake(&mut self, segment: &mut Segment, released: u64) {
+        if self.fill(segment) {
+            return self.enter(ReserveState::Whole);
+        }
+        let free = free_bytes(statvfs(segment.folder())).saturating_sub(STEP_BYTES_MIN);
+        let wanted = segment.held().saturating_add(released.min(free));
+        // Another program may have been faster. The state follows from what is left.
+        let _ = segment.hold(wanted.min(self.bytes), 0);
+        self.enter(match self.admit(segment, 1, Claim::Ordinary) {
+            Ok(()) => ReserveState::InUse,
+            Err(_) => ReserveState::UsedUp,
+        });
+    }
+
+    /// The part of the next segment, in which calls find room too.
+    fn next_bytes(&self) -> u64 {
+        2 * self.floor
+    }
+
+    /// Allocates the part of the next segment, and returns whether the disk had room for it.
+    fn prepare_next(&self, folder: &Path) -> bool {
+        let allocate = |file: File| allocate(&file, 0, held_bytes(&file), self.next_bytes(), 0);
+        let file = open_own(OpenOptions::new().create(true), &folder.join(NEXT_FILE));
+        // Any other failure is reported if it keeps a segment from beginning.
+        !file.and_then(allocate).is_err_and(|error| is_full(&error))
+    }
+
+    fn enter(&mut self, state: ReserveState) {
+        match (std::mem::replace(&mut self.state, state), state) {
+            (ReserveState::Whole, ReserveState::InUse) => tracing::error!(
+                "the disk is full: the audit log is using its reserve, and most changes are refused until you free space"
+            ),
+            (ReserveState::Whole | ReserveState::InUse, ReserveState::UsedUp) => tracing::error!(
                 "the disk is full and the audit log's reserve is used up; until you free space, only calls that end access succeed"
-            );
-            self.state = ReserveState::UsedUp;
+            ),
+            (ReserveState::InUse | ReserveState::UsedUp, ReserveState::Whole) => {
+                tracing::info!("the audit log's reserve is restored; changes are accepted again");
+            }
+            _ => {}
         }
     }
-
-    /// Notes that a record found space.
-    pub(super) fn went_on(&mut self) {
-        if self.state == ReserveState::UsedUp {
-            self.state = ReserveState::InUse;
-        }
-    }
-
-    /// Takes the reserve back if there is room.
-    pub(super) fn retake(&mut self) {
-        if self.state == ReserveState::Whole || !self.fits() {
-            return;
-        }
-        if self.allocate().is_ok() {
-            tracing::info!("the audit log's reserve is restored; changes are accepted again");
-            self.state = ReserveState::Whole;
-        }
-    }
-
-    fn fits(&self) -> bool {
-        let free = fstatvfs(&self.file).map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-        free.is_ok_and(|free| free >= self.bytes.saturating_add(MARGIN_BYTES))
-    }
-
-    fn is_allocated(&self) -> bool {
-        let found = self.file.metadata();
-        found.is_ok_and(|found| {
-            found.len() == self.bytes && found.blocks().saturating_mul(512) >= self.bytes
-        })
-    }
-
-    fn allocate(&self) -> io::Result<()> {
-        let allocated = self.try_allocate();
-        if allocated.is_err() {
-            self.release();
-        }
-        allocated
-    }
-
-    fn try_allocate(&self) -> io::Result<()> {
-        self.file.set_len(0)?;
-        match fallocate(&self.file, FallocateFlags::empty(), 0, self.bytes) {
-            Err(Errno::OPNOTSUPP) => self.fill()?,
-            other => other?,
-        }
-        self.file.sync_all()
-    }
-
-    /// On file systems that allocate only what is written.
-    fn fill(&self) -> io::Result<()> {
-        let zeros = vec![0; CHUNK_BYTES];
-        for offset in (0..self.bytes).step_by(CHUNK_BYTES) {
-            let left = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
-            self.file
-                .write_all_at(zeros.get(..left).unwrap_or(&zeros), offset)?;
-        }
-        Ok(())
-    }
-
-    fn release(&self) {
-        // Journalling file systems hand the blocks out again once this is committed. If it fails, the retry
-        // that follows tells.
-        let _ = self.file.set_len(0).and_then(|()| self.file.sync_all());
-    }
-}
-
-/// Whether an append failed for want of space.
-pub(super) fn is_full(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-    )
 }

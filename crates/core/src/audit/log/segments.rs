@@ -8,11 +8,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
+use rustix::fs::OFlags;
 use strongroom_audit::Chain;
 use strongroom_audit::log::SEGMENT_BYTES_MAX;
 use strongroom_base::UnixMillis;
+use strongroom_store::FILE_BYTES_MAX;
+
+use super::reserve::NEXT_FILE;
+use super::space::{self, held_bytes};
 
 const SUFFIX: &str = "log";
+/// The size at which a segment ends even on a full disk. With its last checkpoints, it fits into a backup.
+const OVERDUE_BYTES_MAX: u64 = FILE_BYTES_MAX as u64 - (1 << 20);
 
 /// A position between two bytes of a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -66,6 +73,10 @@ pub(super) struct Segment {
     file: Arc<File>,
     number: u64,
     end: LogPosition,
+    /// The offset up to which the file has its disk space.
+    allocated: u64,
+    /// Whether an earlier process began it.
+    is_resumed: bool,
 }
 
 impl Segment {
@@ -80,20 +91,11 @@ impl Segment {
         let path = segment_path(folder, number);
         // Opened first: a failure after the header is written would leave a successor to the segment in use.
         let parent = File::open(folder)?;
-        let file = OpenOptions::new()
-            .append(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&path)?;
-        let mut segment = Self {
-            folder: folder.to_owned(),
-            file: Arc::new(file),
-            number,
-            end: LogPosition {
-                segment: number,
-                offset: 0,
-            },
+        let file = match take_next(folder, &path)? {
+            Some(file) => file,
+            None => open_own(OpenOptions::new().create_new(true), &path)?,
         };
+        let mut segment = Self::of(folder, file, LogPosition::start_of(number));
         let before = chain.clone();
         let header = chain.header(number, time.0);
         if let Err(error) = segment.append(&header) {
@@ -108,6 +110,30 @@ impl Segment {
             std::process::abort();
         }
         Ok(segment)
+    }
+
+    /// Opens segment `number` to append to it, if it still has this `length`.
+    pub(super) fn resume(folder: &Path, number: u64, length: u64) -> io::Result<Self> {
+        let file = open_own(&mut OpenOptions::new(), &segment_path(folder, number))?;
+        if file.metadata()?.len() != length {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        let end = LogPosition {
+            segment: number,
+            offset: length,
+        };
+        Ok(Self::of(folder, file, end))
+    }
+
+    fn of(folder: &Path, file: File, end: LogPosition) -> Self {
+        Self {
+            folder: folder.to_owned(),
+            allocated: end.offset.saturating_add(held_bytes(&file)),
+            file: Arc::new(file),
+            number: end.segment,
+            is_resumed: end.offset > 0,
+            end,
+        }
     }
 
     /// The segment after this one. When it cannot be begun this one is gone on with, and the number is passed
@@ -157,6 +183,33 @@ impl Segment {
         self.end
     }
 
+    pub(super) fn is_resumed(&self) -> bool {
+        self.is_resumed
+    }
+
+    /// Returns the disk space that it has beyond its end.
+    pub(super) fn held(&self) -> u64 {
+        self.allocated.saturating_sub(self.end.offset)
+    }
+
+    /// Extends that space to `bytes`, if that leaves `margin` bytes of the disk free.
+    pub(super) fn hold(&mut self, bytes: u64, margin: u64) -> io::Result<()> {
+        space::allocate(&self.file, self.end.offset, self.held(), bytes, margin)?;
+        self.allocated = self.allocated.max(self.end.offset.saturating_add(bytes));
+        Ok(())
+    }
+
+    /// Frees that space, and returns its size.
+    pub(super) fn release(&mut self) -> u64 {
+        self.allocated = self.end.offset;
+        release(&self.file)
+    }
+
+    /// Returns whether it can take so many bytes more while the disk has no room for its successor.
+    pub(super) fn can_grow(&self, bytes: usize) -> bool {
+        self.end.offset.saturating_add(bytes as u64) <= OVERDUE_BYTES_MAX
+    }
+
     /// Whether so many bytes more still belong into it.
     pub(super) fn has_room(&self, bytes: usize) -> bool {
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
@@ -175,7 +228,13 @@ impl Segment {
     }
 
     /// Removes what a failed write left, so that the next frame begins where one should.
-    fn cut(&self) {
+    fn cut(&mut self) {
+        let length = self.file.metadata().map(|file| file.len());
+        if length.is_ok_and(|length| length == self.end.offset) {
+            return;
+        }
+        // This frees the reserve too.
+        self.allocated = self.end.offset;
         if self.file.set_len(self.end.offset).is_err() {
             std::process::abort();
         }
@@ -197,5 +256,46 @@ impl Segment {
 pub fn sync(file: &File) {
     if file.sync_data().is_err() {
         std::process::abort();
+    }
+}
+
+/// Opens a file of the log to append to it. It refuses links, through which another folder could share the file.
+pub(super) fn open_own(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
+    let options = options.append(true).mode(0o600).custom_flags(flags);
+    let file = options.open(path)?;
+    let found = file.metadata()?;
+    if !found.is_file() || found.nlink() > 1 {
+        return Err(io::ErrorKind::InvalidInput.into());
+    }
+    Ok(file)
+}
+
+/// Makes the space beyond the end of `file` available again, and returns its size.
+pub(super) fn release(file: &File) -> u64 {
+    // After a failure, the space returns when the segment is removed.
+    let released = space::release(file).unwrap_or(0);
+    if released > 0 {
+        sync(file);
+    }
+    released
+}
+
+/// Renames the file that has the space for the next segment to `path`, if there is a usable one.
+fn take_next(folder: &Path, path: &Path) -> io::Result<Option<File>> {
+    if path.symlink_metadata().is_ok() {
+        return Err(io::ErrorKind::AlreadyExists.into());
+    }
+    let next = folder.join(NEXT_FILE);
+    match open_own(&mut OpenOptions::new(), &next) {
+        Ok(file) if file.metadata()?.len() == 0 => {
+            std::fs::rename(next, path)?;
+            Ok(Some(file))
+        }
+        _ => {
+            // The reserve creates another.
+            let _ = std::fs::remove_file(next);
+            Ok(None)
+        }
     }
 }

@@ -20,9 +20,10 @@ use super::{
 mod crash;
 mod losses;
 mod replacing;
+mod reserves;
 mod signers;
 
-const RESERVE_BYTES: u64 = 1 << 16;
+const RESERVE_BYTES: u64 = 1 << 18;
 
 /// A folder with a log, and the key that signs it.
 struct Bench {

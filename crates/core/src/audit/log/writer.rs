@@ -14,8 +14,9 @@ use strongroom_base::Instant;
 use strongroom_store::make_folder;
 use tokio::sync::oneshot;
 
-use super::reserve::{Reserve, is_full};
+use super::reserve::{Claim, Reason, Reserve};
 use super::segments::Segment;
+use super::space::is_full;
 use super::status::Cells;
 use super::witness::End;
 use super::{Durability, Entry, LastCheckpoint, NotWritten, ReserveState};
@@ -46,6 +47,8 @@ pub(super) struct Writer {
     lost: Option<End>,
     /// Whether readers no longer find what is appended to the segment.
     is_displaced: bool,
+    /// Whether the segment stays open only because the disk is full.
+    is_overdue: bool,
     /// Who waits for the next sync.
     pub(super) waiting: Vec<Done>,
     /// Since when something is written and no sync has begun.
@@ -69,6 +72,7 @@ struct Run {
     before: Chain,
     /// The entries of the dictionary before it.
     known: usize,
+    claim: Claim,
     bytes: Vec<u8>,
     entries: Vec<(Durability, Done)>,
 }
@@ -92,6 +96,7 @@ impl Writer {
             durable: End::of(&chain, segment.end()),
             lost: None,
             is_displaced: false,
+            is_overdue: segment.is_resumed(),
             segment,
             interner: Interner::new(&chain),
             rollover: Rollover::default(),
@@ -114,23 +119,23 @@ impl Writer {
     pub(super) fn write(&mut self, entries: Vec<Entry>) -> Written {
         self.roll_over_if_due();
         let mut written = Written::default();
-        let mut run = self.begin_run();
+        let mut run = self.begin_run(Claim::Ordinary);
         run.bytes
             .reserve(entries.len().saturating_mul(RECORD_BYTES));
         for entry in entries {
-            let size = Interner::bytes_max(&entry.payload);
-            if !self.segment.has_room(run.bytes.len().saturating_add(size)) {
-                self.write_run(run, &mut written);
-                self.begin_segment();
-                run = self.begin_run();
-            }
             let Entry {
                 payload,
                 durability,
+                claim,
                 done,
             } = entry;
-            let out = &mut run.bytes;
-            match self.interner.append(&mut self.chain, &payload, out) {
+            let size = Interner::bytes_max(&payload);
+            if claim != run.claim || !self.segment.has_room(run.bytes.len().saturating_add(size)) {
+                self.write_run(run, &mut written);
+                self.make_room(size);
+                run = self.begin_run(claim);
+            }
+            match self.add_frames(&payload, &mut run.bytes) {
                 Ok(()) => run.entries.push((durability, done)),
                 Err(InvalidPayload) => written.answers.push((done, Err(NotWritten))),
             }
@@ -139,8 +144,18 @@ impl Writer {
         written
     }
 
-    fn begin_run(&self) -> Run {
+    fn add_frames(&mut self, payload: &[u8], out: &mut Vec<u8>) -> Result<(), InvalidPayload> {
+        if self.segment.is_resumed() {
+            // The dictionary of the earlier process is unknown, and a segment cannot have a second one.
+            out.extend(self.chain.append(payload)?);
+            return Ok(());
+        }
+        self.interner.append(&mut self.chain, payload, out)
+    }
+
+    fn begin_run(&self, claim: Claim) -> Run {
         Run {
+            claim,
             before: self.chain.clone(),
             known: self.interner.entries(),
             bytes: Vec::new(),
@@ -153,7 +168,7 @@ impl Writer {
             return;
         }
         written.calls_keeper |= self.unsynced_since.is_none() || self.unsigned_since.is_none();
-        if self.append(&run.bytes).is_err() {
+        if self.append(&run.bytes, run.claim).is_err() {
             self.chain = run.before;
             self.interner.cut(run.known);
             let lost = run.entries.into_iter();
@@ -177,21 +192,19 @@ impl Writer {
         }
     }
 
-    /// Appends `bytes`, at the price of the reserve if need be.
-    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+    /// Appends `bytes`, with as much of the reserve as `claim` allows.
+    fn append(&mut self, bytes: &[u8], claim: Claim) -> io::Result<()> {
         if self.is_displaced {
             self.cells.set_unwritable(true);
             return Err(io::ErrorKind::NotFound.into());
         }
-        let mut appended = self.segment.append(bytes);
-        if appended.as_ref().is_err_and(is_full) && self.reserve.give_back() {
-            appended = self.segment.append(bytes);
-        }
+        let admitted = self.reserve.admit(&mut self.segment, bytes.len(), claim);
+        let appended = admitted.and_then(|()| self.segment.append(bytes));
         let is_unwritable = appended.as_ref().is_err_and(|error| !is_full(error));
         self.cells.set_unwritable(is_unwritable);
         match &appended {
             Ok(()) => {
-                self.reserve.went_on();
+                self.reserve.note_written(&mut self.segment, claim);
                 self.rollover.count(bytes.len(), self.cells.clock().now());
                 let now = self.now();
                 let since = *self.unsynced_since.get_or_insert(now);
@@ -208,8 +221,15 @@ impl Writer {
 
     /// Goes on in another segment if this one is nearly full.
     pub(super) fn leave_full_segment(&mut self) {
-        if !self.segment.has_room(ROOM_MIN) {
-            self.begin_segment();
+        self.make_room(ROOM_MIN);
+    }
+
+    /// Goes on in another segment if `bytes` more do not belong into this one.
+    fn make_room(&mut self, bytes: usize) {
+        if !self.segment.can_grow(bytes) {
+            self.begin_segment(Reason::Unusable);
+        } else if !self.segment.has_room(bytes) {
+            self.begin_segment(Reason::Routine);
         }
     }
 
@@ -221,13 +241,17 @@ impl Writer {
     }
 
     fn roll_over_if_due(&mut self) {
-        if self.rollover.is_due(self.cells.clock().now()) {
-            self.begin_segment();
+        if self.is_overdue || self.rollover.is_due(self.cells.clock().now()) {
+            self.begin_segment(Reason::Routine);
         }
     }
 
-    /// Goes on in another segment; in this one if there can be no other.
-    pub(super) fn begin_segment(&mut self) {
+    /// Goes on in another segment; in this one if there can be no other, or `reason` can wait for space.
+    pub(super) fn begin_segment(&mut self, reason: Reason) {
+        self.is_overdue = !self.reserve.allows(reason, self.segment.folder());
+        if self.is_overdue {
+            return;
+        }
         self.rollover.reset();
         // What the next segment goes on from must not be lost when that one is not.
         self.segment.sync();
@@ -240,26 +264,32 @@ impl Writer {
         }
         let time = self.cells.clock().now();
         let mut next = self.segment.next(&mut self.chain, time);
-        if next.as_ref().is_err_and(is_full)
-            && self.is_displaced
-            && self.segment.release_if_removed()
-        {
-            next = self.segment.next(&mut self.chain, time);
+        let mut released = 0;
+        if next.as_ref().is_err_and(is_full) && reason == Reason::Unusable {
+            released = self.segment.release();
+            if self.segment.release_if_removed() || released > 0 {
+                next = self.segment.next(&mut self.chain, time);
+            }
         }
-        if next.as_ref().is_err_and(is_full) && self.reserve.give_back() {
-            next = self.segment.next(&mut self.chain, time);
-        }
-        self.note_reserve();
         let needs_segment = next.as_ref().is_err_and(|error| !is_full(error));
         self.cells.set_needs_segment(needs_segment);
         match next {
             Ok(segment) => {
                 self.durable = End::of(&self.chain, segment.end());
-                (self.segment, self.is_displaced) = (segment, false);
-                self.interner.begin_segment();
+                released = released.saturating_add(self.continue_in(segment));
             }
             Err(error) => tracing::error!(%error, "cannot start a new segment of the audit log"),
         }
+        self.retake(released);
+    }
+
+    /// Replaces the segment, and returns the size of the reserve that the former one had.
+    fn continue_in(&mut self, mut segment: Segment) -> u64 {
+        // If the disk has room for both, the log is never without a reserve.
+        self.reserve.fill(&mut segment);
+        self.interner.begin_segment();
+        (self.is_displaced, self.is_overdue) = (false, false);
+        std::mem::replace(&mut self.segment, segment).release()
     }
 
     /// See [`AuditLog::leave_displaced_segment`](super::AuditLog::leave_displaced_segment).
@@ -267,7 +297,7 @@ impl Writer {
         self.check_place();
         let is_displaced = self.is_displaced;
         if is_displaced {
-            self.begin_segment();
+            self.begin_segment(Reason::Unusable);
         }
         is_displaced
     }
@@ -319,9 +349,10 @@ impl Writer {
         self.cells
             .begin(chain.sequence(), Some(unsigned), self.reserve.state());
         self.rollover.reset();
-        self.interner.begin_segment();
-        (self.segment, self.chain) = (segment, chain);
-        (self.durable, self.is_displaced) = (self.end(), false);
+        let released = self.continue_in(segment);
+        self.retake(released);
+        self.chain = chain;
+        self.durable = self.end();
         self.set_lost(None);
         (self.signed, self.unsigned_since) = (0, Some(self.now()));
     }
@@ -349,7 +380,7 @@ impl Writer {
         }
         let before = self.chain.clone();
         let frame = self.chain.checkpoint(checkpoint);
-        if self.append(&frame).is_err() {
+        if self.append(&frame, Claim::Pruning).is_err() {
             self.chain = before;
             return false;
         }
@@ -380,8 +411,15 @@ impl Writer {
 
     /// Takes the reserve back if there is room.
     pub(super) fn retake_reserve(&mut self) {
-        self.reserve.retake();
         self.retake_at = None;
+        self.retake(0);
+    }
+
+    fn retake(&mut self, released: u64) {
+        // Nothing more is written to a displaced file.
+        if !self.is_displaced {
+            self.reserve.retake(&mut self.segment, released);
+        }
         self.note_reserve();
     }
 

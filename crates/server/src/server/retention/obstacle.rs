@@ -87,7 +87,7 @@ impl Obstacle {
                 "investigate with `strongroom audit verify`, then run \
                  `strongroom audit prune --before TIME --accept-fault`"
             }
-            Self::Unwritten => "free 1 MiB on its disk; the server's log has the cause",
+            Self::Unwritten => "free 4 MiB on its disk; the server's log has the cause",
             Self::Unsigned | Self::Store(_) => "check `strongroom status` and the server's log",
             Self::Files(_) => "check the disk, and that the server's user owns the audit folder",
         }

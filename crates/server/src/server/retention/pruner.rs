@@ -279,11 +279,14 @@ impl Pruner {
     ) -> Result<(), Obstacle> {
         let now = server.env.clock.now();
         let mut files = files::list(server.audit.folder()).await?;
+        let mut closing = Ok(());
         let (count, cutoff) = match request.limit {
             Limit::Age(cutoff) => {
                 let mut expired = self.survey.count_expired(&files, cutoff).await?;
                 if expired > 0 && expired == files.len() {
-                    files = stating::begin_segment(&server.audit).await?;
+                    // On a full disk, the closed segments are removed even if the open one must stay.
+                    closing = stating::begin_segment(&server.audit).await;
+                    files = files::list(server.audit.folder()).await?;
                     // The last segment may have received a record since it was read.
                     expired = self.survey.count_expired(&files, cutoff).await?;
                 }
@@ -297,7 +300,7 @@ impl Pruner {
             .filter(|_| count > 0)
             .map(|file| file.number)
         else {
-            return Ok(());
+            return closing;
         };
         let undelivered = first_undelivered(server, end).await?;
         let end = undelivered.as_ref().map_or(end, |(segment, _)| *segment);
@@ -319,7 +322,7 @@ impl Pruner {
             rest = kept;
         }
         match undelivered {
-            None => Ok(()),
+            None => closing,
             Some(_)
                 if server
                     .kms()

@@ -6,34 +6,29 @@ use std::time::Duration;
 use strongroom_audit::Record;
 use strongroom_audit::log::{SegmentLimits, Statement};
 use strongroom_base::Env;
-use strongroom_core::audit::log::{AuditLog, Durability, ReserveState};
+use strongroom_core::audit::log::{AuditLog, Claim};
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
 
 use super::files::{self, SegmentFile};
 use super::obstacle::Obstacle;
-use super::reserve;
 
-/// An attempt fails if the disk fills, or if the segment ends before the checkpoint.
+/// An attempt fails if the segment ends before the checkpoint.
 const ATTEMPTS_MAX: usize = 3;
 /// How often a signature is looked for: for ten seconds in all.
 const POLLS_MAX: usize = 2000;
 const POLL_PAUSE: Duration = Duration::from_millis(5);
 
-/// Ends the segment that is being written, and returns all segments after that.
-pub(super) async fn begin_segment(audit: &AuditLog) -> Result<Vec<SegmentFile>, Obstacle> {
+/// Ends the segment that is being written.
+pub(super) async fn begin_segment(audit: &AuditLog) -> Result<(), Obstacle> {
     let last = |files: &[SegmentFile]| files.last().map(|file| file.number);
     let before = last(&files::list(audit.folder()).await?);
-    audit.begin_segment();
-    let mut files = files::list(audit.folder()).await?;
-    if last(&files) == before && !audit.has_room() {
-        with_reserve(audit, Vec::new(), async { audit.begin_segment() }).await;
-        files = files::list(audit.folder()).await?;
-    }
+    audit.begin_segment_for_pruning();
+    let files = files::list(audit.folder()).await?;
     if last(&files) == before {
         return Err(Obstacle::Unwritten);
     }
-    Ok(files)
+    Ok(())
 }
 
 /// Returns once `statement` is signed and durable. `limits` are those of the log's segments.
@@ -43,16 +38,9 @@ pub(super) async fn record(
     limits: SegmentLimits,
     statement: &Statement,
 ) -> Result<(), Obstacle> {
-    let mut is_full = audit.status().reserve == ReserveState::UsedUp;
     for _ in 0..ATTEMPTS_MAX {
-        let payload = payload(env, statement)?;
-        let appending = append_signed(audit, limits, payload.clone());
-        let appended = match is_full {
-            true => with_reserve(audit, payload, appending).await,
-            false => appending.await,
-        };
-        match appended {
-            Err(Obstacle::Unwritten) => is_full = !audit.has_room(),
+        match append_signed(audit, limits, payload(env, statement)?).await {
+            Err(Obstacle::Unwritten) => {}
             other => return other,
         }
     }
@@ -66,27 +54,13 @@ fn payload(env: &Env, statement: &Statement) -> Result<Vec<u8>, Failure> {
     })
 }
 
-/// Runs `work` with the space of the reserve, in which the log accepts no record but `payload`.
-/// The calls that this refuses would have failed for lack of space.
-async fn with_reserve<T>(audit: &AuditLog, payload: Vec<u8>, work: impl Future<Output = T>) -> T {
-    audit.admit_only(Some(payload));
-    if let Err(error) = reserve::release(audit.folder()) {
-        tracing::error!(%error, "cannot release the space that is reserved for pruning");
-    }
-    let result = work.await;
-    // It runs out of space, because `work` has used some.
-    let _ = reserve::refill(audit.folder());
-    audit.admit_only(None);
-    result
-}
-
 async fn append_signed(
     audit: &AuditLog,
     limits: SegmentLimits,
     payload: Vec<u8>,
 ) -> Result<(), Obstacle> {
     let segment = audit.limit_segments(SegmentLimits::NONE);
-    let signed = match audit.append(payload, Durability::Synced).await {
+    let signed = match audit.append_reserved(payload, Claim::Pruning).await {
         Ok(()) => wait_for_checkpoint(audit).await,
         Err(_) => Err(Obstacle::Unwritten),
     };
@@ -108,9 +82,6 @@ async fn wait_for_checkpoint(audit: &AuditLog) -> Result<(), Obstacle> {
             .is_some_and(|last| last.sequence >= written)
         {
             return Ok(());
-        }
-        if status.reserve == ReserveState::UsedUp {
-            return Err(Obstacle::Unwritten);
         }
         tokio::time::sleep(POLL_PAUSE).await;
     }

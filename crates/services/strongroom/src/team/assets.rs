@@ -206,6 +206,13 @@ impl Scope {
         self.assets.first().is_some_and(is_meant)
     }
 
+    /// Names its key in the audit record of the call, because the request may have only an alias.
+    pub(super) fn note_key(&self, call: &Call<'_>) {
+        if self.kind == AssetType::Key && !self.pattern.is_empty() {
+            call.note_concerned(&self.pattern);
+        }
+    }
+
     pub(super) fn is_prefix(&self) -> bool {
         self.pattern.ends_with("/*")
     }
@@ -322,6 +329,16 @@ impl Scope {
         let name = format!("{}{rest}", self.name.trim_end_matches('*'));
         (!is_covered).then(|| Asset::new(self.kind, name, resource))
     }
+}
+
+/// Names the resources of a permission's `pattern` in the audit record of the call.
+pub(super) fn note_pattern(call: &Call<'_>, pattern: &str) {
+    let partial = pattern.strip_suffix(UNKNOWN_SUFFIX);
+    call.note_concerned(
+        partial
+            .and_then(|arn| arn.strip_suffix('-'))
+            .unwrap_or(pattern),
+    );
 }
 
 /// Every key supports the actions that neither use nor administer it.

@@ -50,6 +50,7 @@ impl Operation for AddPrincipal {
         for group in groups {
             let group = Holder::find(&iam, &[HolderType::Group], group.as_str()).await?;
             group.require(&iam, "iam:AddUserToGroup")?;
+            group.note_permissions(call);
             steps.push(group.step("AddUserToGroup", &[("UserName", name)]));
         }
         if is_on(input.is_administrator) {

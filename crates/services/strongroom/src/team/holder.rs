@@ -16,6 +16,7 @@ use strongroom_core::storage::scan::{self, Listed};
 use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_store::Cursor;
 
+use super::assets::note_pattern;
 use super::iam::{Iam, PARTITION, Step};
 use super::policy::AccessPolicy;
 use super::{invalid, not_found};
@@ -171,6 +172,13 @@ impl Holder {
     pub(super) fn access_policy(&self) -> Option<AccessPolicy> {
         self.access_document()
             .map_or(Some(AccessPolicy::default()), AccessPolicy::parse)
+    }
+
+    /// Names the resources of that policy in the audit record of a call that gives or ends all of it.
+    pub(super) fn note_permissions(&self, call: &Call<'_>) {
+        for held in self.access_policy().unwrap_or_default().0.keys() {
+            note_pattern(call, &held.pattern);
+        }
     }
 
     pub(super) fn attached_arns(&self, iam: &Iam<'_>) -> Result<Vec<String>, Failure> {

@@ -91,6 +91,7 @@ impl Operation for RemoveGroupMember {
 
 async fn find(iam: &Iam<'_>, input: &GroupMemberRequest) -> Result<(Holder, Holder), Failure> {
     let group = Holder::find(iam, &[HolderType::Group], input.group.as_str()).await?;
+    group.note_permissions(iam.call);
     Ok((
         group,
         Holder::find(iam, &[HolderType::User], input.user.as_str()).await?,

@@ -205,6 +205,7 @@ pub(super) fn named(
     reference: &AssetReference,
 ) -> Result<Scope, Failure> {
     let scope = Scope::named(iam.call, reference.kind, reference.name.as_str())?;
+    scope.note_key(iam.call);
     let share = Right::find(scope.kind, Some(PermissionLevel::Share))?;
     let backs = |given: &Given| given.backs(share, &scope.pattern);
     if owner.is_some_and(|owner| !owner.given.iter().any(backs)) {

@@ -65,6 +65,7 @@ impl Operation for RemovePrincipal {
         let holder = Holder::find(&iam, HolderType::ALL, input.principal.as_str()).await?;
         holder.require(&iam, "iam:Delete{}")?;
         holder.require(&iam, "iam:Get{}Policy")?;
+        holder.note_permissions(call);
         let entity = holder.entity();
         if input.id.as_ref().is_some_and(|id| id.as_str() != entity.id) {
             let message = format!(

@@ -1,11 +1,10 @@
 //! What is there after the process ended at any point, and what goes on from it.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 
 use strongroom_audit::{LogReader, Note};
 
 use super::super::segments::Segment;
-use super::super::{AuditLog, AuditOptions, ReserveState};
 use super::{Bench, Durability, Env, append, event_id, record};
 
 /// The frame of a segment's header.
@@ -145,31 +144,6 @@ async fn what_is_no_record_is_not_written() {
     }
     assert!(log.append(vec![1], Durability::Written).await.is_ok());
     assert_eq!((log.status().sequence, log.status().queue), (1, 0));
-}
-
-#[test]
-fn the_reserve_is_allocated_and_survives() {
-    let bench = Bench::new();
-    for _ in 0..2 {
-        let log = bench.open();
-        assert_eq!(log.status().reserve, ReserveState::Whole);
-        assert!(log.has_room());
-        let found = fs::metadata(bench.path().join("reserve")).unwrap();
-        assert_eq!(found.len(), super::RESERVE_BYTES);
-    }
-    // Given back, and then the process ended.
-    let reserve = OpenOptions::new()
-        .write(true)
-        .open(bench.path().join("reserve"));
-    reserve.unwrap().set_len(0).unwrap();
-    assert_eq!(bench.open().status().reserve, ReserveState::Whole);
-    // A disk that has not so much.
-    let options = AuditOptions {
-        reserve_bytes: 1 << 60,
-    };
-    let log = AuditLog::open(&bench.path(), &Env::system(), options).unwrap();
-    assert_eq!(log.status().reserve, ReserveState::InUse);
-    assert!(!log.has_room());
 }
 
 #[test]

@@ -34,6 +34,7 @@ pub(super) async fn run(
     }
     let right = Right::find(wide.kind, wide.level)?;
     let scope = Scope::named(call, wide.kind, wide.name.as_str())?;
+    scope.note_key(call);
     let described = format!("'{}' on {}", right.level.as_str(), scope.name);
     // What an owner shared must end with that owner, so it cannot become an administrator's.
     let is_meant = |held: &Permission| {

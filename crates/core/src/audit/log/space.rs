@@ -1,0 +1,76 @@
+//! Allocates and frees disk space beyond the end of a file, without changing its content.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+
+use rustix::fs::{FallocateFlags, StatVfs, fallocate, fstatvfs};
+use rustix::io::{Errno, retry_on_intr};
+
+/// The unit of `st_blocks`.
+const BLOCK_BYTES: u64 = 512;
+
+/// Returns whether a write failed for lack of space.
+pub(super) fn is_full(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
+}
+
+/// Returns the free space of a disk. One that does not report it counts as unlimited, until a write fails.
+pub(super) fn free_bytes(disk: Result<StatVfs, Errno>) -> u64 {
+    let disk = disk.ok().filter(|disk| disk.f_blocks > 0);
+    disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Returns the space that `file` has beyond its end. That includes the few blocks of its extent tree.
+pub(super) fn held_bytes(file: &File) -> u64 {
+    file.metadata().map_or(0, |found| {
+        let allocated = found.blocks().saturating_mul(BLOCK_BYTES);
+        allocated.saturating_sub(found.len())
+    })
+}
+
+/// Extends the space beyond `end` from `held` to `wanted` bytes, if that leaves `margin` bytes free.
+/// Where files cannot be allocated in advance, it only requires that so much is free.
+///
+/// # Errors
+/// If the disk lacks the space.
+pub(super) fn allocate(
+    file: &File,
+    end: u64,
+    held: u64,
+    wanted: u64,
+    margin: u64,
+) -> io::Result<()> {
+    let missing = wanted.saturating_sub(held);
+    if missing == 0 {
+        return Ok(());
+    }
+    // An allocation that fails can keep what it got, which the store would then lack.
+    let free = free_bytes(fstatvfs(file)).saturating_sub(margin);
+    if free < missing {
+        return Err(Errno::NOSPC.into());
+    }
+    let offset = end.saturating_add(held);
+    match retry_on_intr(|| fallocate(file, FallocateFlags::KEEP_SIZE, offset, missing)) {
+        Ok(()) => Ok(()),
+        Err(error @ (Errno::NOSPC | Errno::DQUOT)) => Err(error.into()),
+        Err(_) if free >= wanted => Ok(()),
+        Err(_) => Err(Errno::NOSPC.into()),
+    }
+}
+
+/// Frees the space beyond the end of `file`, and returns its size. A journalling file system reuses
+/// it only after a sync.
+pub(super) fn release(file: &File) -> io::Result<u64> {
+    let (found, held) = (file.metadata()?, held_bytes(file));
+    if held <= found.blksize() {
+        return Ok(0);
+    }
+    file.set_len(found.len())?;
+    // The content is the same, and so is what readers have derived from it.
+    let _ = found.modified().and_then(|time| file.set_modified(time));
+    Ok(held)
+}
