@@ -113,7 +113,7 @@ backup:
     ca: ""
 
 health:
-  # The conditions whose risk you accept: backup_shares_disk and no_journal.
+  # The conditions whose risk you accept: backup_shares_disk, no_journal and no_secret_memory.
   accept: []
 
 # For the outgoing HTTPS connections of the server and the gateway, which ignore HTTPS_PROXY.
