@@ -54,8 +54,6 @@ const PERSON_CLAIMS: &[&str] = &[
     "sub",
     "email",
     "hd",
-    // The server fills this from the provider's `groups_claim`.
-    "groups",
     "id",
     "oid",
     "user_id",

@@ -53,7 +53,7 @@ async fn a_stored_open_role_is_reported_until_it_is_fixed_or_deleted() {
 #[tokio::test]
 async fn a_role_for_every_google_account_is_reported() {
     let bench = Bench::new().await;
-    for (claim, count) in [("groups", 0), ("aud", 1)] {
+    for (claim, count) in [("hd", 0), ("aud", 1)] {
         let statement = json!({
             "Effect": "Allow",
             "Principal": {"Federated": "accounts.google.com"},
