@@ -47,12 +47,12 @@ class SmallDisk(contextlib.ExitStack):
         self._filler.unlink()
 
     @contextlib.contextmanager
-    def kept_full(self) -> Iterator[None]:
-        """Takes all space that becomes free."""
+    def kept_full(self, pause: float = 0.005) -> Iterator[None]:
+        """Takes all space that becomes free, with `pause` seconds between two attempts."""
         is_done = threading.Event()
 
         def keep_filling() -> None:
-            while not is_done.wait(0.005):
+            while not is_done.wait(pause):
                 self.fill()
 
         self.fill()

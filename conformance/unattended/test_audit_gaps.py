@@ -154,7 +154,7 @@ def test_a_removed_segment_makes_room_for_the_next_on_a_full_disk(tmp_path_facto
         def is_used_up() -> bool:
             disk.fill()
             with contextlib.suppress(ClientError):
-                write_records(2)
+                write_records(200)
             return bool(server.status()["audit"]["reserve"] == "used-up")
 
         write_records(50)

@@ -430,7 +430,7 @@ def exhaust(server: AuditedServer, key: str, fill: Callable[[], None]) -> None:
     def is_used_up() -> bool:
         fill()
         with contextlib.suppress(ClientError):
-            write_large_records(server, key, 2)
+            write_large_records(server, key, 200)
         return bool(server.status()["audit"]["reserve"] == "used-up")
 
     eventually(is_used_up)

@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import secrets
 import subprocess
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -81,8 +82,10 @@ def test_access_ends_although_the_audit_reserve_is_used_up_and_the_disk_keeps_fi
     set_status = partial(iam.update_access_key, UserName="eve", AccessKeyId=inactive)
 
     with server.disk.kept_full():
-        errors = (error_of(partial(kms.decrypt, CiphertextBlob=ciphertext)) for _ in range(100_000))
+        contexts = ({"filler": secrets.token_hex(2000)} for _ in range(100_000))
+        errors = (error_of(partial(kms.encrypt, KeyId=key, Plaintext=b"x", EncryptionContext=it)) for it in contexts)
         until(lambda: next(filter(None, errors)), lambda _: "used-up" in server.command("status", "--json"))
+        assert "audit record" in error_of(partial(kms.decrypt, CiphertextBlob=ciphertext))
         replies = [kms.revoke_grant(KeyId=key, GrantId=grant["GrantId"]) for grant in grants]
         replies += [
             kms.put_key_policy(KeyId=key, Policy=policy(*statements, DENIAL | {"Principal": "*"})),

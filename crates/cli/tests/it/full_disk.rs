@@ -196,7 +196,7 @@ fn a_full_disk_refuses_changes_and_fails_closed_without_an_audit_log() {
     assert_eq!(disk.reserve(), "whole");
     check_watched(&server, 2.0, &[]);
 
-    // Not a byte left: the audit log takes its reserve, and changes are refused for it, not for the store.
+    // Not a byte left: the audit log uses its reserve, and changes are refused for it, not for the store.
     disk.fill(0);
     let calls = kept.calls();
     let mut turns = calls.iter().cycle();
@@ -213,11 +213,14 @@ fn a_full_disk_refuses_changes_and_fails_closed_without_an_audit_log() {
     }
     kept.check(&mut client);
 
-    // Nor of the reserve: what is in the log's last page still fits, then nothing succeeds.
+    // Once calls have used their part of the reserve, none succeeds.
     disk.fill(0);
+    let filler = |turn: usize| {
+        let context = json!({"filler": format!("{turn:04}").repeat(1000)});
+        json!({"KeyId": kept.key, "Plaintext": "QUJD", "EncryptionContext": context})
+    };
     let closed = (0..2000).find(|turn| {
-        let (operation, input) = &calls[turn % calls.len()];
-        let answer = client.call(operation, input);
+        let answer = client.call("Encrypt", &filler(*turn));
         assert!(
             answer.0 == 200 || answer == internal(NOT_AUDITED),
             "{answer:?}"
@@ -225,13 +228,7 @@ fn a_full_disk_refuses_changes_and_fails_closed_without_an_audit_log() {
         answer.0 != 200
     });
     assert!(closed.is_some(), "calls succeed without an audit log");
-    // A checkpoint is shorter than a record and may still fit: then the reserve counts as in use until the next call.
-    let is_used_up = || {
-        let (operation, input) = &calls[0];
-        client.call(operation, input);
-        (disk.reserve() == "used-up").then_some(())
-    };
-    eventually("the end of the reserve", RETAKE_MAX, is_used_up);
+    assert_eq!(disk.reserve(), "used-up");
     check_watched(&server, 0.0, &["audit_log"]);
     for (operation, input) in calls.iter().chain(&kept.mutations()) {
         assert_eq!(
