@@ -4,33 +4,14 @@ import contextlib
 import hashlib
 import pathlib
 import shutil
-import socketserver
-import threading
 from collections.abc import Iterator
 
 import pytest
-from audit_history import History, accept_gap, cluster, search, segments, verify, wait_for_copy, wait_for_gap
+from audit_history import History, accept_gap, cluster, search, segments, syslog, verify, wait_for_copy, wait_for_gap
 from cluster import until
 from journal_site import wait_for_digest_key
 from nodes import Node
 from trails import delivered
-
-
-@contextlib.contextmanager
-def syslog(path: pathlib.Path) -> Iterator[list[str]]:
-    """The messages that arrive at this socket."""
-    messages: list[str] = []
-
-    class Handler(socketserver.BaseRequestHandler):
-        def handle(self) -> None:
-            messages.append(self.request[0].decode(errors="replace"))
-
-    with socketserver.UnixDatagramServer(str(path), Handler) as server:
-        threading.Thread(target=server.serve_forever).start()
-        try:
-            yield messages
-        finally:
-            server.shutdown()
 
 
 def revert(node: Node, snapshot: Node) -> None:

@@ -16,7 +16,6 @@ import kmip_service
 import mock_issuer
 import pytest
 from access_api import AccessApi
-from botocore.config import Config
 from console_server import policy
 from deployment import Deployment
 from deployment import client as s3_client
@@ -26,7 +25,7 @@ from key_stores import HOST, Store, proxy_settings
 from kmip.core import enums
 from kmip_gateway import pykmip
 from kmip_nodes import gateway_of, new_client
-from nodes import ACCOUNT, Node, add_vault_user, client
+from nodes import ACCOUNT, Node, add_vault_user
 from pages import free_ports
 from second_site import SETTINGS, error_of, own_clock, restore_serving, serving
 from standbys import create_standby, follow_guide, promote, start_standby
@@ -35,7 +34,6 @@ REVOCATION_SECONDS_MAX = 5
 # A standby notices a pause of one second.
 PAUSE_SECONDS = 1.5
 LACKS_STANDBY = "A standby at another site may have answered calls"
-NOTICE = "StandbyEventsOmitted"
 TRUST = policy({"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Action": "sts:AssumeRole"})
 
 
@@ -242,7 +240,7 @@ def test_it_follows_a_promotion_but_a_recovered_copy_only_by_choice(site: Site) 
     assert_decrypts(standby, ciphertext, later)
     production = journal(other)["name"]
 
-    wait(other, lambda: LACKS_STANDBY in other.command("audit", "list"))
+    wait(other, lambda: "kms:Decrypt" in other.command("audit", "list", "--all-nodes"))
     assert "may go on decrypting" in other.command("seal")
     recovery(staging := site.single("staging"))
     staging.start()
@@ -295,9 +293,7 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     iam = main.connect("iam")
     iam.create_user(UserName="app")
     user = iam.create_access_key(UserName="app")["AccessKey"]
-    secrets = main.connect("secretsmanager")
-    # An account may look up events twice a second.
-    trails = client(main.endpoint, "cloudtrail", site.root, Config(retries={"total_max_attempts": 10}))
+    secrets, trails = main.connect("secretsmanager"), main.connect("cloudtrail")
     for name in ["used", "late", "idle"]:
         secrets.create_secret(Name=name, SecretString="s")
     iam.create_role(RoleName="idle", AssumeRolePolicyDocument=TRUST)
@@ -305,8 +301,6 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     trails.start_logging(Name="all")
     before = time.time()
     assert "Incomplete" not in api.search_events()
-    # LookupEvents counts whole seconds.
-    wait(main, lambda: time.time() > before + 1)
     main.stop()
     standby = restore_serving(site, "b")
     standby.spawn()
@@ -320,21 +314,11 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     def is_read(name: str) -> bool:
         return "LastAccessedDate" in secrets.describe_secret(SecretId=name)
 
-    def looked_up(name: str, **options: object) -> list[str]:
-        attribute = {"AttributeKey": "EventName", "AttributeValue": name}
-        return [event["EventName"] for event in trails.lookup_events(LookupAttributes=[attribute], **options)["Events"]]
-
-    assert looked_up("Sign") == [NOTICE]
-    assert looked_up("CreateSecret", MaxResults=3) == ["CreateSecret", "CreateSecret", NOTICE]
-    assert looked_up("CreateSecret", MaxResults=1) == ["CreateSecret", NOTICE]
-    assert looked_up("CreateSecret", EndTime=before) == ["CreateSecret"] * 3
-    assert trails.get_trail_status(Name="all")["LatestDeliveryError"] == NOTICE
-    assert LACKS_STANDBY in str(api.search_events()["IncompleteReasons"])
-    assert "Incomplete" not in api.search_events(EndTime=before)
-    assert LACKS_STANDBY in main.command("audit", "list")
     encrypt(standby, used)
     standby.connect("secretsmanager").get_secret_value(SecretId="used")
     wait(main, lambda: last_use(used) == "Encrypt" and is_read("used"))
+    wait(main, lambda: api.search_events(Resource=used, Operations=["Encrypt"])["Events"])
+    assert "Incomplete" not in api.search_events()
     assert not is_read("late") and iam.get_role(RoleName="idle")["Role"]["RoleLastUsed"] == {}
     assert len(list(site.target.glob("standby-*/*.journal"))) <= 2
 
@@ -349,6 +333,10 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     remove_reports(site)
     clock.set_ahead(200)
     main.reports("standby_silent", "has not reported")
+    assert LACKS_STANDBY in str(api.search_events()["IncompleteReasons"])
+    assert LACKS_STANDBY in main.command("audit", "list")
+    assert "Incomplete" not in api.search_events(EndTime=before)
+    assert trails.get_trail_status(Name="all")["LatestDeliveryError"] == "AuditLogIncomplete"
     assert "Silent standbys: " in str(api.revoke_sessions("role", "idle"))
     assert "has not reported its uses" in error_of(lambda: last_use(late))
     assert is_read("late") and "RoleLastUsed" not in iam.get_role(RoleName="idle")["Role"]
@@ -359,6 +347,7 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     standby.start()
     main.ends("standby_silent")
     assert (last_use(late), last_use(idle)) == ("Encrypt", None)
+    wait(main, lambda: api.search_events(Resource=late, Operations=["Encrypt"])["Events"])
     assert (is_read("late"), is_read("idle")) == (True, False)
     assert "LastAccessedDate" in secrets.list_secret_version_ids(SecretId="late")["Versions"][0]
     assert iam.get_access_key_last_used(AccessKeyId=user["AccessKeyId"])["AccessKeyLastUsed"]["ServiceName"] == "sts"

@@ -6,7 +6,9 @@ import json
 import pathlib
 import re
 import shutil
+import socketserver
 import subprocess
+import threading
 import uuid
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -26,6 +28,23 @@ def cluster(folder: pathlib.Path, names: str = "abc", configuration: str = "") -
     (folder / "trails/audit").mkdir(parents=True)
     with running(folder, names, configuration=DELIVERY + configuration) as nodes:
         yield nodes
+
+
+@contextlib.contextmanager
+def syslog(path: pathlib.Path) -> Iterator[list[str]]:
+    """The messages that arrive at this socket."""
+    messages: list[str] = []
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            messages.append(self.request[0].decode(errors="replace"))
+
+    with socketserver.UnixDatagramServer(str(path), Handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield messages
+        finally:
+            server.shutdown()
 
 
 def segments(log: pathlib.Path) -> dict[str, bytes]:

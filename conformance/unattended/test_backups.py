@@ -207,6 +207,9 @@ def report_text(server: Node) -> str:
 
 @pytest.mark.parametrize("options", [[], ["--omit-audit-log"]])
 def test_searches_report_the_events_that_a_restore_lost(server: Node, options: list[str]) -> None:
+    """Without a target, only the backup has the log."""
+    del server.settings["backup"]
+    server.configure()
     server.start()
     kms = server.connect("kms")
     kms.schedule_key_deletion(KeyId=kms.create_key()["KeyMetadata"]["KeyId"])
@@ -226,11 +229,12 @@ def test_searches_report_the_events_that_a_restore_lost(server: Node, options: l
     server.command("audit", "list", "--output=after", f"--from={later:%Y-%m-%dT%H:%M:%SZ}")
 
 
-def test_the_log_is_included_or_omitted_on_request(server: Node) -> None:
-    schedule(server, folder="backups", include_audit_log=True)
+def test_only_a_manual_backup_includes_the_log(server: Node) -> None:
     server.start()
     backup = f"backups/{wait_for_backup(server, 1)['name']}"
-    assert re.search(r"audit log  \d+ records", server.run(server.program, "backup", "verify", backup))
+    assert "audit log  omitted" in server.run(server.program, "backup", "verify", backup)
+    server.command("backup", "whole")
+    assert re.search(r"audit log  \d+ records", server.run(server.program, "backup", "verify", "whole"))
     server.command("backup", "small", "--omit-audit-log")
     assert "audit log  omitted" in server.run(server.program, "backup", "verify", "small")
 

@@ -97,6 +97,7 @@ const ROWS: &[Row] = &[
     Row::asked("fairness", fairness::measure),
     Row::asked("overload", overload::measure),
     Row::asked("access", access::measure),
+    Row::asked("audit-history", audit::history),
     Row::asked("client", client::measure),
     Row::asked("console-access", console::measure_access),
     Row::asked("kmip", kmip::measure),

@@ -12,11 +12,18 @@ use strongroom_bench::audit::fill;
 struct Arguments {
     folder: PathBuf,
     records: u64,
+    /// Spread them over this many past days and many keys
+    #[arg(long)]
+    days: Option<u64>,
 }
 
 fn main() -> ExitCode {
-    let Arguments { folder, records } = Arguments::parse();
-    match fill(&folder, records) {
+    let Arguments {
+        folder,
+        records,
+        days,
+    } = Arguments::parse();
+    match fill(&folder, records, days) {
         Ok(()) => ExitCode::SUCCESS,
         Err(reason) => {
             eprintln!("{reason}");

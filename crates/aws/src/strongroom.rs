@@ -322,6 +322,7 @@ structure! {
         next_marker: EventMarker = "NextMarker";
         is_incomplete: IsIncomplete = "Incomplete";
         incomplete_reasons: TextList = "IncompleteReasons";
+        notes: TextList = "Notes";
         synonyms: TextList = "Synonyms";
         replica_arns: TextList = "ReplicaArns";
         session_count: SessionCount = "SessionCount";

@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{fstatvfs, major, minor};
+use rustix::fs::{fstatvfs, major, minor, statvfs};
 use strongroom_store::FREE_BYTES_RESERVE;
 
 /// What a backup leaves free.
@@ -15,6 +15,10 @@ const FREE_BYTES_MIN: u64 = 2 * FREE_BYTES_RESERVE;
 const FREE_BYTES_TAKEN: u64 = 4 << 20;
 /// How much is written between two looks at the disk.
 const LOOK_BYTES: usize = 1 << 20;
+/// This fraction of a target's bytes and inodes is for the journal, up to the next two limits.
+const MARGIN_DIVISOR: u64 = 5;
+const MARGIN_BYTES_MAX: u64 = 10 << 30;
+const MARGIN_INODES_MAX: u64 = 1 << 20;
 
 /// The disk of a data folder, which a backup must not fill.
 pub(super) struct Disk {
@@ -61,6 +65,31 @@ pub fn is_shared(one: &Path, other: &Path) -> bool {
         disks_of(format!("/sys/dev/block/{}:{}", major(device), minor(device)).as_ref())
     });
     one.dev() == other.dev() || first.iter().any(|disk| second.contains(disk))
+}
+
+/// Returns the free space in the folder `target` that the journal does not need.
+pub(super) fn spare_bytes(target: &Path) -> io::Result<u64> {
+    let disk = statvfs(target)?;
+    // A file system without a limit on inodes reports none.
+    if disk.f_favail < (disk.f_files / MARGIN_DIVISOR).min(MARGIN_INODES_MAX) {
+        return Ok(0);
+    }
+    let size = disk.f_blocks.saturating_mul(disk.f_frsize);
+    let margin = (size / MARGIN_DIVISOR).min(MARGIN_BYTES_MAX);
+    Ok(disk
+        .f_bavail
+        .saturating_mul(disk.f_frsize)
+        .saturating_sub(margin))
+}
+
+/// Returns the length of the files directly in `folder`. In a data folder, that is about the store's.
+pub(super) fn file_bytes(folder: &Path) -> io::Result<u64> {
+    // Drafts come and go.
+    let found = folder
+        .read_dir()?
+        .filter_map(|entry| entry.ok()?.metadata().ok());
+    let lengths = found.filter(|it| it.is_file()).map(|file| file.len());
+    Ok(lengths.fold(0, u64::saturating_add))
 }
 
 /// Follows a block device in sysfs down to whole disks.

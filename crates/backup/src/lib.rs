@@ -3,6 +3,7 @@
 //!
 //! A server uses this crate through [`Backups`], and is used through [`Host`].
 
+pub mod audit_archive;
 pub mod contents;
 mod detached;
 mod disk;

@@ -11,6 +11,7 @@ use strongroom_audit::{LogError, LogReader};
 use strongroom_base::history::HistoryId;
 use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
+use strongroom_core::audit::log::content::{StoredSegment, Unfetched};
 use strongroom_core::audit::log::segments;
 use strongroom_core::audit::{AUDIT_FOLDER, audit_folder};
 use strongroom_core::domain::{DomainError, SEAL_BYTES_MAX, SEAL_FILE};
@@ -72,7 +73,8 @@ struct Segment {
     number: u64,
     path: PathBuf,
     length: u64,
-    /// Keeps pruning from removing it.
+    is_evicted: bool,
+    /// Keeps it from being pruned, compressed or evicted.
     _hold: Arc<File>,
 }
 
@@ -123,6 +125,9 @@ impl fmt::Display for NotMade {
             ),
             Self::OtherWriter => out.write_str("the store may be behind its journal"),
             Self::Changing => out.write_str("the domain key is being replaced; try again"),
+            Self::File(path, error) if Unfetched::of(error).is_some() => {
+                write!(out, "{}: {error}, or pass --omit-audit-log", path.display())
+            }
             Self::File(path, error) => write!(out, "{}: {error}", path.display()),
             Self::NoRoom => out.write_str(
                 "it would leave the server too little space on the data folder's disk",
@@ -319,7 +324,12 @@ impl Beside {
         }
         let last = segments.last().map(|segment| segment.number);
         for segment in segments {
-            let mut content = read_part(&segment.path, segment.length)?;
+            let mut content = match segment.is_evicted {
+                true => StoredSegment::open(&segment.path)
+                    .and_then(|stored| stored.stored())
+                    .map_err(|error| NotMade::File(segment.path.clone(), error))?,
+                false => read_part(&segment.path, segment.length)?,
+            };
             if Some(segment.number) == last {
                 cut_to_frames(&mut content);
             }
@@ -396,11 +406,17 @@ fn find_segments(log: &Path) -> io::Result<Vec<Segment>> {
     let hold = Arc::new(hold_segments(log)?);
     let mut found = Vec::new();
     for (number, path) in segments(log)? {
-        let length = fs::metadata(&path)?.len();
+        let stored = StoredSegment::open(&path)?;
+        let is_evicted = stored.is_evicted();
+        let length = match is_evicted {
+            true => stored.stored_length(),
+            false => fs::metadata(&path)?.len(),
+        };
         found.push(Segment {
             number,
             path,
             length,
+            is_evicted,
             _hold: Arc::clone(&hold),
         });
     }

@@ -44,7 +44,7 @@ pub use target::{Files, Journals, Target};
 use super::detached::detach;
 use super::journal::archive::Archive;
 use super::link::SnapshotRequest;
-use super::making::{LogChoice, read_domain};
+use super::making::read_domain;
 use crate::Backups;
 use crate::history::own_history;
 use crate::identity::Provenance;
@@ -68,8 +68,6 @@ pub struct Schedule {
     pub interval: Duration,
     /// How many backups remain in the target; at least one.
     pub keep: usize,
-    /// Whether they contain the audit log.
-    pub log: LogChoice,
     /// Where they are stored.
     pub target: Arc<dyn Target>,
 }
@@ -305,7 +303,6 @@ impl Scheduler {
             data: self.backups.site.data.clone(),
             kind,
             made: now.system,
-            log: self.schedule.log,
             journal: self
                 .journal
                 .clone()

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_aws::time::typed;
-use strongroom_backup::LogChoice;
 use strongroom_backup::schedule::{Addressing, BucketTarget, FolderTarget, Schedule, Target};
 use strongroom_base::mounts::MountGuard;
 use strongroom_base::{Env, input};
@@ -38,8 +37,6 @@ pub(crate) struct Configured {
     /// A number is read too, so that the error can ask for its unit.
     interval: Option<Scalar>,
     keep: Option<Scalar>,
-    #[serde(default)]
-    include_audit_log: bool,
     include_objects: Option<bool>,
     journal: Option<Scalar>,
     pub(crate) folder: Option<PathBuf>,
@@ -88,10 +85,6 @@ impl Configured {
         Ok(Schedule {
             interval: interval.unwrap_or(INTERVAL_DEFAULT),
             keep: keep.unwrap_or(KEEP_DEFAULT),
-            log: match self.include_audit_log {
-                true => LogChoice::Included,
-                false => LogChoice::Omitted,
-            },
             target: self.target(data, env)?,
         })
     }
@@ -154,7 +147,6 @@ impl BackupArguments {
         Ok(Some(Schedule {
             interval: self.backup_interval.unwrap_or(INTERVAL_DEFAULT),
             keep: self.backup_keep.unwrap_or(KEEP_DEFAULT),
-            log: LogChoice::Omitted,
             target: folder_target(folder, data)?,
         }))
     }

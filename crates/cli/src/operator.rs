@@ -33,7 +33,7 @@ const DATA: &str = "strongroom-data";
 const WRITING_COMMANDS: [&str; 3] = ["serve", "init", "encrypt-secret"];
 
 /// Which server is meant.
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 pub(crate) struct Server {
     /// The configuration file of the server [default: /etc/strongroom/strongroom.toml, unless
     /// strongroom-data or another strongroom.toml exists]

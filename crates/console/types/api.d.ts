@@ -743,6 +743,7 @@ interface Responses {
     Events: AuditEvent[];
     NextMarker?: string;
     IncompleteReasons?: string[];
+    Notes?: string[];
     Synonyms?: string[];
     /** The copies of the resource in other Regions, whose events are there. Only the first page has it. */
     ReplicaArns?: string[];

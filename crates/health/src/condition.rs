@@ -76,7 +76,7 @@ conditions! {
     AuditUnsigned "audit_unsigned" Critical "New audit records are not signed.";
     AuditDamaged "audit_damaged" Critical "A segment of the audit log is damaged.";
     AuditRecordsLost "audit_records_lost" Critical "Damaged records cannot be moved to the audit log.";
-    AuditCopyLagging "audit_copy_lagging" Warning "Another node lacks audit records that this node has.";
+    AuditCopyLagging "audit_copy_lagging" Warning "Another node or the backup target lacks audit records that this server has.";
     AuditGap "audit_gap" Warning "Audit records may have been lost with a segment or a node.";
     TrailDeliveryFailing "trail_delivery_failing" Warning "The files of a trail cannot be delivered.";
     SyslogDeliveryFailing "syslog_delivery_failing" Warning "Audit events cannot be sent to syslog.";

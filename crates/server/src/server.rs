@@ -664,6 +664,7 @@ impl Server {
         self.leave_cluster().await;
         // Left undone, the next checkpoint covers what this one would have.
         let _ = self.audit.settle().await;
+        self.archive_before_stop().await;
         self.closed.store(true, Ordering::Relaxed);
     }
 

@@ -1,17 +1,19 @@
-//! The disk space of an audit record.
+//! The disk space of an audit record, and searches of a long log.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::rc::Rc;
 
-use super::finding::{Finding, Goal, shown};
+use super::finding::{Finding, Goal, findings, shown};
 use super::lab::{Lab, Variant};
 use super::load::Load;
 use crate::Outcome;
 use crate::run::output;
+use crate::server::empty;
 
 const RECORD_BYTES_MAX: f64 = 300.0;
+const RECORDS: u64 = 10_000_000;
 
 /// What a record takes in the log, checkpoints and headers included.
 pub(crate) fn bytes(lab: &mut Lab) -> Outcome<Vec<Finding>> {
@@ -36,6 +38,17 @@ pub(crate) fn bytes(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         goal,
         basis,
     )])
+}
+
+/// Runs `conformance/cli/audit_benchmark.py`, which starts its own servers.
+pub(crate) fn history(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let folder = lab.folder().join("audit-history");
+    let mut command = lab.script("cli/audit_benchmark.py", &folder)?;
+    command.args(["strongroom-audit-fill", "strongroom-load"].map(|name| lab.program(name)));
+    command.args([RECORDS, lab.plan().rounds].map(|number| number.to_string()));
+    let printed = output(&mut command)?;
+    empty(&folder)?;
+    findings(&printed)
 }
 
 fn log_bytes(folder: &Path) -> Outcome<f64> {

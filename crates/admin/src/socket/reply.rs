@@ -103,6 +103,8 @@ replies! {
     AuditPruned(Pruned),
     /// The gaps that were accepted.
     AuditGapsAccepted(AuditGapsAccepted),
+    /// An evicted segment of an audit log.
+    AuditSegment(AuditSegment),
     /// Whether somebody may do something, and why.
     Explanation(Box<Explanation>),
     /// The ID of an S3 bucket.
@@ -299,6 +301,13 @@ pub struct Providers {
 pub struct AuditGapsAccepted {
     /// The name of each node, with the cause.
     pub gaps: Vec<(String, String)>,
+}
+
+/// The file of a segment of the audit log.
+#[derive(Serialize, Deserialize)]
+pub struct AuditSegment {
+    /// Its bytes, in Base64.
+    pub stored: String,
 }
 
 /// The ID of an S3 bucket.

@@ -13,10 +13,10 @@ use strongroom_server::services::explain::{ExplainQuestion, Explanation};
 
 use super::handlers::{Context, accounts, audit, cluster, resources, seal, status, takeover};
 use super::reply::{
-    Account, Accounts, Answer, AuditGapsAccepted, BucketId, Challenge, ClockConfirmed, Guardrail,
-    HeldWork, HsmBackup, Hsms, Invitation, Keys, Missing, NodeConditions, Providers, Recovery,
-    RemovedNode, Reply, Rotated, SealedAll, SlotDependents, Slots, SlotsChanged, UnsealProgress,
-    WentBack,
+    Account, Accounts, Answer, AuditGapsAccepted, AuditSegment, BucketId, Challenge,
+    ClockConfirmed, Guardrail, HeldWork, HsmBackup, Hsms, Invitation, Keys, Missing,
+    NodeConditions, Providers, Recovery, RemovedNode, Reply, Rotated, SealedAll, SlotDependents,
+    Slots, SlotsChanged, UnsealProgress, WentBack,
 };
 use super::{Adoption, AnchorAnswer, StatusAnswer};
 use crate::providers::{NewProvider, SessionsEnded, Trusted};
@@ -181,6 +181,11 @@ requests! {
         /// Its name in the condition `standby_silent`.
         pub name: String,
     } -> AuditGapsAccepted, Here, audit::accept_silent_standby;
+    /// Read a segment of the audit log that only the backup target has.
+    FetchAuditSegment {
+        /// As its evicted file describes it.
+        pub segment: strongroom_core::audit::log::content::SegmentId,
+    } -> AuditSegment, Here, audit::fetch_segment;
     /// Remove the oldest segments of this server's audit log.
     PruneAudit {
         /// Only records before this time are removed; in milliseconds since the epoch.

@@ -232,7 +232,7 @@ impl Target for BucketTarget {
 
     fn remedy(&self, error: &io::Error) -> &'static str {
         if error.kind() == ErrorKind::FileTooLarge {
-            return "remove [backup] include_audit_log, or back up to a folder";
+            return "back up to a folder instead";
         }
         if error.kind() == ErrorKind::Unsupported {
             return r#"use a store with conditional writes or a folder, or set `journal = "off"` in [backup]"#;

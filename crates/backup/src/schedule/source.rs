@@ -22,7 +22,6 @@ pub struct Source {
     pub(super) data: PathBuf,
     pub(super) kind: Kind,
     pub(super) made: UnixMillis,
-    pub(super) log: LogChoice,
     /// The journal, with the history that the backup is named after.
     pub(super) journal: Option<(Arc<SnapshotRequest>, Option<HistoryId>)>,
 }
@@ -36,8 +35,9 @@ impl Source {
             .journal
             .as_ref()
             .map(|(journal, history)| (&**journal, *history));
-        let backup =
-            Backup::begin_as(&self.data, self.kind, self.made, journal)?.with_log(self.log);
+        // The target has the audit log in its archive.
+        let backup = Backup::begin_as(&self.data, self.kind, self.made, journal)?
+            .with_log(LogChoice::Omitted);
         let has_room = |bytes| disk.has_room(bytes).map_err(|error| self.unusable(error));
         if is_on_data_disk && !has_room(backup.length())? {
             return Err(NotMade::NoRoom);

@@ -10,15 +10,13 @@ fn open(table: &str) -> Result<Schedule, Failed> {
 }
 
 #[test]
-fn a_folder_alone_means_seven_daily_backups_without_the_log() {
+fn a_folder_alone_means_seven_daily_backups() {
     let usual = open("folder = 'b'").unwrap();
     assert_eq!((usual.interval.as_secs(), usual.keep), (86_400, 7));
-    assert_eq!(usual.log, LogChoice::Omitted);
     assert_eq!(usual.target.to_string(), "/etc/b");
-    let other = open("folder = 'b'\ninterval = '2 weeks'\nkeep = 1\ninclude_audit_log = true");
+    let other = open("folder = 'b'\ninterval = '2 weeks'\nkeep = 1");
     let other = other.unwrap();
     assert_eq!((other.interval.as_secs(), other.keep), (14 * 86_400, 1));
-    assert_eq!(other.log, LogChoice::Included);
 }
 
 #[test]

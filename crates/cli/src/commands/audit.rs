@@ -4,6 +4,7 @@
 mod accept_gaps;
 mod checkpoint;
 pub(super) mod copies;
+pub(super) mod evicted;
 mod exported;
 pub(super) mod keys;
 mod list;

@@ -14,6 +14,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_aws::time::typed::time as moment;
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, UnixMillis, input};
+use strongroom_service_cloudtrail::copies::registry::Registry;
 
 use super::audit::segments;
 use crate::operator::Server;
@@ -72,8 +73,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     for key in standing.iter().flatten() {
         count.take_in_key(key)?;
     }
+    let _source = super::audit::evicted::attach(&arguments.server)?;
     read_log(&data, &mut count)?;
-    if let Some(start) = segments::missing_before(&data)?.filter(|start| *start > scope.from) {
+    if let Some(start) =
+        segments::missing_before(&data, &Registry::default())?.filter(|start| *start > scope.from)
+    {
         output::note(&format!(
             "strongroom: the report may be incomplete: the audit log has no records before {}",
             iso8601(start)

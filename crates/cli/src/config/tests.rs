@@ -49,7 +49,6 @@ socket = "/dev/log"
 [backup]
 interval = "1d"
 keep = 7
-include_audit_log = true
 folder = "backups"
 bucket = "backups"
 prefix = "kms"

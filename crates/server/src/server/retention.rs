@@ -1,32 +1,43 @@
-//! Keeps the audit log within its retention, and watches its files and the disk (docs/design/audit.md).
+//! Keeps the audit log within its retention and in the backup target, and watches its files and the
+//! disk (docs/design/audit.md).
 //!
 //! Each pruning runs in a task of its own, so it is never cancelled halfway. It holds the open
 //! records only briefly, because sealing waits for them.
 
+mod adoption;
+mod archiving;
 mod batch;
+mod compaction;
 mod copies;
 mod cutoffs;
 mod disk;
 mod files;
 mod gaps;
+mod listing;
 mod obstacle;
 mod pruner;
 mod stating;
 mod survey;
 
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use strongroom_audit::retention::Retention;
 use strongroom_aws::time::iso8601;
+use strongroom_backup::audit_archive::AuditArchive;
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::log::content::{self, SegmentId, SegmentSource};
 use strongroom_core::audit::operator;
+use strongroom_core::runner;
 use strongroom_health::{Condition, Finding};
 use tokio::sync::Mutex;
 
 use super::Server;
+use adoption::Adopter;
+use archiving::{Archiver, Archiving};
+use compaction::Compaction;
 use cutoffs::Now;
 use disk::Forecast;
 use obstacle::Obstacle;
@@ -50,21 +61,43 @@ pub(super) struct RetentionState {
     pruner: Mutex<Pruner>,
     stalled: ArcSwapOption<Finding>,
     filling: ArcSwapOption<Finding>,
+    /// Present if the server has a backup target.
+    archive: OnceLock<Arc<AuditArchive>>,
+    archiving: Archiving,
+    /// The first segment of the log, if a signed statement explains that start.
+    stated_start: AtomicU64,
 }
 
 impl RetentionState {
+    fn archive(&self) -> Option<&AuditArchive> {
+        self.archive.get().map(Arc::as_ref)
+    }
+
     fn settings(&self) -> Retention {
         self.settings.get().copied().unwrap_or_default()
     }
 }
 
 impl Server {
-    /// Returns what the last round found: a filling disk, or a retention that cannot be met.
+    /// Returns what the last rounds found: a filling disk, a retention that cannot be met, or a copy
+    /// that is behind.
     pub fn retention_health(&self) -> Vec<Finding> {
-        [&self.retention.filling, &self.retention.stalled]
+        let (state, now) = (&self.retention, self.env.clock.monotonic());
+        let archived = state
+            .archive()
+            .map(|archive| state.archiving.findings(archive, now));
+        [&state.filling, &state.stalled]
             .into_iter()
             .filter_map(|finding| finding.load().as_deref().cloned())
+            .chain(archived.into_iter().flatten())
             .collect()
+    }
+
+    /// Returns an evicted segment, for a command that reads the data folder. The error is for the operator.
+    pub async fn fetch_audit_segment(&self, segment: SegmentId) -> Result<Vec<u8>, String> {
+        let archive = self.retention.archive().ok_or(content::NO_SOURCE)?.clone();
+        let fetching = strongroom_workers::spawn_blocking(move || archive.fetch(segment));
+        fetching.await.map_err(|error| error.to_string())?
     }
 
     /// Removes the segments whose records are all older than `before`. An error means that nothing
@@ -129,6 +162,14 @@ impl Server {
     pub(super) fn start_retention(&self, settings: Retention) {
         let settings = self.retention.settings.get_or_init(|| settings);
         self.audit.limit_segments(settings.segment_limits());
+        if let Some(archive) = self.backups.audit_archive() {
+            let archive = self.retention.archive.get_or_init(|| Arc::new(archive));
+            let source: Arc<dyn SegmentSource> = archive.clone();
+            content::attach(self.audit.folder(), &source);
+            strongroom_workers::spawn(runner::run(Archiver(self.itself.clone())));
+            strongroom_workers::spawn(runner::run(Adopter::new(self.itself.clone())));
+        }
+        strongroom_workers::spawn(runner::run(Compaction::new(self.itself.clone())));
         strongroom_workers::spawn(keep_pruning(self.itself.clone()));
         strongroom_workers::spawn(gaps::watch_open_segment(self.itself.clone()));
         strongroom_workers::spawn(watch_disk(self.itself.clone()));
@@ -149,6 +190,11 @@ async fn run_round(server: Arc<Server>) -> Duration {
     server.check_closed_segments(&mut pruner).await;
     let mut pruned = Pruned::default();
     let obstacle = pruner.apply_retention(&server, &mut pruned).await.err();
+    let stated_start = pruner.stated_start().unwrap_or(0);
+    server
+        .retention
+        .stated_start
+        .store(stated_start, Ordering::Relaxed);
     let obstacle = obstacle.or(pruner.apply_to_copies(&server).await.err());
     let finding = obstacle.as_ref().map(|obstacle| {
         Condition::AuditPruningStalled.found(obstacle.cause(), obstacle.next_step())
@@ -174,8 +220,10 @@ async fn watch_disk(server: Weak<Server>) {
             true => Retention::default(),
             false => server.retention.settings(),
         };
-        let now = server.env.clock.monotonic();
-        let checked = forecast.check(server.folder.path(), retention, now).await;
+        let limits = (retention, server.retention.archiving.spare_bytes());
+        let checked = forecast
+            .check(&server.env, server.folder.path(), limits)
+            .await;
         server.retention.filling.store(checked.map(Arc::new));
         drop(server);
         tokio::time::sleep(PAUSE_MIN).await;

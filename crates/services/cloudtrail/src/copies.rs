@@ -1,6 +1,7 @@
 //! Every node keeps a copy of every other node's audit log (docs/design/audit.md). A copy has the
 //! same bytes as its log, so signatures, cursors and delivery positions apply to both.
 
+pub mod archived;
 pub mod ending;
 pub mod files;
 pub(crate) mod forks;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 
 use strongroom_core::kms::Kms;
 
+pub use forks::note_longer_copy;
 pub(crate) use health::announce_gap;
 pub(crate) use upkeep::run;
 pub use upkeep::{accept_gaps, hand_over, serve_again};

@@ -22,7 +22,6 @@ use strongroom_core::threads::aside::aside;
 
 use crate::gathering::{self, Cursors, Merged};
 use crate::history::{Cursor, Found, Lookups, NotRead, Page, Query};
-use crate::standby_notice;
 
 /// How far back events are shown (CloudTrail User Guide, "Working with CloudTrail event history").
 const HISTORY: Duration = Duration::from_secs(90 * 24 * 60 * 60);
@@ -94,34 +93,11 @@ impl Operation for LookupEvents {
         let (account, region) = (&call.caller.account, &call.region);
         let now = request.env().clock.monotonic();
         lookups.admit(account, region, now).map_err(not_read)?;
-        let query = query(call, input);
-        let has_notice = input.next_token.is_none()
-            && input.event_category != Some(EventCategory::Insight)
-            && standby_notice::is_due(call.kms, query.start, query.end)?;
-        // A page of one still has the newest event, because clients ask for that in this way.
-        let limit = limit(input).saturating_sub(has_notice.into()).max(1);
-        let mut response = match gathering::is_needed(call.kms) {
-            true => of_all_nodes(call, input, limit).await?,
-            false => of_own_log(call, input, limit).await?,
-        };
-        if has_notice && let Some(EventsList(events)) = &mut response.events {
-            add_notice(call, &query, events)?;
+        match gathering::is_needed(call.kms) {
+            true => of_all_nodes(call, input, limit(input)).await,
+            false => of_own_log(call, input, limit(input)).await,
         }
-        Ok(response)
     }
-}
-
-/// Ends a first page with the notice that a standby's events are missing.
-fn add_notice(call: &Call<'_>, query: &Query, events: &mut Vec<Event>) -> Result<(), Failure> {
-    let is_by_id = matches!(query.attribute, Some((LookupAttributeKey::EventId, _)));
-    if is_by_id && !events.is_empty() {
-        return Ok(());
-    }
-    // The page stays in the order of time.
-    let oldest = events.last().and_then(|event| event.event_time);
-    let time = oldest.map_or(query.end.min(call.kms.env.clock.now()), |Date(time)| time);
-    events.extend(standby_notice::event(call.kms, query, time)?.map(shown));
-    Ok(())
 }
 
 async fn of_own_log(

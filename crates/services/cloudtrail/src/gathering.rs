@@ -303,7 +303,10 @@ pub(crate) async fn events(
                 read: read_from(cursor),
                 filter: query.filter.clone(),
             };
-            pages.insert(key, copy.run_at_best(kms, &mut source).await?);
+            let mut page = copy.run_at_best(kms, &mut source).await?;
+            // A standby begins with a backup, and lacks none of its own calls.
+            page.restored = page.restored.filter(|_| source.log.standby.is_none());
+            pages.insert(key, page);
         }
         is_incomplete |= source.log.may_hide_events(source.extent, read.end);
         lost_before = lost_before.max(source.log.lost_before(source.extent));
@@ -316,7 +319,7 @@ pub(crate) async fn events(
     let has_outdated_node = pages.values().any(|page| page.pruned_before.is_none());
     let pruned_before = pages
         .values()
-        .filter_map(|page| page.pruned_before.max(page.restored))
+        .filter_map(|page| page.lost_before(&registry))
         .max();
     let pruned_before = pruned_before.max(lost_before);
     let mut uses = Vec::new();

@@ -46,7 +46,6 @@ pub mod records;
 mod reverts;
 pub mod search;
 pub(crate) mod selectors;
-pub(crate) mod standby_notice;
 mod tags;
 pub(crate) mod trails;
 
@@ -66,6 +65,7 @@ pub static DEFINITION: Definition = Definition {
             Box::pin(async { dependents::remember_present_keys(kms) })
         })
         .even_on_hold(),
+        Job::routine::<delivery::standby_events::Notifier>("the events of standbys"),
         Job::long_running("the copies of audit logs", |kms| {
             let check = |kms: std::sync::Arc<_>| async move { replace_log_if_due(&kms).await };
             Box::pin(copies::run(kms, check))

@@ -15,10 +15,10 @@ use strongroom_core::storage::records::{Millis, TrailRecord};
 use strongroom_core::storage::repository::{Changes, TrailName};
 use strongroom_store::Expect;
 
-use super::copies::sources;
+use super::copies::{archived, sources};
 use super::queries::DeliveryQueries;
 use super::records::TrailDeliveryRecord;
-use super::{changeable, found, in_turn, standby_notice};
+use super::{changeable, found, in_turn};
 
 /// How many Regions' deliveries are read at a time.
 const DELIVERIES_AT_ONCE: usize = 200;
@@ -115,17 +115,11 @@ impl Operation for GetTrailStatus {
         let mut delivered = Delivered::of(request.call(), &trail)?;
         if trail.started.is_some() && delivered.error.is_none() {
             let gaps = sources::gaps(request.kms(), trail.created.into()).await;
-            if !gaps.is_ok_and(|gaps| gaps.is_empty()) {
+            let now = request.env().clock.now();
+            let lacks_standby = archived::server_lacks_standby(request.kms(), now, now)?;
+            if lacks_standby || !gaps.is_ok_and(|gaps| gaps.is_empty()) {
                 delivered.error = Some("AuditLogIncomplete".to_owned());
             }
-        }
-        // As for a gap, the notice ends when an operator has accepted the loss of the standby.
-        let now = request.env().clock.now();
-        if trail.is_logging
-            && delivered.error.is_none()
-            && standby_notice::is_due(request.kms(), now, now)?
-        {
-            delivered.error = Some(standby_notice::NAME.to_owned());
         }
         if trail.is_logging && !request.kms().may(Activity::RunSchedules) {
             delivered.error = Some("ServerOnHold".to_owned());

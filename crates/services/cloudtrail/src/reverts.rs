@@ -61,7 +61,7 @@ pub(crate) async fn make_durable(kms: &Kms, position: LogPosition) -> Result<(),
 async fn replace_if_reverted(kms: &Kms) -> Result<(), Failure> {
     let checked = kms.extensions.get::<Checked>();
     // First, because recording a replacement lists a position of this run.
-    let unreached = forks::unreached_end(kms);
+    let unreached = forks::unreached_end(kms).max(forks::longer_copy(kms));
     record_replacements(kms).await?;
     if let Some(fork) = find_fork(kms, unreached).await? {
         checked.0.store(false, Ordering::SeqCst);

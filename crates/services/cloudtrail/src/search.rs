@@ -23,10 +23,12 @@ use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
 use strongroom_core::catalog::Task;
-use strongroom_core::failure::{Failure, log_failure, skip_damage};
+use strongroom_core::failure::{Failure, log_failure};
 use strongroom_core::request::standby;
 use strongroom_core::threads::aside::aside;
 
+use crate::copies::archived;
+use crate::copies::registry::{Registry, lost_in_restores};
 use crate::events::{
     RESULTS_MAX, check_attribute, not_read, oldest_event_time, query_between, shown,
 };
@@ -92,12 +94,13 @@ pub async fn page(
         uses: Uses::default(),
     };
     let Query { start, end, .. } = search.query(input);
+    let lacks_standby = archived::server_lacks_standby(call.kms, start, end)?;
     search
         .gaps
-        .extend(match skip_damage(call.kms.other_standbys())? {
-            Some(standbys) => Gap::of_standbys(&standbys, start, end),
-            None => Some(Gap::MissingRecords),
-        });
+        .extend(lacks_standby.then_some(Gap::ServingStandby));
+    let logs = Registry::read(call.kms).unwrap_or_default().logs;
+    let notes = logs.iter().filter_map(|log| log.last_seconds(start, end));
+    let notes = Some(TextList(notes.map(Into::into).collect())).filter(|list| !list.0.is_empty());
     let position = match &input.marker {
         Some(marker) => Some(search.resume(marker.as_str())?),
         None => {
@@ -112,7 +115,10 @@ pub async fn page(
     let limit = limit.unwrap_or(RESULTS_MAX);
     let (mut found, mut next) = search.read(search.query(input), position, limit).await?;
     if is_summary(input) {
-        return Ok(search.summarize(next));
+        return Ok(SearchEventsResponse {
+            notes,
+            ..search.summarize(next)
+        });
     }
     if position.is_none() {
         // A call through an alias also reveals its key, even if that belongs to another account.
@@ -129,7 +135,10 @@ pub async fn page(
     if search.learn(&mut found) {
         search.gaps.insert(Gap::UnresolvedName);
     }
-    Ok(search.respond(found, next))
+    Ok(SearchEventsResponse {
+        notes,
+        ..search.respond(found, next)
+    })
 }
 
 struct Search<'c> {
@@ -324,18 +333,14 @@ impl Search<'_> {
                 .read(folder, query, cursor, limit)
                 .await
                 .map_err(not_read)?;
+            let lost_before = page.lost_before(&Registry::read(kms).unwrap_or_default());
             if let Some(uses) = page.uses {
                 self.uses.merge(uses);
             }
             self.gaps.extend(page.lacks_evicted.then_some(Gap::Evicted));
             let found = page.found.into_iter().map(|(found, _)| found).collect();
             let next = page.next.and_then(|next| next.token(asked));
-            (
-                found,
-                next,
-                page.damaged.is_some(),
-                page.pruned_before.max(page.restored),
-            )
+            (found, next, page.damaged.is_some(), lost_before)
         };
         // The list of logs has a lost end only once the log is replaced, which a full disk can delay.
         let has_gap = has_gap || kms.audit.status().has_lost_end;
@@ -354,7 +359,7 @@ impl Search<'_> {
             .map_or(self.call.kms.env.clock.now(), UnixMillis::from);
         let start = self
             .pruned_before
-            .max(self.call.kms.restore_time())
+            .max(lost_in_restores(self.call.kms))
             .max(Some(log_start));
         let last = uses.last.into_iter().map(|(used, time)| ResourceUse {
             principal: used.principal.into(),
@@ -390,6 +395,7 @@ impl Search<'_> {
         let is_incomplete = !self.gaps.is_empty();
         SearchEventsResponse {
             replica_arns: None,
+            notes: None,
             uses: None,
             regions: None,
             record_count: None,
@@ -408,7 +414,7 @@ impl Search<'_> {
                 .map(SessionCount),
             history_start: self
                 .pruned_before
-                .max(self.call.kms.restore_time())
+                .max(lost_in_restores(self.call.kms))
                 .max(Some(oldest_event_time(self.call)))
                 .map(EventTime),
         }

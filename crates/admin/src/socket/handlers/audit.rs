@@ -1,12 +1,14 @@
 //! The upkeep of the audit log.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use strongroom_base::UnixMillis;
 use strongroom_core::access::strictness;
 use strongroom_server::server::retention::Pruned;
 
 use super::{Context, Outcome};
 use crate::nodes;
-use crate::socket::reply::AuditGapsAccepted;
+use crate::socket::reply::{AuditGapsAccepted, AuditSegment};
 use crate::socket::{Refusal, request};
 
 pub(in crate::socket) async fn set_strict(
@@ -44,6 +46,15 @@ pub(in crate::socket) async fn accept_silent_standby(
     let recorded = nodes::audit(&kms, "AcceptSilentStandby", details).await;
     recorded.map_err(Refusal::Refused)?;
     Ok(AuditGapsAccepted { gaps })
+}
+
+pub(in crate::socket) async fn fetch_segment(
+    context: &Context<'_>,
+    request: request::FetchAuditSegment,
+) -> Outcome<AuditSegment> {
+    let fetched = context.server.fetch_audit_segment(request.segment).await;
+    let stored = STANDARD.encode(fetched.map_err(Refusal::Refused)?);
+    Ok(AuditSegment { stored })
 }
 
 pub(in crate::socket) async fn prune(

@@ -4,21 +4,15 @@
 //! removes it at its end: whether or not the copy fitted, that much is then free.
 
 use std::io;
-use std::path::Path;
-
-use rustix::fs::statvfs;
 
 use super::{Archive, NotCopied, Plan};
+use crate::disk::{file_bytes, spare_bytes};
 
 /// Begins the names of the filler.
 pub(super) const FILLER_PREFIX: &str = "reserve-";
 const FILLER_FILE_BYTES: usize = 4 << 20;
 /// The filler is as long as the store, which the journal may have to copy whole, and this much more.
 const FILLER_BYTES_MIN: u64 = 16 << 20;
-/// This fraction of a disk's bytes and inodes stays free, up to the next two limits.
-const MARGIN_DIVISOR: u64 = 5;
-const MARGIN_BYTES_MAX: u64 = 10 << 30;
-const MARGIN_INODES_MAX: u64 = 1 << 20;
 
 /// The space in a target that one copy must leave.
 pub(super) struct Reserve<'a> {
@@ -85,27 +79,11 @@ impl<'a> Reserve<'a> {
         let Some(folder) = self.plan.target.folder() else {
             return Ok(());
         };
-        let disk = statvfs(folder).map_err(|error| NotCopied::Target(error.into()))?;
-        let size = disk.f_blocks.saturating_mul(disk.f_frsize);
-        let margin = (size / MARGIN_DIVISOR).min(MARGIN_BYTES_MAX);
-        let needed = margin
-            .saturating_add(self.backup_bytes)
-            .saturating_add(bytes);
-        // A file system without a limit on inodes reports none.
-        let has_inodes = disk.f_favail >= (disk.f_files / MARGIN_DIVISOR).min(MARGIN_INODES_MAX);
-        match has_inodes && disk.f_bavail.saturating_mul(disk.f_frsize) >= needed {
+        match spare_bytes(folder).map_err(NotCopied::Target)?
+            >= self.backup_bytes.saturating_add(bytes)
+        {
             true => Ok(()),
             false => Err(NotCopied::NoRoom),
         }
     }
-}
-
-/// Returns the length of the files directly in `folder`. In a data folder, that is about the store's.
-fn file_bytes(folder: &Path) -> io::Result<u64> {
-    // Drafts come and go.
-    let found = folder
-        .read_dir()?
-        .filter_map(|entry| entry.ok()?.metadata().ok());
-    let lengths = found.filter(|it| it.is_file()).map(|file| file.len());
-    Ok(lengths.fold(0, u64::saturating_add))
 }

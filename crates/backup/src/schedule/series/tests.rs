@@ -9,7 +9,7 @@ use strongroom_store::Kind;
 use tempfile::TempDir;
 
 use super::*;
-use crate::making::{LogChoice, NotMade};
+use crate::making::NotMade;
 use crate::schedule::target::Journals;
 use crate::schedule::{FolderTarget, Series};
 use crate::tests::{DOMAIN, folder, seal};
@@ -47,7 +47,6 @@ impl Site {
             data: self.data.path().to_owned(),
             kind: Kind::Server,
             made,
-            log: LogChoice::Omitted,
             journal: None,
         };
         produce(self, &SERIES, &source, last_number, HOUR)

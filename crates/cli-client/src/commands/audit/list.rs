@@ -74,7 +74,7 @@ pub struct Arguments {
     /// As --to, but a date includes that whole UTC day
     #[arg(long, value_name = "TIME", value_parser = End::parse, conflicts_with = "to")]
     through: Option<End>,
-    /// Only this node's own log, without those of former nodes
+    /// Only this node's own log, without those of former nodes and standbys
     #[arg(long)]
     pub own: bool,
     /// Also this node's copies of the logs of the other current nodes, as with --principal and --key
@@ -352,6 +352,7 @@ impl Arguments {
         {
             note(ONLY_SUBJECT);
         }
+        coverage.notes.iter().for_each(|text| note(text));
         for gap in &coverage.gaps {
             note(&format!("events may be missing: {gap}"));
         }

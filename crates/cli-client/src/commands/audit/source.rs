@@ -34,6 +34,8 @@ pub struct Coverage {
     /// The time before which nothing was searched.
     pub start: Option<UnixMillis>,
     pub gaps: BTreeSet<String>,
+    /// Cautions that do not make the search incomplete.
+    pub notes: BTreeSet<String>,
     /// Whether any event matched.
     pub has_events: bool,
 }
@@ -77,6 +79,10 @@ impl Pages {
         coverage
             .gaps
             .extend(reasons.map(|reason| reason.as_str().to_owned()));
+        let notes = page.notes.iter().flat_map(|list| &list.0);
+        coverage
+            .notes
+            .extend(notes.map(|note| note.as_str().to_owned()));
         if page.history_start.is_none() {
             coverage.gaps.insert(OUTDATED_SERVER.to_owned());
         }

@@ -12,6 +12,7 @@ use crate::output::Standard;
 use crate::{Failed, json};
 
 pub(super) fn run(server: &Server, as_json: bool) -> Result<(), Failed> {
+    let _source = super::evicted::attach(server)?;
     let last = segments::read_unpruned(&server.data()?, last_in)?;
     if as_json {
         return Ok(json::print(

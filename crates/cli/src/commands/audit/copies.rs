@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::{Begins, Checkpoint};
-use strongroom_base::hex;
+use strongroom_base::{UnixMillis, hex};
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::audit::log::{LogPosition, replacement};
@@ -41,7 +41,12 @@ pub(super) struct Outcome {
 
 /// Returns the logs of other nodes.
 pub(crate) fn logs(data: &Path) -> Result<Vec<Log>, Failed> {
-    Ok(Registry::read_file(&audit_folder(data))?.logs)
+    Ok(registry(data)?.logs)
+}
+
+/// Returns the list of logs, as the server last copied it from its store.
+pub(super) fn registry(data: &Path) -> Result<Registry, Failed> {
+    Ok(Registry::read_file(&audit_folder(data))?)
 }
 
 /// Returns whether this server has replaced its log, and [`logs`] may lack the earlier one.
@@ -156,6 +161,8 @@ fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Resu
         }
         None => ("note", format!("{name}: {records} records, none signed")),
     }];
+    let last_seconds = log.last_seconds(UnixMillis(i64::MIN), UnixMillis(i64::MAX));
+    lines.extend(last_seconds.map(|note| ("caution", note)));
     // The successor has signed these records anew, which must not hide a fault in them from the operator.
     let branch = replacement::diverged_folder(&copy_folder(&audit_folder(data), &log.id));
     // One by one, because repeated reverts leave segments of several branches.
@@ -170,7 +177,7 @@ fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Resu
     if let Some(cause) = log.shortfall(extent) {
         lines.push(if log.accepts(extent) {
             ("note", format!("{name}: {cause}; {ACCEPTED}"))
-        } else if log.ended.is_some() || log.coverage == Coverage::Diverged {
+        } else if log.is_detached() || log.coverage == Coverage::Diverged {
             (
                 GAP,
                 format!("{name}: {cause}; `strongroom status --all` shows the next step"),

@@ -30,7 +30,7 @@ fn search_folder(arguments: &Arguments, out: &mut dyn Write) -> Result<Coverage,
         (false, false) => OtherNodes::Former,
         (false, true) => OtherNodes::All,
     };
-    let data = server.data()?;
+    let (data, _source) = (server.data()?, super::evicted::attach(server)?);
     local_search::search(
         &data,
         others,

@@ -13,10 +13,12 @@ use strongroom_base::id::Region;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_cli_client::commands::audit::source::Coverage;
 use strongroom_cli_client::progress::Meter;
+use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::server_events::{RESTORING_EVENTS, ends_restore};
 use strongroom_core::kms::standbys;
 use strongroom_core::state::hold::MARKER_FILE;
-use strongroom_service_cloudtrail::copies::registry::EXPIRED;
+use strongroom_service_cloudtrail::copies::archived;
+use strongroom_service_cloudtrail::copies::registry::{EXPIRED, Registry};
 use strongroom_service_cloudtrail::history::forward::{ForwardScan, SESSIONS_MAX};
 use strongroom_service_cloudtrail::search::{Gap, SESSION_MAX, Scope};
 
@@ -81,18 +83,17 @@ pub(super) fn search(
     mut take: impl FnMut(&Record, &[Event<'_>]) -> Result<(), Failed>,
 ) -> Result<Coverage, Failed> {
     let (mut listed, mut coverage) = (Vec::new(), Coverage::default());
-    let logs = if others == OtherNodes::None && !filter.needs_synonyms() {
-        Vec::new()
-    } else {
-        copies::logs(data)?
+    let registry = match others == OtherNodes::None && !filter.needs_synonyms() {
+        true => Registry::default(),
+        false => copies::registry(data)?,
     };
     // A name can have been given on any node.
     let (mut linking, mut pruned_before) = (Vec::new(), None);
     // The end of the last gap.
     let mut lost_before = None;
-    for log in &logs {
+    for log in &registry.logs {
         let is_searched =
-            others == OtherNodes::All || others == OtherNodes::Former && log.ended.is_some();
+            others == OtherNodes::All || others == OtherNodes::Former && log.is_detached();
         if !is_searched && !filter.needs_synonyms() {
             continue;
         }
@@ -102,8 +103,11 @@ pub(super) fn search(
             // The oldest segments may have been pruned since they were listed.
             _ => segments
                 .chunks(1)
-                .find_map(|oldest| segments::pruned_before(oldest).ok())
-                .flatten(),
+                .find_map(|oldest| segments::start(oldest).ok())
+                .and_then(|(pruned, restored)| {
+                    // A standby begins with a backup, and lacks none of its own calls.
+                    pruned.max(registry.lost_before(restored.filter(|_| log.standby.is_none())))
+                }),
         };
         pruned_before = pruned_before.max(start);
         linking.extend(segments.iter().map(|(_, path)| path.clone()));
@@ -111,9 +115,15 @@ pub(super) fn search(
             continue;
         }
         coverage.start = coverage.start.max(start);
+        coverage
+            .notes
+            .extend(log.last_seconds(*period.start(), *period.end()));
         lost_before = lost_before.max(segments::broken_before(&segments)?);
         let has_gap = log.first != EXPIRED
             && match log.ended.map(UnixMillis::from) {
+                None if log.is_of_standby() => {
+                    log.may_hide_events(copies::extent(&segments)?, (*period.end()).into())
+                }
                 None => segments.is_empty(),
                 Some(ended) => {
                     let extent = copies::extent(&segments)?;
@@ -128,7 +138,7 @@ pub(super) fn search(
     }
     let own = Vec::from_iter(segments::of_data(data)?.into_iter().map(|(_, path)| path));
     linking.extend_from_slice(&own);
-    listed.extend(own);
+    listed.extend_from_slice(&own);
     let env = Env::system();
     let mut meter = Meter::counting("segments", None, &env);
     let mut progress = |count| meter.advance(count);
@@ -140,7 +150,7 @@ pub(super) fn search(
     // serving standby has all of its own calls.
     let restored = match data.join(MARKER_FILE).exists() && !has_served(data) {
         true => Some(env.clock.now()),
-        false => last_restore(&listed)?,
+        false => registry.lost_before(last_restore(&own)?),
     };
     // The list of logs has a loss only once a server has recorded the replacement of the log.
     let has_unlisted_gap = segments::lost_end(data)?.is_some() || copies::has_unlisted(data)?;
@@ -167,7 +177,9 @@ pub(super) fn search(
     if let Some(error) = failure.or_else(|| scan.faults.pop_first().map(Failed::from)) {
         return Err(error);
     }
-    coverage.start = coverage.start.max(segments::missing_before(data)?);
+    coverage.start = coverage
+        .start
+        .max(segments::missing_before(data, &registry)?);
     coverage.synonyms = filter.synonyms.names().cloned().collect();
     coverage.start = coverage.start.max(lost_before);
     let pruned_before = pruned_before.max(coverage.start);
@@ -181,11 +193,18 @@ pub(super) fn search(
         _ => false,
     };
     coverage.gaps.extend(unfetched_periods(&scan));
+    let lacks_standby = archived::lacks_standby(
+        &audit_folder(data),
+        &registry,
+        &standbys::listed_in(data)?,
+        (*period.start(), *period.end()),
+        env.clock.now(),
+    );
     let gaps = [
         (has_unlisted_gap || segments::has_open_break(data, *period.start())?)
             .then_some(Gap::MissingRecords),
         Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start()),
-        Gap::of_standbys(&standbys::listed_in(data)?, *period.start(), *period.end()),
+        (lacks_standby && others != OtherNodes::None).then_some(Gap::ServingStandby),
         Gap::of_empty_result(&filter).filter(|_| !coverage.has_events),
         is_origin_lost.then_some(Gap::PrunedSignIn),
         (sessions >= SESSIONS_MAX).then_some(Gap::TooManySessions),

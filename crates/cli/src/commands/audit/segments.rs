@@ -9,6 +9,7 @@ use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::content::{self, StoredSegment};
 use strongroom_core::audit::log::continuity::{breaks, continuous_since, unaccepted};
 use strongroom_core::audit::log::{self, LogPosition, segments};
+use strongroom_service_cloudtrail::copies::registry::Registry;
 use strongroom_service_cloudtrail::history;
 
 use crate::Failed;
@@ -45,9 +46,16 @@ pub(super) fn read_unpruned<T>(
 }
 
 /// Returns since when the log of a data folder is continuous, if earlier records were removed.
-pub(crate) fn missing_before(data: &Path) -> Result<Option<UnixMillis>, Failed> {
+/// `registry` has the logs that make up for a restore.
+pub(crate) fn missing_before(
+    data: &Path,
+    registry: &Registry,
+) -> Result<Option<UnixMillis>, Failed> {
     read_unpruned(data, |listed| {
-        Ok(pruned_before(listed)?.max(broken_before(listed)?))
+        let (pruned, restored) = start(listed)?;
+        Ok(pruned
+            .max(registry.lost_before(restored))
+            .max(broken_before(listed)?))
     })
 }
 
@@ -72,14 +80,17 @@ pub(super) fn lost_end(data: &Path) -> Result<Option<LogPosition>, Failed> {
     Ok(lost)
 }
 
-/// Returns when the log with these segments begins, if earlier records were removed.
-pub(super) fn pruned_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMillis>, Failed> {
+/// Returns when the log with these segments begins: if earlier records were pruned, and if a restore
+/// began it.
+pub(super) fn start(
+    listed: &[(u64, PathBuf)],
+) -> Result<(Option<UnixMillis>, Option<UnixMillis>), Failed> {
     let Some((_, path)) = listed.first() else {
-        return Ok(None);
+        return Ok((None, None));
     };
     let first = stored(path)?;
     let pruned = history::missing_before(&first).filter(|time| time.0 > 0);
-    Ok(pruned.max(history::restored_at(&first)))
+    Ok((pruned, history::restored_at(&first)))
 }
 
 /// These files, which are named as segments are.

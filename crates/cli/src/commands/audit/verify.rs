@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 
 use strongroom_audit::{Begins, Checkpoint, CheckpointKeyId, Fault, Note, Report, Stop, Verifier};
 use strongroom_aws::time::iso8601;
-use strongroom_base::{UnixMillis, hex};
+use strongroom_base::{Env, UnixMillis, hex};
+use strongroom_cli_client::progress::Meter;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_service_cloudtrail::copies::registry::Log;
 
-use super::{Verdict, copies, exported, keys, segments};
+use super::{Verdict, copies, evicted, exported, keys, segments};
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::table::printable;
@@ -85,6 +86,10 @@ fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, Failed> {
         .files
         .is_empty()
         .then(|| arguments.server.data())
+        .transpose()?;
+    let _source = data
+        .as_ref()
+        .map(|_| evicted::attach(&arguments.server))
         .transpose()?;
     let lost = data
         .as_deref()
@@ -168,9 +173,10 @@ pub(super) fn verify_segments(
         let kept = verifier.keep(checkpoint.clone());
         kept.map_err(|fault| format!("a saved checkpoint is invalid: {fault}"))?;
     }
+    let mut meter = Meter::counting("segments", Some(listed.len() as u64), &Env::system());
     for (number, path) in listed {
         match verifier.segment(*number, segments::open(path)?, &mut |_| {}) {
-            Ok(()) => {}
+            Ok(()) => meter.advance(1),
             Err(Stop::Fault(fault)) => return Ok(Err(fault)),
             Err(Stop::Read(error)) => return Err(format!("{}: {error}", path.display()).into()),
         }
@@ -382,8 +388,8 @@ fn told(note: &Note) -> String {
              records"
         ),
         Note::Restored(time) => format!(
-            "this log began at {}, when a backup without the earlier log was restored; its first \
-             record names both",
+            "this log began at {}, with a restore; the earlier one is verified only if a line below \
+             names its copy",
             iso8601(*time)
         ),
         Note::Replaced { time, .. } => format!(

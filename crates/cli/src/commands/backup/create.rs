@@ -13,6 +13,7 @@ use strongroom_base::Env;
 use strongroom_core::nodes::files::NODE_FILE;
 use strongroom_store::FolderError;
 
+use crate::commands::audit::evicted;
 use crate::files::{Existing, Output, Readers};
 use crate::operator::Server;
 use crate::progress::Meter;
@@ -47,7 +48,8 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let data = || {
         let data = arguments.server.data()?;
-        check_current(arguments, &data).map(|()| data)
+        check_current(arguments, &data)?;
+        evicted::attach(&arguments.server).map(|source| (data, source))
     };
     let log = match arguments.omit_audit_log {
         true => LogChoice::Omitted,
@@ -56,7 +58,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.file {
         Some(file) if files::is_standard(file) => match arguments.objects {
             None => {
-                let data = data()?;
+                let (data, _source) = data()?;
                 print(&data, log).map(|made| note_omitted_samples(&data, &made))
             }
             Some(_) => Err(
@@ -65,7 +67,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
             ),
         },
         Some(target) => {
-            let data = data()?;
+            let (data, _source) = data()?;
             let server = |file: &Path| make(&data, file, arguments.force.into(), log);
             let (made, length) = match &arguments.objects {
                 Some(folder) => {

@@ -10,6 +10,7 @@ use strongroom_backup::contents::{Contents, Scope};
 use strongroom_backup::journal::Doubt;
 use strongroom_backup::{self as backup, Part, Summary};
 use strongroom_base::{Env, hex};
+use strongroom_core::audit::log::content::Content;
 use strongroom_store::BackupFile;
 
 use super::list;
@@ -149,7 +150,8 @@ fn verify_server(
             public_keys.borrow_mut().extend(found.unwrap_or_default());
         }
         Part::Segment(number) if fault.is_none() => {
-            let verified = log.segment(number, file.content.as_slice(), &mut |_| {});
+            let content = Content::of_stored(file.content).bytes;
+            let verified = log.segment(number, content.as_slice(), &mut |_| {});
             fault = verified.err();
         }
         Part::Segment(_) | Part::Seal | Part::HsmRoster | Part::DeletionGrace => {}

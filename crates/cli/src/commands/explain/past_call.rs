@@ -17,6 +17,7 @@ use crate::table::printable;
 
 /// Explains the call with the request ID or event ID `id`. Fails unless it was denied.
 pub(super) fn explain(server: &Server, id: &str) -> Result<DeniedCall, Failed> {
+    let _source = crate::commands::audit::evicted::attach(server)?;
     let record = audit_record::find(&server.data()?, id)?;
     let operation = format!("{}:{}", record.service, record.operation);
     let Some(message) = audit_record::denial_message(&record) else {

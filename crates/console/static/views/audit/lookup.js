@@ -23,6 +23,7 @@ import { flash } from "../../ui/flash.js";
  * @property {number} sessions
  * @property {number} start The time before which nothing was searched.
  * @property {string[]} gaps
+ * @property {string[]} [notes] Cautions that do not make the search incomplete.
  * @property {string[]} replicas The ARNs of the resource's copies, whose events are in other Regions.
  */
 
@@ -58,7 +59,8 @@ export function eventPages(search, isWanted = () => true, onPage = flashGaps) {
       for (const reason of page.HistoryStart ? (page.IncompleteReasons ?? []) : [OUTDATED]) gaps.add(reason);
       start = Math.max(start, page.HistoryStart ?? 0);
       replicas = page.ReplicaArns ?? replicas;
-      onPage({ synonyms: page.Synonyms ?? [], sessions: page.SessionCount ?? 0, start, gaps: [...gaps], replicas });
+      const [synonyms, sessions] = [page.Synonyms ?? [], page.SessionCount ?? 0];
+      onPage({ synonyms, sessions, start, gaps: [...gaps], notes: page.Notes, replicas });
       return page.Events;
     }),
     (events) => events.map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) })).filter(isWanted),

@@ -23,7 +23,7 @@ const LEVEL: i32 = 1;
 /// A smaller segment saves too few blocks of the disk.
 pub const COMPRESSIBLE_BYTES_MIN: u64 = 16 << 10;
 /// Bounds the memory for a segment, which exceeds its usual limit while the disk is full.
-pub const CONTENT_BYTES_MAX: u64 = 128 << 20;
+pub(super) const CONTENT_BYTES_MAX: u64 = 128 << 20;
 const DESCRIPTOR_BYTES_MAX: usize = 3 * FRAME_BYTES_MAX;
 /// No frame begins with these bytes and no crash leaves them, so every reader stops there with damage.
 const DAMAGE: [u8; 16] = [0xff; 16];
@@ -117,11 +117,6 @@ impl Content {
             is_intact: false,
         }
     }
-}
-
-/// Returns whether `stored` is a compressed segment without its content.
-pub fn is_evicted(stored: &[u8]) -> bool {
-    Descriptor::stored_length(stored) == Some(stored.len()) && Descriptor::read(stored).is_some()
 }
 
 /// Returns the compressed form of a segment, unless it lacks a header or has a torn or damaged frame.

@@ -13,10 +13,13 @@ use std::sync::{Arc, Mutex, Weak};
 use serde::{Deserialize, Serialize};
 use strongroom_audit::{Header, LogError, LogReader};
 
-pub use super::compressed::{COMPRESSIBLE_BYTES_MIN, Content, is_evicted};
+pub use super::compressed::{COMPRESSIBLE_BYTES_MIN, Content};
 use super::compressed::{CONTENT_BYTES_MAX, Descriptor, PREFIX_BYTES};
 use super::segments::{LogPosition, segment_path, sync};
 use crate::threads::sharded::locked;
+
+/// Why a server without a backup target cannot fetch a segment.
+pub const NO_SOURCE: &str = "the server has no target now; add [backup] to its configuration again";
 
 /// The sources of evicted segments, by the folder of their log. Readers know a segment only by its
 /// path, and find its source here as they would find a file in a mounted file system.
@@ -318,7 +321,7 @@ impl StoredSegment {
             .find(|(folder, _)| self.path.starts_with(folder))
             .and_then(|(_, source)| source.upgrade());
         let fetched = source
-            .ok_or_else(|| "no backup target is configured; add [backup] again".to_owned())
+            .ok_or_else(|| NO_SOURCE.to_owned())
             .and_then(|source| source.fetch(id));
         fetched.map_err(|cause| match self.path.try_exists() {
             // Pruning has removed the file and its copy.

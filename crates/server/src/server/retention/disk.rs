@@ -7,7 +7,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use strongroom_audit::retention::Retention;
-use strongroom_base::Instant;
+use strongroom_aws::time::iso8601;
+use strongroom_base::{Env, Instant};
 use strongroom_core::audit::audit_folder;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding};
 use strongroom_store::FREE_BYTES_RESERVE;
@@ -18,6 +19,8 @@ use super::files::{self, Space, blocking};
 const LOW_DIVISOR: u64 = 5;
 /// With this much left, only growth makes a disk low.
 const PLENTY_BYTES: u64 = 10 << 30;
+/// Segments are evicted while the room is less than this many halves of a low one.
+const SHORT_HALVES: u64 = 3;
 /// During a warning, this fraction of the room is ignored, so that it does not flap at a threshold.
 const HYSTERESIS_DIVISOR: u64 = 5;
 
@@ -33,7 +36,8 @@ const OTHER_WINDOW_MIN: Duration = Duration::from_secs(24 * 60 * 60);
 /// Growth is projected over at most this multiple of the time for which it was observed.
 const PROJECTION_FACTOR: u32 = 30;
 
-const NEXT_STEP: &str = "free space or enlarge the disk; to limit the audit log, set max_age or \
+const NEXT_STEP: &str = "free space or enlarge the disk; to move old audit records off it, give \
+    [backup] a target with enough space on another device; to limit the audit log, set max_age or \
     max_bytes in [audit], or run `strongroom audit prune --before TIME`";
 
 /// The recent use of the disk.
@@ -42,37 +46,51 @@ pub(super) struct Forecast {
     samples: VecDeque<Sample>,
     measured: Option<Instant>,
     is_low: bool,
-    will_fill: bool,
+    /// The time until the disk is full, if that is near.
+    fills_in: Option<Duration>,
 }
 
 #[derive(Clone, Copy)]
 struct Sample {
     time: Instant,
     space: Space,
+    /// The size of the log, including its evicted segments.
     log_bytes: u64,
+    evicted_bytes: u64,
 }
+
+/// The retention of the log, and how much more of it the backup target takes off this disk.
+pub(super) type Limits = (Retention, u64);
 
 impl Forecast {
     /// Measures the disk of the folder `data`, and returns the warning if there is one.
     pub(super) async fn check(
         &mut self,
+        env: &Env,
         data: &Path,
-        retention: Retention,
-        now: Instant,
+        limits: Limits,
     ) -> Option<Finding> {
-        let problem = match self.measure(data, retention, now).await {
-            Ok(()) if self.is_low => "has little space left".to_owned(),
-            Ok(()) if self.will_fill => {
-                "will be full within about 30 days at its current rate".to_owned()
+        let measured = self.measure(data, limits, env.clock.monotonic()).await;
+        let problem = match (measured, self.fills_in) {
+            (Ok(()), Some(left)) => {
+                let time = iso8601(env.clock.now().plus(left));
+                let day = time.split('T').next().unwrap_or_default();
+                match self.is_low {
+                    true => format!(
+                        "has little space left, and will be full on {day} at its current rate"
+                    ),
+                    false => format!("will be full on {day} at its current rate"),
+                }
             }
-            Ok(()) => return None,
-            Err(error) => format!("cannot be measured: {error}"),
+            (Ok(()), None) if self.is_low => "has little space left".to_owned(),
+            (Ok(()), None) => return None,
+            (Err(error), _) => format!("cannot be measured: {error}"),
         };
         let cause = format!("the disk of {} {problem}", data.display());
         Some(Condition::DiskFilling.found(cause, NEXT_STEP))
     }
 
-    async fn measure(&mut self, data: &Path, retention: Retention, now: Instant) -> io::Result<()> {
+    async fn measure(&mut self, data: &Path, limits: Limits, now: Instant) -> io::Result<()> {
         let owned = data.to_owned();
         let space = blocking(move || Space::of(&owned)).await?;
         self.is_low = is_low(space, self.is_low);
@@ -85,17 +103,22 @@ impl Forecast {
                 time: now,
                 space,
                 log_bytes: files.iter().map(|file| file.length).sum(),
+                evicted_bytes: files
+                    .iter()
+                    .filter(|file| file.is_evicted)
+                    .map(|file| file.length)
+                    .sum(),
             };
-            self.add(sample, retention);
+            self.add(sample, limits);
         }
         Ok(())
     }
 
-    fn add(&mut self, sample: Sample, retention: Retention) {
+    fn add(&mut self, sample: Sample, limits: Limits) {
         self.measured = Some(sample.time);
         let oldest = self.samples.front();
-        let room = counted_room(sample.space, self.will_fill);
-        self.will_fill = oldest.is_some_and(|oldest| growth(oldest, &sample, retention) > room);
+        let room = counted_room(sample.space, self.fills_in.is_some());
+        self.fills_in = oldest.and_then(|oldest| time_until_full(oldest, &sample, limits, room));
         let newest = self.samples.back();
         if newest.is_none_or(|newest| sample.time.since(newest.time) >= SAMPLE_INTERVAL) {
             self.samples.push_back(sample);
@@ -120,31 +143,63 @@ fn counted_room(space: Space, is_warning: bool) -> u64 {
 }
 
 fn is_low(space: Space, was_low: bool) -> bool {
-    let share = space.used.saturating_add(room(space)) / LOW_DIVISOR;
-    counted_room(space, was_low) < share.min(PLENTY_BYTES)
+    counted_room(space, was_low) < low_room(space)
 }
 
-/// Returns the bytes by which the use of the disk is expected to grow.
-fn growth(then: &Sample, now: &Sample, retention: Retention) -> u64 {
+/// Returns whether segments should be evicted. That begins well before the disk is reported as low.
+pub(super) fn is_short(space: Space) -> bool {
+    room(space) < low_room(space) / 2 * SHORT_HALVES
+}
+
+fn low_room(space: Space) -> u64 {
+    (space.used.saturating_add(room(space)) / LOW_DIVISOR).min(PLENTY_BYTES)
+}
+
+/// Returns when the disk will be full, if its expected growth exceeds `counted_room`.
+fn time_until_full(
+    then: &Sample,
+    now: &Sample,
+    (retention, spare): Limits,
+    counted_room: u64,
+) -> Option<Duration> {
     let window = now.time.since(then.time);
     if window < LOG_WINDOW_MIN {
-        return 0;
+        return None;
     }
-    let horizon = window.saturating_mul(PROJECTION_FACTOR).min(EXPIRY_NOTICE);
-    let project = |before: u64, after: u64, horizon: Duration| {
-        let growth = u128::from(after.saturating_sub(before));
-        u64::try_from(growth * horizon.as_millis() / window.as_millis()).unwrap_or(u64::MAX)
+    let log = now.log_bytes.saturating_sub(then.log_bytes);
+    let other_bytes = |sample: &Sample| {
+        let local = sample.log_bytes.saturating_sub(sample.evicted_bytes);
+        sample.space.used.saturating_sub(local)
     };
-    let log_horizon = retention.max_age.map_or(horizon, |age| horizon.min(age));
-    let log_max = retention.max_bytes.unwrap_or(u64::MAX);
-    let log = project(then.log_bytes, now.log_bytes, log_horizon)
-        .min(log_max.saturating_sub(now.log_bytes));
-    let other_bytes = |sample: &Sample| sample.space.used.saturating_sub(sample.log_bytes);
     let others = match window >= OTHER_WINDOW_MIN {
-        true => project(other_bytes(then), other_bytes(now), horizon),
+        true => other_bytes(now).saturating_sub(other_bytes(then)),
         false => 0,
     };
-    log.saturating_add(others)
+    let project = |growth: u64, time: Duration| {
+        u64::try_from(u128::from(growth) * time.as_millis() / window.as_millis())
+            .unwrap_or(u64::MAX)
+    };
+    let growth_within = |time: Duration| {
+        let log = project(log, retention.max_age.map_or(time, |age| time.min(age))).min(
+            retention
+                .max_bytes
+                .unwrap_or(u64::MAX)
+                .saturating_sub(now.log_bytes),
+        );
+        log.saturating_sub(spare)
+            .saturating_add(project(others, time))
+    };
+    let horizon = window.saturating_mul(PROJECTION_FACTOR).min(EXPIRY_NOTICE);
+    if growth_within(horizon) <= counted_room {
+        return None;
+    }
+    // A warning that lasts can have its date beyond the horizon.
+    let mut hours = (0..)
+        .map(|hour| SAMPLE_INTERVAL * hour)
+        .take_while(|time| *time <= horizon * 2);
+    hours
+        .find(|time| growth_within(*time) > room(now.space))
+        .or(Some(horizon * 2))
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ pub(super) struct SegmentFile {
     pub(super) path: PathBuf,
     /// The length of its file, or the length that an evicted one had.
     pub(super) length: u64,
+    pub(super) is_evicted: bool,
 }
 
 impl SegmentFile {
@@ -115,6 +116,7 @@ pub(super) async fn list(log: &Path) -> io::Result<Vec<SegmentFile>> {
                 number,
                 path,
                 length: segment.stored_length(),
+                is_evicted: segment.is_evicted(),
             });
         }
         Ok(files)

@@ -2,7 +2,9 @@
 //! also runs on a sealed server and on a standby, which cannot replace their log.
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use strongroom_audit::{Record, Value};
 use strongroom_base::hex;
@@ -14,11 +16,14 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_health::{Condition, job_failure};
 use strongroom_service_cloudtrail::{copies, replace_log_if_due};
 
+use super::adoption::place;
 use super::files::blocking;
 use super::pruner::Pruner;
 use super::{PAUSE_MIN, running};
 use crate::server::Server;
 
+/// How long an operator waits for missing segments from the backup target.
+const RESTORE_TIME_MAX: Duration = Duration::from_secs(60);
 const END_CHECK: &str = "the file chain-end";
 const CHAIN_CHECK: &str = "the check for missing audit segments";
 
@@ -59,7 +64,7 @@ impl Server {
                 Condition::AuditGap.found(
                     format!("the audit log is incomplete: {}", cause_of(newest)),
                     format!(
-                        "put the original files back into {}; if you lack them, run `strongroom audit accept-gaps`",
+                        "put the original files back into {}; if you lack them, run `strongroom audit accept-gaps`, which first restores those that the backup target has",
                         self.audit.folder().display()
                     ),
                 )
@@ -85,11 +90,13 @@ impl Server {
     async fn accept_own_gaps(&self) -> Result<Vec<String>, Failure> {
         let unusable = |error: io::Error| Cause::Log(error.kind());
         let mut pruner = self.retention.pruner.lock().await;
+        self.restore_closed_segments().await;
         let has_lost_end = self.is_standby() && self.audit_status().has_lost_end;
         let (found, open) = self.find_breaks(&mut pruner).await.map_err(unusable)?;
         let mut causes: Vec<_> = open.iter().map(cause_of).collect();
         if causes.is_empty() {
             if !has_lost_end {
+                self.checks.post(CHAIN_CHECK, None);
                 return Ok(causes);
             }
             causes.push("its newest records were removed".to_owned());
@@ -114,6 +121,32 @@ impl Server {
         accepted.await.map_err(unusable)?;
         self.checks.post(CHAIN_CHECK, None);
         Ok(causes)
+    }
+
+    /// Puts back the missing and shortened segments that the backup target has.
+    async fn restore_closed_segments(&self) {
+        let Some(archive) = self.retention.archive() else {
+            return;
+        };
+        let (log, folder) = (self.audit.id(), self.audit.folder().to_owned());
+        let last_closed = self.audit.durable_end().segment.saturating_sub(1);
+        let stated_start = self.retention.stated_start.load(Ordering::Relaxed);
+        let restored = archive.run(move |archive| {
+            let Some(state) = archive.state(log)? else {
+                return Ok(());
+            };
+            let closed = state.first.max(stated_start)..=last_closed;
+            archive.download(log, &folder, closed, &|| place(archive, &folder))
+        });
+        match tokio::time::timeout(RESTORE_TIME_MAX, restored).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "cannot restore audit segments from the backup target")
+            }
+            Err(_) => {
+                tracing::warn!("audit segments are still being restored from the backup target")
+            }
+        }
     }
 
     async fn check_open_segment(&self) {

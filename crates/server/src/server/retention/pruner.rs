@@ -76,6 +76,12 @@ enum Limit {
 }
 
 impl Pruner {
+    /// Returns the first segment of the log, if the last check found a statement for it.
+    pub(super) fn stated_start(&self) -> Option<u64> {
+        let (header, is_explained) = self.start?;
+        is_explained.then_some(header.segment)
+    }
+
     /// Removes the segments before `cutoff`, for an operator.
     pub(super) async fn prune_before(
         &mut self,

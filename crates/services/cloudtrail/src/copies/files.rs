@@ -375,7 +375,8 @@ pub(super) fn tail_at(folder: &Path, end: LogPosition) -> io::Result<Tail> {
     Ok(Tail { end, check })
 }
 
-fn check_room(folder: &Path) -> io::Result<()> {
+/// Fails with [`ErrorKind::StorageFull`] if copies must leave the rest of the disk of `folder` alone.
+pub fn check_room(folder: &Path) -> io::Result<()> {
     let disk = rustix::fs::statvfs(folder)?;
     let spared = disk.f_blocks.saturating_mul(disk.f_frsize) / SPARED_DIVISOR;
     let needed = spared.min(SPARED_BYTES_MAX) + FREE_BYTES_RESERVE + CHUNK_BYTES_MAX;

@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
@@ -13,6 +13,7 @@ use strongroom_core::audit::log::replacement::{Replaced, diverged_folder};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
+use strongroom_core::threads::sharded::locked;
 
 use super::files::{self, Tail};
 use super::registry::{Coverage, Log, Registry, SINGLE_NAME};
@@ -27,6 +28,10 @@ pub(crate) struct Checked(pub(crate) AtomicBool);
 /// The listed end of this server's log, before this run could change it.
 #[derive(Default)]
 struct Listed(OnceLock<Option<(LogId, LogPosition)>>);
+
+/// A log of this server, and the end of its copy in the backup target, which it does not continue.
+#[derive(Default)]
+struct LongerCopy(Mutex<Option<(LogId, LogPosition)>>);
 
 /// Asks a node what [`files::holds`] says of its copy.
 #[derive(Encode, Decode)]
@@ -71,11 +76,24 @@ pub(crate) fn unreached_end(kms: &Kms) -> Option<LogPosition> {
     (id == kms.audit.id() && end > upkeep::start(kms)).then_some(end)
 }
 
+/// Has this server's `log` replaced, because the backup target has records up to `end` that it lacks.
+pub fn note_longer_copy(kms: &Kms, log: LogId, end: LogPosition) {
+    *locked(&kms.extensions.get::<LongerCopy>().0) = Some((log, end));
+}
+
+/// Returns the end of the copy in the backup target, if the present log does not continue it.
+pub(crate) fn longer_copy(kms: &Kms) -> Option<LogPosition> {
+    let (log, end) = (*locked(&kms.extensions.get::<LongerCopy>().0))?;
+    (log == kms.audit.id()).then_some(end)
+}
+
 /// Returns whether a sender has met a copy that the log does not continue.
 pub(crate) fn is_suspected(kms: &Kms) -> bool {
     let has_diverged = |node| matches!(kms.outbox.holders.get(node).lag, Some((Lag::Diverged, _)));
-    kms.nodes()
-        .is_some_and(|nodes| nodes.present().into_iter().any(has_diverged))
+    longer_copy(kms).is_some()
+        || kms
+            .nodes()
+            .is_some_and(|nodes| nodes.present().into_iter().any(has_diverged))
 }
 
 /// Finds the longest copy that the log does not continue. Returns where they part, and its end.

@@ -71,6 +71,10 @@ pub(crate) fn announce_gap(kms: &Kms) {
 pub(super) fn gap(kms: &Kms, source: &Source) -> Option<Finding> {
     let (owner, cause) = (source.log.owner(), source.gap()?);
     let recovery = match source.log.coverage {
+        _ if source.log.copied_until.is_some() || source.log.is_of_standby() => format!(
+            "the backup target lacks these records; if you have that server's data folder, copy its audit/*.log into audit/copies/{}; otherwise",
+            hex::encode(&source.log.id)
+        ),
         // A single server never signs off, so no files can prove its earlier log complete.
         Coverage::Copied if source.log.name == SINGLE_NAME => format!(
             "find out what removed the records, put any segments that you still have into audit/copies/{}, and",

@@ -1,4 +1,4 @@
-//! The stored list of the logs of present and former nodes. It says how much of each log must
+//! The stored list of the logs of present and former nodes and standbys. It says how much of each log must
 //! exist, so that a missing or short copy is noticed. Earlier versions never touch its table.
 
 use std::io;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::{Record as AuditRecord, Value};
-use strongroom_base::hex;
+use strongroom_base::{UnixMillis, hex};
 use strongroom_core::audit::copies::COPIES_FOLDER;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::server_events::{encoded, of_server};
@@ -25,7 +25,7 @@ use super::files::{Extent, Tail};
 /// The value of [`Log::first`] once the whole log has expired.
 pub const EXPIRED: u64 = u64::MAX;
 /// Stands for the name of a node in the entries of a single server.
-pub(super) const SINGLE_NAME: &str = "(single server)";
+pub const SINGLE_NAME: &str = "(single server)";
 /// The most expired logs that are remembered, for nodes that have yet to remove their copies. The
 /// store's limit on a value bounds the others.
 const EXPIRED_MAX: usize = 64;
@@ -35,15 +35,34 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The list as a file beside the copies, for commands that have no store.
 const FILE: &str = "logs";
 const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The audit record of a hold is created within this time after the hold's own record.
+const HOLD_EVENT_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// All logs, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Registry {
     #[n(0)]
     pub logs: Vec<Log>,
+    /// The last restore whose earlier log was in the backup target. From stored version 5.
+    #[n(1)]
+    pub continuity: Option<Continuity>,
+    /// The position of syslog in the log that a restore has left behind. From stored version 5.
+    #[n(2)]
+    pub former_stream: Option<(LogId, LogPosition)>,
 }
 
-/// The log of one node.
+/// The effect of all restores up to one on the history of events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Continuity {
+    /// The time of that restore.
+    #[n(0)]
+    pub restore: Millis,
+    /// The last restore after which the backup target lacked the earlier log.
+    #[n(1)]
+    pub lost_before: Option<Millis>,
+}
+
+/// The log of one node or standby. The fields from `standby` on need stored version 5.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Log {
     /// Random while the node has not named its log.
@@ -80,6 +99,18 @@ pub struct Log {
     /// The position after which its successor may have taken over edited records, or lost some.
     #[n(11)]
     pub doubtful_from: Option<LogPosition>,
+    /// The ID of the standby that began it.
+    #[cbor(n(12), with = "minicbor::bytes")]
+    pub standby: Option<[u8; 16]>,
+    /// When it was last copied to the backup target, if its server was lost after that.
+    #[n(13)]
+    pub copied_until: Option<Millis>,
+    /// How far this site has sent it to syslog.
+    #[n(14)]
+    pub streamed: Option<LogPosition>,
+    /// How far this site has shown it to the subscriptions of webhooks.
+    #[n(15)]
+    pub notified: Option<LogPosition>,
 }
 
 /// Whether copies follow a log.
@@ -106,12 +137,30 @@ impl Log {
         if self.name == SINGLE_NAME {
             return "earlier run of this server".to_owned();
         }
+        if self.is_of_standby() {
+            return format!("standby {}", self.name);
+        }
         let state = match (&self.stray, self.ended) {
             (Some(_), _) => "reverted ",
             (None, Some(_)) => "former ",
             (None, None) => "",
         };
         format!("{state}node {}", self.name)
+    }
+
+    /// Returns whether a standby began it, and has not become a node since.
+    pub fn is_of_standby(&self) -> bool {
+        self.standby.is_some() && self.history == [0; 16]
+    }
+
+    /// Returns whether no node of this site will continue it, so that only its copies have its records.
+    pub fn is_detached(&self) -> bool {
+        self.ended.is_some() || self.is_of_standby()
+    }
+
+    /// Returns whether the backup target says where it ends, so that it needs no sign-off.
+    fn is_archived(&self) -> bool {
+        self.copied_until.is_some() || self.is_of_standby() && self.ended.is_none()
     }
 
     /// Returns the number of its node, unless that belongs to another cluster than `nodes`.
@@ -148,7 +197,9 @@ impl Log {
             (_, Some(extent)) if extent.end < self.end => "the copy lacks the newest records",
             (_, Some(extent)) if extent.first > self.first => "the copy lacks segments",
             (_, Some(extent)) if extent.is_damaged => "the copy is damaged",
-            (_, Some(extent)) if self.ended.is_some() && !extent.ending.is_signed_off => {
+            (_, Some(extent))
+                if self.ended.is_some() && !extent.ending.is_signed_off && !self.is_archived() =>
+            {
                 "the node did not sign off, so its last calls may be missing"
             }
             _ if self.doubtful_from.is_some() => {
@@ -169,7 +220,8 @@ impl Log {
             self.coverage == Coverage::Copied
                 && self.doubtful_from.is_none()
                 && !self.rejects(extent)
-                && (Some(time) < last || (is_signed_off && extent.end >= self.end))
+                && (Some(time) < last
+                    || ((is_signed_off || self.is_archived()) && extent.end >= self.end))
         });
         !is_complete && !self.accepts(extent)
     }
@@ -247,6 +299,20 @@ impl Registry {
         replace_file(&folder, FILE, &self.to_bytes())
     }
 
+    /// Returns the time before which events were lost, given that of a `restore`. The logs in the
+    /// backup target can make up for it.
+    pub fn lost_before(&self, restore: Option<UnixMillis>) -> Option<UnixMillis> {
+        let restore = restore?;
+        match self.continuity {
+            Some(known)
+                if restore <= UnixMillis::from(known.restore).plus(HOLD_EVENT_DELAY_MAX) =>
+            {
+                known.lost_before.map(|time| restore.min(time.into()))
+            }
+            _ => Some(restore),
+        }
+    }
+
     /// Returns the log `id`.
     pub fn get(&self, id: LogId) -> Option<&Log> {
         self.logs.iter().find(|log| log.id == id)
@@ -275,7 +341,8 @@ impl Registry {
         Self::update(kms, event, &change).await
     }
 
-    pub(super) async fn update(
+    /// Applies `change`, and commits `event` with it if that changes anything.
+    pub async fn update(
         kms: &Kms,
         event: Option<AuditRecord>,
         change: &(dyn Fn(&mut Self) + Sync),
@@ -307,6 +374,14 @@ impl Registry {
         }
         Err(Failure::Conflict)
     }
+}
+
+/// Returns the time before which restores have lost events of this server.
+pub fn lost_in_restores(kms: &Kms) -> Option<UnixMillis> {
+    // The upkeep reports a list that cannot be read.
+    Registry::read(kms)
+        .unwrap_or_default()
+        .lost_before(kms.restore_time())
 }
 
 /// Returns whether this server can expect to change the list now.

@@ -42,7 +42,7 @@ impl Message for Extents {
 impl Source {
     /// Returns why records of a former node are missing, unless an operator has accepted that.
     pub(crate) fn gap(&self) -> Option<&'static str> {
-        let is_open = self.log.ended.is_some() && !self.log.accepts(self.extent);
+        let is_open = self.log.is_detached() && !self.log.accepts(self.extent);
         self.log.shortfall(self.extent).filter(|_| is_open)
     }
 }
@@ -83,7 +83,7 @@ pub(super) fn register(kms: &Arc<Kms>) {
 /// Returns the logs with a gap that may hide events from `start` on.
 pub(crate) async fn gaps(kms: &Kms, start: UnixMillis) -> Result<Vec<Source>, Failure> {
     let mut logs = Registry::read(kms)?.unattended(kms);
-    logs.retain(|log| log.ended >= Some(start.into()));
+    logs.retain(|log| log.is_detached() && log.ended.is_none_or(|ended| ended >= start.into()));
     let mut sources = locate(kms, logs).await;
     sources.retain(|source| source.gap().is_some());
     Ok(sources)
@@ -126,9 +126,13 @@ pub(crate) async fn locate(kms: &Kms, logs: Vec<Log>) -> Vec<Source> {
 async fn local_extents(kms: &Kms, logs: Vec<LogId>) -> Vec<Option<Extent>> {
     let mut extents = Vec::new();
     for log in logs {
-        extents.push(inspect(kms, log, Copies::extent).await);
+        extents.push(local_extent(kms, log).await);
     }
     extents
+}
+
+pub(crate) async fn local_extent(kms: &Kms, log: LogId) -> Option<Extent> {
+    inspect(kms, log, Copies::extent).await
 }
 
 /// Makes readers prefer other copies of `log` to this server's.

@@ -64,7 +64,7 @@ where
         }
         if kms.nodes().is_none()
             && forks::is_checked(&kms)
-            && Registry::read(&kms).is_ok_and(|list| list.logs.is_empty())
+            && Registry::read(&kms).is_ok_and(|list| list == Registry::default())
         {
             drop(kms);
             sleep(INTERVAL).await;
@@ -212,7 +212,7 @@ async fn inspect(kms: &Kms) -> Result<(), Failure> {
         return mirrored;
     }
     let mut logs = Registry::read(kms)?.unattended(kms);
-    logs.retain(|log| log.ended.is_some());
+    logs.retain(Log::is_detached);
     let sources = sources::locate(kms, logs).await;
     kms.health.post(
         health::GAPS,
@@ -220,7 +220,9 @@ async fn inspect(kms: &Kms) -> Result<(), Failure> {
             .iter()
             .filter_map(|source| health::gap(kms, source).or_else(|| health::flaw(source))),
     );
-    for source in sources.iter().filter(|_| is_writable(kms)) {
+    // The log of a standby grows all the time.
+    let former = sources.iter().filter(|source| source.log.ended.is_some());
+    for source in former.filter(|_| is_writable(kms)) {
         let held = source.extent.filter(|_| source.holder.is_none());
         if let Some(end) = held.map(|extent| extent.end) {
             Registry::update_log(kms, source.log.id, None, &|log| log.end = log.end.max(end))
@@ -243,7 +245,9 @@ async fn reconcile(kms: &Kms, silence: Duration) -> Result<(), Failure> {
             note_lags(kms, nodes, registry, silence);
         }
         if kms.lead().is_some() {
-            let is_former = |log: &&mut Log| log.id != kms.audit.id() && !is_of_member(kms, log);
+            let is_former = |log: &&mut Log| {
+                log.id != kms.audit.id() && !is_of_member(kms, log) && !log.is_of_standby()
+            };
             registry
                 .logs
                 .iter_mut()
@@ -278,6 +282,7 @@ pub(super) fn list_own(kms: &Kms, nodes: &Nodes, registry: &mut Registry, now: U
         .get(id)
         .is_some_and(|log| has_own_number(log) && log.ended.is_none())
     {
+        let standby = registry.get(id).and_then(|log| log.standby);
         let is_placeholder = |log: &Log| has_own_number(log) && log.coverage == Coverage::Unnamed;
         registry
             .logs
@@ -291,6 +296,7 @@ pub(super) fn list_own(kms: &Kms, nodes: &Nodes, registry: &mut Registry, now: U
             history: nodes.history(),
             node: nodes.id(),
             first: listed.first().map_or(1, |(number, _)| *number),
+            standby,
             ..Log::default()
         });
     }

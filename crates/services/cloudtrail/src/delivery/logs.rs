@@ -15,9 +15,10 @@ use crate::records::{LogProgressRecord, LogsRecord, TrailDeliveryRecord};
 /// The most other logs that a record remembers: twice the nodes that a cluster can have.
 const OTHERS_MAX: usize = 64;
 
-/// Returns the logs of a record that is created while delivering the log `id`.
-pub(super) fn only(kms: &Kms, id: LogId) -> Option<LogsRecord> {
-    (kms.nodes().is_some() || id != kms.audit.id()).then(|| LogsRecord {
+/// Returns the logs of a record that is created while delivering the log `id`. A single server names
+/// its log too, because after a recovery the position must apply to the copy of that log.
+pub(super) fn only(id: LogId) -> Option<LogsRecord> {
+    Some(LogsRecord {
         current: id,
         others: Vec::new(),
     })
@@ -42,7 +43,7 @@ pub(super) async fn select(
         Some(logs) if logs.current == id => return Ok(()),
         Some(logs) => (Some(logs.current), logs.others),
         None if is_first => {
-            delivery.logs = only(kms, id);
+            delivery.logs = only(id);
             return Ok(());
         }
         None => (None, Vec::new()),

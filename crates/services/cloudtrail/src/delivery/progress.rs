@@ -192,7 +192,7 @@ fn beginning(
         error: None,
         digest_delivered: None,
         digest_error: None,
-        logs: logs::only(kms, course.log_id(kms)),
+        logs: logs::only(course.log_id(kms)),
     }
 }
 

@@ -17,13 +17,15 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_health::{Condition, Finding};
-use strongroom_store::Expect;
+use strongroom_store::{Expect, StoreVersion};
 
+use super::following::Followed;
 use super::progress::blocking;
 use super::reader::{self, Unread};
 use super::sink::SinkError;
 use super::syslog::{Connection, SyslogSink};
 use super::{Delivery, Pause};
+use crate::copies::registry::{Log, Registry};
 use crate::copies::{LogId, files};
 use crate::queries::{DeliveryQueries, DeliveryWrites, stream_records};
 use crate::records::{LogPositionRecord as Position, StreamRecord};
@@ -95,7 +97,10 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     };
     let (mut stream, mut pause) = (Stream::new(sink), Pause::default());
     while kms.strong_count() > 0 {
-        let result = stream.send_new(&kms, &log).await;
+        let mut result = stream.send_new(&kms, &log).await;
+        if result.is_ok() {
+            result = stream.send_copies(&kms).await;
+        }
         if let Some(kms) = kms.upgrade() {
             let finding = result.as_ref().err().map(Stopped::finding);
             kms.health.record_attempt("syslog", finding);
@@ -118,6 +123,7 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
 pub(super) struct Stream<'a> {
     sink: &'a SyslogSink,
     connection: Option<Connection>,
+    followed: Followed,
 }
 
 /// Where the stream continues.
@@ -141,6 +147,7 @@ impl<'a> Stream<'a> {
         Self {
             sink,
             connection: None,
+            followed: Followed::default(),
         }
     }
 
@@ -179,6 +186,35 @@ impl<'a> Stream<'a> {
         }
     }
 
+    /// Sends what is new in the logs of standbys, and what a lost server had not sent.
+    async fn send_copies(&mut self, kms: &Weak<Kms>) -> Result<(), Stopped> {
+        let grown = match kms.upgrade() {
+            Some(kms) => self.followed.grown(&kms, position_of_copy).await?,
+            None => return Ok(()),
+        };
+        for copy in grown {
+            let mut from = Position::from(copy.from);
+            loop {
+                let folder = copy.folder.clone();
+                let batch = blocking(move || read_batch(&folder, from, None)).await??;
+                if batch.events.is_empty() && !batch.ends_at_damage {
+                    break;
+                }
+                self.send(&batch.events).await?;
+                let Some(kms) = kms.upgrade() else {
+                    return Ok(());
+                };
+                from = batch.to;
+                Registry::update_log(&kms, copy.log, None, &|log| {
+                    log.streamed = Some(from.into())
+                })
+                .await?;
+            }
+            self.followed.finish(&copy);
+        }
+        Ok(())
+    }
+
     async fn send(&mut self, events: &[(UnixMillis, String)]) -> Result<(), SinkError> {
         if events.is_empty() {
             return Ok(());
@@ -208,11 +244,49 @@ async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<Progress>, Stopp
         Some(Stored { version, record }) => Some((version, record)),
         None => take_earlier_position(&kms).await?.map(|record| (1, record)),
     };
-    let (version, record) = stored.unzip();
+    let (version, mut record) = stored.unzip();
+    if record.is_none_or(|record| record.log.is_some_and(|log| log != kms.audit.id())) {
+        record = change_log(&kms, record).await?;
+    }
     let (folder, log) = (log.to_owned(), kms.audit.id());
     let from = blocking(move || position_in(&folder, log, record)).await?;
     let from = from.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
     Ok(Some(Progress { version, log, from }))
+}
+
+/// Keeps the `former` position of a log that a restore has left behind, for its copy. Returns the
+/// position from which this server continues: a promoted standby's log is partly sent already.
+async fn change_log(
+    kms: &Kms,
+    former: Option<StreamRecord>,
+) -> Result<Option<StreamRecord>, Failure> {
+    let (own, folder) = (kms.audit.id(), kms.audit.folder().to_owned());
+    let replaced = blocking(move || replacement::history(&folder)).await?;
+    let replaced = replaced.map_err(|error| Cause::Log(error.kind()))?;
+    if let Some(StreamRecord { position, log: Some(log) }) = former
+        // The stream itself reads a replaced log up to its fork.
+        && replaced.iter().all(|replaced| replaced.fork.log != log)
+        && kms.records.version()? >= StoreVersion::V5
+    {
+        let keep = |registry: &mut Registry| registry.former_stream = Some((log, position.into()));
+        Registry::update(kms, None, &keep).await?;
+    }
+    let registry = Registry::read(kms).unwrap_or_default();
+    let sent = registry.get(own).and_then(|log| log.streamed);
+    let sent = sent.map(|position| StreamRecord {
+        position: position.into(),
+        log: Some(own),
+    });
+    Ok(sent.or(former))
+}
+
+fn position_of_copy(registry: &Registry, log: &Log) -> Option<LogPosition> {
+    let former = registry.former_stream.filter(|(id, _)| *id == log.id);
+    // The position of a standby is outdated once that has been promoted and has sent its log itself.
+    let streamed = log
+        .streamed
+        .filter(|_| log.ended.is_none() || former.is_some());
+    streamed.max(former.map(|(_, position)| position))
 }
 
 /// Returns where to continue in the log `id`. A position in another log skips nothing of this one.

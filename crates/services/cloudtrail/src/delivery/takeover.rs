@@ -1,4 +1,4 @@
-//! Delivers the logs of stopped and former nodes from their copies. The node with the best copy
+//! Delivers the logs of standbys, and of stopped and former nodes, from their copies. The node with the best copy
 //! continues at the stored positions and plans, so each event is still delivered once.
 
 use std::sync::{Arc, Weak};
@@ -7,6 +7,7 @@ use std::time::Duration;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use tokio::time::Instant;
 
 use super::progress::Course;
 use super::rounds::{self, Delivered};
@@ -23,11 +24,18 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>) {
     let Some(sink) = delivery.sink.as_deref() else {
         return;
     };
-    let mut pause = Pause::default();
+    let (mut pause, mut standbys_due) = (Pause::default(), Instant::now());
     while kms.strong_count() > 0 {
         let mut has_failed = false;
-        for source in undelivered(&kms).await {
+        let mut sources = undelivered(&kms).await;
+        // The log of a standby keeps growing, so it is delivered at the usual interval.
+        sources.retain(|source| !is_growing(&source.log) || standbys_due <= Instant::now());
+        for source in sources {
             has_failed |= match deliver(&kms, &delivery, sink, &source).await {
+                Ok(Delivered::All) if is_growing(&source.log) => {
+                    standbys_due = Instant::now() + delivery.interval;
+                    false
+                }
                 Ok(Delivered::All | Delivered::NotYet | Delivered::Partly)
                 | Err(Failure::Conflict) => false,
                 Ok(Delivered::Unreadable | Delivered::Failed) => true,
@@ -44,6 +52,10 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>) {
         }
         tokio::time::sleep(TICK).await;
     }
+}
+
+fn is_growing(log: &Log) -> bool {
+    log.is_of_standby() && log.ended.is_none()
 }
 
 /// Returns the logs that this server must deliver.

@@ -20,6 +20,7 @@ use super::index::load;
 use super::known::{Known, Segment};
 use super::selection::Selection;
 use super::{Query, Uses};
+use crate::copies::registry::Registry;
 
 /// The most records that one look-up decodes. Cheaper work counts against it too.
 const RECORDS_MAX: usize = 262_144;
@@ -127,6 +128,14 @@ pub struct Page {
     /// See [`restored_at`].
     #[n(7)]
     pub restored: Option<Millis>,
+}
+
+impl Page {
+    /// Returns the time before which pruning, a gap or a restore has left its log without records.
+    pub(crate) fn lost_before(&self, registry: &Registry) -> Option<Millis> {
+        let restored = registry.lost_before(self.restored.map(UnixMillis::from));
+        self.pruned_before.max(restored.map(Millis::from))
+    }
 }
 
 /// At most `limit` events of `cursor` that `query` asks for, newest first. Errors: a folder or segment that cannot

@@ -12,6 +12,7 @@ use strongroom_core::storage::key::{Key, alias_arn};
 use strongroom_core::storage::repository::AliasName;
 
 use super::Search;
+use crate::copies::registry::lost_in_restores;
 use crate::history::Uses;
 
 /// The keys of its account and Region that an alias has named, and that still exist.
@@ -110,7 +111,7 @@ async fn history(call: &Call<'_>, arn: &str) -> Result<(Vec<String>, UnixMillis)
     let complete_since = match search.gaps.is_empty() && !synonyms.is_truncated {
         true => search
             .pruned_before
-            .max(call.kms.restore_time())
+            .max(lost_in_restores(call.kms))
             .unwrap_or(UnixMillis(0)),
         false => UnixMillis(i64::MAX),
     };

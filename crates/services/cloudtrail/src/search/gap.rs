@@ -5,7 +5,6 @@ use std::time::Duration;
 use strongroom_audit::cloudtrail::{Fact, Filter};
 use strongroom_aws::s3::operation::{Executor, ROUTES};
 use strongroom_base::UnixMillis;
-use strongroom_core::storage::records::standbys::ServingStandby;
 
 /// How long a session can outlast the record of its sign-in.
 pub const SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
@@ -29,7 +28,7 @@ pub enum Gap {
     MissingRecords,
     /// Only the backup target has some records, and it cannot be read.
     Evicted,
-    /// A standby has answered calls in the period, and only its own log has them.
+    /// A standby has answered calls in the period, and has not copied its log since.
     ServingStandby,
     /// A node ignores synonyms.
     OutdatedNode,
@@ -95,19 +94,6 @@ impl Gap {
             .then_some(Self::PrunedSignIn)
     }
 
-    /// Judges a search from `start` to `end` on a server that has these other `standbys`.
-    pub fn of_standbys(
-        standbys: &[ServingStandby],
-        start: UnixMillis,
-        end: UnixMillis,
-    ) -> Option<Self> {
-        let has_served = |standby: &ServingStandby| standby.has_served(start, end);
-        standbys
-            .iter()
-            .any(has_served)
-            .then_some(Self::ServingStandby)
-    }
-
     /// Judges a search that has found no event. Only one for a use can have missed it.
     pub fn of_empty_result(filter: &Filter) -> Option<Self> {
         let is_use = |operation: &String| {
@@ -133,7 +119,7 @@ impl Gap {
                 "Only the backup target has the older records, and the server cannot read them now. An operator can check with `strongroom status`."
             }
             Self::ServingStandby => {
-                "A standby at another site may have answered calls in this period, and only its own log has them. An operator can search there with `strongroom audit list`."
+                "A standby at another site may have answered calls in this period, and its log has not arrived. An operator can check with `strongroom status` there, or search there with `strongroom audit list`."
             }
             Self::OutdatedNode => {
                 "A node runs an earlier version, which finds fewer names. Search again after its upgrade."

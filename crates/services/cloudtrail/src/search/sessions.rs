@@ -11,6 +11,7 @@ use strongroom_core::failure::Failure;
 
 use super::gap::SESSION_MAX;
 use super::{Gap, RESOLVING_PAGE_SIZE, RESOLVING_PAGES_MAX, Search};
+use crate::copies::registry::lost_in_restores;
 use crate::history::{Query, Uses};
 
 /// The most sessions of one search, which its markers carry.
@@ -51,7 +52,7 @@ pub async fn sessions_of(call: &Call<'_>, user_id: &str) -> Result<Sessions, Fai
     if search.filter.synonyms.has_foreign_session {
         search.gaps.insert(Gap::ForeignSession);
     }
-    if search.pruned_before.max(call.kms.restore_time()) > Some(start) {
+    if search.pruned_before.max(lost_in_restores(call.kms)) > Some(start) {
         search.gaps.insert(Gap::PrunedSignIn);
     }
     Ok(Sessions {
@@ -75,7 +76,7 @@ impl Search<'_> {
         let may_have_sessions =
             !take(&mut synonyms.sessions).is_empty() || !synonyms.principals.is_empty();
         synonyms.has_foreign_session = false;
-        let lost_before = self.pruned_before.max(self.call.kms.restore_time());
+        let lost_before = self.pruned_before.max(lost_in_restores(self.call.kms));
         if !may_have_sessions && lost_before.is_none() {
             return Ok(());
         }

@@ -12,6 +12,7 @@ use strongroom_core::identity::ended_sessions::{ROLE_SESSION_MAX, SESSION_MAX};
 use strongroom_core::identity::oidc::host_of;
 
 use super::{RESOLVING_PAGE_SIZE, RESOLVING_PAGES_MAX, Search};
+use crate::copies::registry::lost_in_restores;
 use crate::history::{Found, Query, Uses};
 
 const TRUST_CHANGE: &str = "UpdateAssumeRolePolicy";
@@ -124,7 +125,7 @@ impl Starts {
             }
             position = next;
             if position.is_none() {
-                let lost_before = search.pruned_before.max(call.kms.restore_time());
+                let lost_before = search.pruned_before.max(lost_in_restores(call.kms));
                 return Ok(search.gaps.is_empty() && lost_before <= Some(start));
             }
         }

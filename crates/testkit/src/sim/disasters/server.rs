@@ -9,7 +9,6 @@ use std::time::Duration;
 use serde_json::Value;
 use strongroom_admin::socket::request;
 use strongroom_admin::socket::{self};
-use strongroom_backup::LogChoice;
 use strongroom_backup::Writer;
 use strongroom_backup::contents::Checker;
 use strongroom_backup::journal::StandbyWorker;
@@ -175,7 +174,6 @@ impl Setup {
             backups: Some(Schedule {
                 interval: DAY,
                 keep: self.keep,
-                log: LogChoice::Omitted,
                 target: Arc::new(target),
             }),
             runs_jobs: false,

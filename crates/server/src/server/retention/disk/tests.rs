@@ -52,9 +52,10 @@ fn a_warning_ends_only_well_above_its_threshold() {
                     free: room * GIB + FREE_BYTES_RESERVE,
                 },
                 log_bytes: used,
+                evicted_bytes: 0,
             };
-            forecast.add(sample, retention);
-            forecast.will_fill
+            forecast.add(sample, (retention, 0));
+            forecast.fills_in.is_some()
         });
     assert_eq!(warnings, [false, false, true, true, false, false]);
 }
@@ -73,10 +74,11 @@ fn hours_until_warning(log_rate: u64, other_rate: u64, retention: Retention) -> 
                 free: 100 * GIB + FREE_BYTES_RESERVE - used,
             },
             log_bytes,
+            evicted_bytes: 0,
         };
-        forecast.add(sample, retention);
+        forecast.add(sample, (retention, 0));
         assert!(forecast.samples.len() <= SAMPLES_MAX);
-        forecast.will_fill
+        forecast.fills_in.is_some()
     })
 }
 
@@ -100,5 +102,45 @@ fn growth_is_reported_long_before_it_fills_the_disk() {
     ] {
         let hours = hours_until_warning(log_rate, other_rate, retention);
         assert_eq!(hours, expected, "{log_rate} {other_rate} {retention:?}");
+    }
+}
+
+#[test]
+fn the_date_is_known_a_week_ahead_and_counts_the_space_of_the_target() {
+    // At 1 GiB a day, 20 GiB last 20 days.
+    for (spare, expected) in [(0, Some(20)), (5 * GIB, Some(25)), (u64::MAX, None)] {
+        let mut forecast = Forecast::default();
+        for day in 0..=2_u32 {
+            let used = u64::from(day) * GIB;
+            let free = 22 * GIB + FREE_BYTES_RESERVE - used;
+            let sample = Sample {
+                time: Instant(HOUR * 24 * day),
+                space: Space { used, free },
+                log_bytes: used,
+                evicted_bytes: 0,
+            };
+            forecast.add(sample, (Retention::default(), spare));
+        }
+        let days = forecast
+            .fills_in
+            .map(|left| left.as_secs() / (24 * 60 * 60));
+        assert_eq!(days, expected, "{spare}");
+    }
+}
+
+#[test]
+fn eviction_begins_before_a_warning_could_begin_or_last() {
+    for size in [GIB, 20 * GIB, 500 * GIB] {
+        let spaces = (0..=1000).map(|step| size / 1000 * step);
+        for space in spaces.map(|free| Space {
+            used: size - free,
+            free,
+        }) {
+            assert!(
+                is_short(space) || !is_low(space, true),
+                "{size} {}",
+                space.free
+            );
+        }
     }
 }

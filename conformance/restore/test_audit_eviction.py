@@ -1,0 +1,128 @@
+"""On a small disk, old segments of the audit log move to the backup target, and searches still find their records."""
+
+import collections
+import json
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+from access_api import AccessApi
+from cluster import until
+from journal_site import Site, new_key, wait
+from moved_clock import MovedClock
+from nodes import Node
+from small_disk import MIB, SmallDisk
+
+DAY = 24 * 60 * 60
+# An evicted segment keeps only its descriptor.
+EVICTED_BYTES_MAX = 4096
+
+
+class Server:
+    """A single server on a small disk, with a clock that passes a day at a time."""
+
+    def __init__(self, site: Site, monkeypatch: pytest.MonkeyPatch, disk_mib: int) -> None:
+        self.node = node = site.single("a")
+        self.clock = MovedClock(node.folder)
+        monkeypatch.setenv("STRONGROOM", self.clock.program)
+        self.disk = site.enter_context(SmallDisk(node.folder / "disk", disk_mib))
+        site.callback(node.kill)
+        node.program = self.disk.program
+        node.settings[""]["data"], node.settings["hsm"]["sockets"] = "disk/data", "disk/data/hsm"
+        node.settings["audit"] = {"max_age": "400d"}
+        node.configure()
+        site.begin(node)
+        self.clock.sign_requests(monkeypatch)
+        self.key, self.days = new_key(node), 0
+        self.log = pathlib.Path(f"/proc/{node.process.pid}/root{node.folder}/disk/data/audit")
+        self.requests: set[str] = set()
+
+    def pass_day(self, calls: int, context_bytes: int) -> None:
+        """Each call has a context that cannot be compressed."""
+        kms = self.node.connect("kms")
+        for _ in range(calls):
+            context = {"order": os.urandom(context_bytes).hex()}
+            reply = kms.encrypt(KeyId=self.key, Plaintext=b"x", EncryptionContext=context)
+            self.requests.add(reply["ResponseMetadata"]["RequestId"])
+        self.days += 1
+        self.clock.set_ahead(self.days * (DAY + 1))
+
+    def evicted(self) -> list[pathlib.Path]:
+        closed = sorted(self.log.glob("*.log"))[:-1]
+        small = [path for path in closed if path.stat().st_size < EVICTED_BYTES_MAX]
+        # A skippable frame of Zstandard.
+        return [path for path in small if path.read_bytes()[1:4] == b"\x2a\x4d\x18"]
+
+    def assert_complete(self) -> None:
+        self.node.command("audit", "list", "--json", "--key", self.key, "--output", "events", "--force")
+        lines = (self.node.folder / "events").read_text().splitlines()
+        found = collections.Counter(json.loads(line)["requestID"] for line in lines)
+        assert {found[request] for request in self.requests} == {1}
+        assert self.node.command("audit", "verify").endswith("intact\n")
+
+
+def attempt(node: Node, *words: str) -> tuple[int, str]:
+    command = [node.program, *words, "--config", "server.toml"]
+    done = subprocess.run(command, cwd=node.folder, capture_output=True, text=True, check=False)
+    return done.returncode, done.stderr
+
+
+def test_evicted_segments_are_searched_verified_and_backed_up(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    server = Server(site, monkeypatch, disk_mib=128)
+    node = server.node
+    for _ in range(4):
+        server.pass_day(calls=20, context_bytes=1000)
+    wait(node, lambda: len(list(site.target.glob("audit-*/*/*.segment"))) >= 3)
+    assert not server.evicted()
+    server.disk.fill(left_bytes=40 * MIB)
+    wait(node, lambda: len(server.evicted()) >= 3)
+    for summary in server.log.glob("index/*.summary"):
+        summary.write_bytes(summary.read_bytes()[:-1] + b"?")
+    server.assert_complete()
+
+    api, found = AccessApi(node.endpoint, site.root), set()
+    page: dict[str, object] = {"NextMarker": None}
+    while "NextMarker" in page:
+        page = api.search_events(Resource=server.key, **({"Marker": page["NextMarker"]} if page["NextMarker"] else {}))
+        assert "Incomplete" not in page
+        found |= {json.loads(event["CloudTrailEvent"])["requestID"] for event in page["Events"]}  # type: ignore[attr-defined]
+    assert server.requests <= found
+
+    node.command("backup", "whole")
+    records = re.search(r"audit log  (\d+) records", node.run(node.program, "backup", "verify", "whole"))
+    assert records and int(records[1]) > len(server.requests)
+
+    with site.outage():
+        status, notes = attempt(node, "audit", "list", "--output", "partial")
+        assert (status, "backup target" in notes) == (1, True), notes
+    node.stop()
+    status, notes = attempt(node, "audit", "list", "--key", server.key, "--output", "partial")
+    assert status == 1 and re.search(r"from 2\S+ to 2\S+", notes), notes
+    assert attempt(node, "audit", "verify")[0] == 1
+
+
+def test_a_segment_without_a_copy_is_never_evicted(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    server = Server(site, monkeypatch, disk_mib=128)
+    with site.outage():
+        for _ in range(3):
+            server.pass_day(calls=20, context_bytes=1000)
+        server.disk.fill(left_bytes=10 * MIB)
+        server.node.reports("disk_filling")
+        server.clock.set_ahead(4 * DAY)
+        until(lambda: len(list(server.log.glob("index/*.summary"))), lambda count: count >= 2)
+        assert not server.evicted()
+    wait(server.node, server.evicted)
+    server.assert_complete()
+
+
+@pytest.mark.long
+def test_a_year_s_load_stops_no_call(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The records are twice as large as the disk, even when they are compressed."""
+    server = Server(site, monkeypatch, disk_mib=128)
+    for _ in range(365):
+        server.pass_day(calls=200, context_bytes=3800)
+    assert sum(path.stat().st_size for path in site.target.glob("audit-*/*/*.segment")) > 256 * MIB
+    server.node.connect("kms").create_key()
+    server.assert_complete()

@@ -1,0 +1,70 @@
+//! Keeps the archive from taking the space that the journal and the backups need.
+//!
+//! A disk tells its free space, but a bucket does not. So once the archive in a bucket has grown, it
+//! keeps filler there, and removes that when the bucket refuses a file.
+
+use std::io::{self, ErrorKind};
+
+use super::AuditArchive;
+use crate::disk::{file_bytes, spare_bytes};
+
+const FILLER_FOLDER: &str = "filler";
+const FILLER_FILE_BYTES: usize = 4 << 20;
+/// The filler is as long as the store, which the journal may have to copy whole, and this much more.
+/// A log needs none until its pieces are that long.
+pub(super) const FILLER_BYTES_MIN: u64 = 16 << 20;
+
+impl AuditArchive {
+    /// Returns how many more bytes it may take, or `u64::MAX` in a bucket.
+    pub fn spare_bytes(&self) -> io::Result<u64> {
+        let Some(folder) = self.target.folder() else {
+            return Ok(u64::MAX);
+        };
+        // A new backup is stored before the oldest is removed.
+        let backups = file_bytes(&self.data)?.saturating_mul(self.backups_kept as u64 + 1);
+        Ok(spare_bytes(folder)?.saturating_sub(backups))
+    }
+
+    /// Fails unless a file of `bytes` may be stored.
+    pub(super) fn check_room(&self, bytes: usize) -> io::Result<()> {
+        match self.spare_bytes()? >= bytes as u64 {
+            true => Ok(()),
+            false => Err(io::Error::new(
+                ErrorKind::StorageFull,
+                "the rest of its space is for the journal and the backups",
+            )),
+        }
+    }
+
+    /// Stores the filler that a bucket lacks.
+    pub(super) fn fill(&self) -> io::Result<()> {
+        if self.target.folder().is_some() {
+            return Ok(());
+        }
+        let bytes = FILLER_BYTES_MIN.saturating_add(file_bytes(&self.data)?);
+        let stored = self.filler()?;
+        let numbers = 0..bytes.div_ceil(FILLER_FILE_BYTES as u64);
+        for number in numbers.filter(|number| !stored.contains(number)) {
+            // A target may compress or deduplicate anything else.
+            let mut content = vec![0; FILLER_FILE_BYTES];
+            self.env.random.fill(&mut content);
+            self.files()?
+                .put_file(&self.path(&filler_path(number)), content)?;
+        }
+        Ok(())
+    }
+
+    /// Gives the space of the filler to the journal.
+    pub(super) fn release_filler(&self) -> io::Result<()> {
+        let mut stored = self.filler()?.into_iter();
+        stored.try_for_each(|number| self.remove(&filler_path(number)))
+    }
+
+    fn filler(&self) -> io::Result<Vec<u64>> {
+        self.list(FILLER_FOLDER, |name| name.parse().ok())
+    }
+}
+
+fn filler_path(number: u64) -> String {
+    format!("{FILLER_FOLDER}/{number}")
+}

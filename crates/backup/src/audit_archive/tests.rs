@@ -1,0 +1,268 @@
+use std::fs;
+use std::path::Path;
+
+use strongroom_audit::Chain;
+use strongroom_core::audit::log::content::StoredSegment;
+use strongroom_core::audit::log::segments;
+use strongroom_core::audit::log::segments::segment_path;
+use strongroom_core::audit::log::shrinking::compress;
+use strongroom_core::audit::server_events::{encoded, of_server};
+use tempfile::TempDir;
+
+use super::*;
+use crate::schedule::FolderTarget;
+
+const LOG: LogId = [7; 16];
+
+/// Binds a file to its purpose without hiding it. The client suites test the real cipher.
+struct Labelled;
+
+impl Cipher for Labelled {
+    fn seal(&self, purpose: &[u8], content: &[u8]) -> io::Result<Vec<u8>> {
+        Ok([purpose, content].concat())
+    }
+
+    fn open(&self, purpose: &[u8], sealed: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        Ok(sealed.strip_prefix(purpose).map(<[u8]>::to_vec))
+    }
+}
+
+/// A target that has a backup.
+fn archive() -> (TempDir, AuditArchive) {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("backup"), b"").unwrap();
+    let archive = AuditArchive {
+        target: Arc::new(FolderTarget::new(folder.path().to_owned())),
+        cipher: Arc::new(Labelled),
+        env: Env::system(),
+        data: folder.path().to_owned(),
+        backups_kept: 1,
+        name: "audit-0".to_owned(),
+        fetches: Arc::new(Semaphore::new(FETCHES_MAX)),
+    };
+    (folder, archive)
+}
+
+struct Log {
+    folder: TempDir,
+    chain: Chain,
+    end: LogPosition,
+}
+
+impl Log {
+    fn new() -> Self {
+        let mut log = Self {
+            folder: tempfile::tempdir().unwrap(),
+            chain: Chain::new(LOG),
+            end: LogPosition::default(),
+        };
+        log.begin_segment();
+        log
+    }
+
+    fn fork(&self) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        for (number, path) in segments(self.path()).unwrap() {
+            fs::copy(path, segment_path(folder.path(), number)).unwrap();
+        }
+        Self {
+            folder,
+            chain: self.chain.clone(),
+            end: self.end,
+        }
+    }
+
+    fn path(&self) -> &Path {
+        self.folder.path()
+    }
+
+    fn begin_segment(&mut self) {
+        self.end = LogPosition::start_of(self.end.segment + 1);
+        let header = self.chain.header(self.end.segment, 0);
+        self.write(&header);
+    }
+
+    fn append(&mut self, records: usize) {
+        let (env, mut bytes) = (Env::system(), Vec::new());
+        for _ in 0..records {
+            let record = encoded(&of_server(&env, "Test").unwrap()).unwrap();
+            bytes.extend(self.chain.append(&record).unwrap());
+        }
+        self.write(&bytes);
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        strongroom_core::audit::log::content::write_at(self.path(), self.end, bytes).unwrap();
+        self.end.offset += bytes.len() as u64;
+    }
+
+    fn send(&self, upload: &mut Upload) {
+        let prepare = |path: &Path| compress(self.path(), path).unwrap();
+        while !upload.send(self.path(), 0, self.end, &prepare).unwrap() {}
+        upload
+            .write_state(self.path(), (None, None), 1, (self.end, Millis(1)))
+            .unwrap();
+    }
+}
+
+fn contents(folder: &Path) -> Vec<(u64, Vec<u8>)> {
+    let content = |(number, path): (u64, PathBuf)| {
+        (
+            number,
+            StoredSegment::open(&path).unwrap().content().unwrap().bytes,
+        )
+    };
+    segments(folder).unwrap().into_iter().map(content).collect()
+}
+
+/// Returns whether the copy in `folder` is complete afterwards.
+fn download(archive: &AuditArchive, folder: &Path) -> bool {
+    let state = archive.state(LOG).unwrap().unwrap();
+    let wanted = state.first..=state.copied_segment;
+    archive
+        .download(LOG, folder, wanted, &|| Ok(Placement::Whole))
+        .unwrap();
+    state.is_reached_in(folder).unwrap()
+}
+
+#[test]
+fn names_and_states_have_fixed_bytes() {
+    for (name, start) in [
+        ("000000000003-500-0101010101010101.segment", None),
+        ("000000000003-20-500-0101010101010101.part", Some(20)),
+    ] {
+        let piece = Piece {
+            segment: 3,
+            end: 500,
+            start,
+            check: [1; 8],
+        };
+        assert_eq!(Piece::parse(name), Some(piece));
+        assert_eq!(Piece::parse(&format!("{name}.partial")), None);
+    }
+    let state = LogState {
+        name: Some("a".to_owned()),
+        standby: None,
+        since: Millis(1),
+        time: Millis(2),
+        first: 3,
+        end: LogPosition::start_of(4),
+        check: [5; 8],
+        copied_segment: 6,
+    };
+    let bytes = hex::encode(&state.to_bytes().unwrap());
+    assert_eq!(bytes, "01886161f601020382040048050505050505050506");
+}
+
+#[test]
+fn a_follower_and_a_recovery_get_every_byte_after_each_round() {
+    let ((_target, archive), mut log) = (archive(), Log::new());
+    let follower = tempfile::tempdir().unwrap();
+    let mut upload = Upload::begin(&archive, LOG).unwrap();
+    for (round, records) in [1, 2, 400, 1, 0, 400, 3, 1, 400, 0].into_iter().enumerate() {
+        log.append(records);
+        if round % 4 == 3 {
+            log.begin_segment();
+        }
+        if round % 3 == 2 {
+            upload = Upload::begin(&archive, LOG).unwrap();
+            assert_eq!(upload.divergence(log.path()).unwrap(), None);
+        }
+        log.send(&mut upload);
+        let recovered = tempfile::tempdir().unwrap();
+        for copy in [follower.path(), recovered.path()] {
+            assert!(download(&archive, copy), "{round}");
+            assert_eq!(contents(copy), contents(log.path()), "{round}");
+        }
+    }
+    let kinds = Vec::from_iter(archive.pieces(LOG).unwrap().iter().map(Piece::is_whole));
+    assert_eq!(kinds, [true, true, false]);
+}
+
+#[test]
+fn a_copy_of_the_server_overwrites_nothing_and_is_noticed() {
+    let ((_target, archive), mut log) = (archive(), Log::new());
+    log.append(2);
+    let mut copy = log.fork();
+    log.append(2);
+    log.send(&mut Upload::begin(&archive, LOG).unwrap());
+    let mut upload = Upload::begin(&archive, LOG).unwrap();
+    copy.append(3);
+    let found = upload.divergence(copy.path()).unwrap();
+    assert_eq!(found, Some(Divergence::Conflicting(log.end)));
+    let original = archive.pieces(LOG).unwrap();
+    copy.send(&mut upload);
+    assert!(archive.pieces(LOG).unwrap().starts_with(&original));
+    let before = contents(log.path());
+    assert!(!download(&archive, log.path()));
+    assert_eq!(contents(log.path()), before);
+}
+
+#[test]
+fn a_segment_that_loses_records_does_not_replace_its_parts() {
+    for is_shortened in [true, false] {
+        let ((_target, archive), mut log) = (archive(), Log::new());
+        let mut upload = Upload::begin(&archive, LOG).unwrap();
+        log.append(10);
+        log.send(&mut upload);
+        log.begin_segment();
+        let (genuine, first) = (contents(log.path()), segment_path(log.path(), 1));
+        let mut bytes = fs::read(&first).unwrap();
+        match is_shortened {
+            true => bytes.truncate(300),
+            false => bytes[300] ^= 1,
+        }
+        fs::write(&first, bytes).unwrap();
+        log.send(&mut upload);
+        let recovered = tempfile::tempdir().unwrap();
+        assert!(download(&archive, recovered.path()));
+        assert_eq!(contents(recovered.path()), genuine);
+    }
+}
+
+#[test]
+fn a_short_disk_gets_evicted_segments_and_pruning_removes_their_copies() {
+    let ((_target, archive), mut log) = (archive(), Log::new());
+    log.append(400);
+    log.begin_segment();
+    let mut upload = Upload::begin(&archive, LOG).unwrap();
+    log.send(&mut upload);
+    let small = tempfile::tempdir().unwrap();
+    archive
+        .download(LOG, small.path(), 1..=2, &|| Ok(Placement::Evicted))
+        .unwrap();
+    let first = StoredSegment::open(&segment_path(small.path(), 1)).unwrap();
+    assert!(first.is_evicted());
+    let stored = fs::read(segment_path(log.path(), 1)).unwrap();
+    assert_eq!(archive.fetch(first.id().unwrap()), Ok(stored));
+
+    upload.prune(2).unwrap();
+    assert!(
+        archive
+            .fetch(first.id().unwrap())
+            .unwrap_err()
+            .contains("lacks segment 1")
+    );
+    let mut upload = Upload::begin(&archive, LOG).unwrap();
+    upload.send(small.path(), 1, log.end, &|_| {}).unwrap();
+    assert_eq!(upload.missing(), [1]);
+    archive.prune(LOG, u64::MAX).unwrap();
+    assert_eq!(
+        (archive.logs().unwrap(), archive.pieces(LOG).unwrap()),
+        (vec![], vec![])
+    );
+}
+
+#[test]
+fn nothing_is_written_to_an_empty_mount_point() {
+    let ((target, archive), log) = (archive(), Log::new());
+    fs::remove_file(target.path().join("backup")).unwrap();
+    let mut upload = Upload::begin(&archive, LOG).unwrap();
+    assert!(upload.send(log.path(), 0, log.end, &|_| {}).is_err());
+    assert!(
+        upload
+            .write_state(log.path(), (None, None), 1, (log.end, Millis(1)))
+            .is_err()
+    );
+    assert_eq!(fs::read_dir(target.path()).unwrap().count(), 0);
+}

@@ -1,0 +1,404 @@
+//! Brings the other logs in the backup target into this server's searches and deliveries: that of a
+//! lost server after a restore, and those of serving standbys (docs/design/audit.md). They become
+//! copies in the data folder, like the logs of former nodes.
+
+use std::collections::HashMap;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::Weak;
+use std::time::Duration;
+
+use strongroom_backup::audit_archive::{AuditArchive, LogId, LogState, Placement, Upload};
+use strongroom_base::UnixMillis;
+use strongroom_core::audit::copies::copy_folder;
+use strongroom_core::audit::log::LogPosition;
+use strongroom_core::audit::log::content::StoredSegment;
+use strongroom_core::audit::log::segments::segment_path;
+use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
+use strongroom_core::runner::{Next, Worker};
+use strongroom_core::state::hold::MARKER_FILE;
+use strongroom_core::storage::records::Millis;
+use strongroom_core::storage::records::standbys::ServingStandby;
+use strongroom_health::job_failure;
+use strongroom_service_cloudtrail::copies::registry::{
+    Continuity, EXPIRED, Log, Registry, SINGLE_NAME, is_writable,
+};
+use strongroom_service_cloudtrail::copies::{archived, files, mirror};
+use strongroom_service_cloudtrail::history::restored_at;
+use strongroom_store::{StoreVersion, folder_of, make_folder};
+use tokio::time::Instant;
+
+use super::disk::is_short;
+use super::files::Space;
+use super::listing::{Listing, is_followed};
+use super::running;
+use crate::server::Server;
+
+const JOB: &str = "reading the audit logs in the backup target";
+/// The pause between two looks at the list of logs, which does not use the target.
+const TICK: Duration = Duration::from_millis(100);
+/// How often all logs are compared with the archive.
+const FULL_INTERVAL: Duration = Duration::from_secs(5 * 60);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
+/// A shorter failure is not reported.
+const FAILURE_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The worker.
+pub(super) struct Adopter {
+    server: Weak<Server>,
+    /// The situation of the last full round, and when it began.
+    last_full: Option<(Situation, Instant)>,
+    last_round: Instant,
+    failing_since: Option<Instant>,
+    /// By log, the state that its copy has reached.
+    reached: HashMap<LogId, LogState>,
+}
+
+/// A change of any of these calls for a full round.
+#[derive(Clone, PartialEq, Eq)]
+struct Situation {
+    own: LogId,
+    /// The time of a restore whose earlier logs have not been found.
+    restore: Option<Millis>,
+    /// The first segment of each log that only copies have.
+    detached: Vec<(LogId, u64)>,
+}
+
+/// What a round knows of the server. The records are not held meanwhile, because sealing waits for them.
+struct Round {
+    situation: Situation,
+    registry: Registry,
+    standbys: Vec<ServingStandby>,
+    /// The logs of the nodes that are running.
+    present: Vec<LogId>,
+    folder: PathBuf,
+    /// The first segment of this server's log.
+    own_first: u64,
+    now: UnixMillis,
+    is_full: bool,
+    may_upload: bool,
+    may_destroy: bool,
+    reached: HashMap<LogId, LogState>,
+}
+
+/// What a round has found in the archive.
+#[derive(Default)]
+struct Found {
+    /// The logs that were downloaded, with their states.
+    logs: Vec<(LogId, LogState)>,
+    continuity: Option<Continuity>,
+    reached: HashMap<LogId, LogState>,
+}
+
+impl Adopter {
+    pub(super) fn new(server: Weak<Server>) -> Self {
+        Self {
+            server,
+            last_full: None,
+            last_round: Instant::now(),
+            failing_since: None,
+            reached: HashMap::new(),
+        }
+    }
+
+    /// Returns the round that is due, if any.
+    fn plan(&self, server: &Server, kms: &Kms, interval: Duration) -> Option<Round> {
+        let is_finalized = kms.records.version().ok()? >= StoreVersion::V5;
+        // Until the hold is recorded, the restore has no fixed time.
+        if !is_finalized || !is_writable(kms) || server.folder.path().join(MARKER_FILE).exists() {
+            return None;
+        }
+        // The upkeep of the copies reports a list that cannot be read.
+        let (registry, now) = (Registry::read(kms).ok()?, server.env.clock.now());
+        let own = kms.audit.id();
+        // The time is the present one if its record is damaged.
+        let restore = kms
+            .restore_time()
+            .filter(|time| !(now..=server.env.clock.now()).contains(time));
+        let detached = registry
+            .logs
+            .iter()
+            .filter(|log| log.id != own && log.is_detached());
+        let situation = Situation {
+            own,
+            restore: restore.map(Millis::from).filter(|time| {
+                registry
+                    .continuity
+                    .is_none_or(|known| known.restore != *time)
+            }),
+            detached: detached.clone().map(|log| (log.id, log.first)).collect(),
+        };
+        let standbys = kms.other_standbys().unwrap_or_default();
+        let is_following = standbys.iter().any(|it| it.until.is_none())
+            || detached.clone().any(|log| is_followed(log, now));
+        let is_full = self
+            .last_full
+            .as_ref()
+            .is_none_or(|(last, time)| *last != situation || time.elapsed() >= FULL_INTERVAL);
+        let has_work =
+            situation.restore.is_some() || !situation.detached.is_empty() || !standbys.is_empty();
+        let is_due = is_full || is_following && self.last_round.elapsed() >= interval;
+        let is_leading = kms.lead().is_some();
+        let attended = registry.logs.iter().filter(|log| !log.is_unattended(kms));
+        let present = attended.map(|log| log.id).collect();
+        (has_work && is_due).then(|| Round {
+            situation,
+            registry,
+            standbys,
+            present,
+            folder: kms.audit.folder().to_owned(),
+            own_first: 0,
+            now,
+            is_full,
+            may_upload: is_leading && server.backups.may_archive_audit_log(kms),
+            may_destroy: is_leading && kms.may(Activity::Destroy),
+            reached: self.reached.clone(),
+        })
+    }
+
+    async fn run(
+        &mut self,
+        server: &Server,
+        archive: &AuditArchive,
+        round: Round,
+    ) -> io::Result<()> {
+        let (situation, is_full, started) =
+            (round.situation.clone(), round.is_full, Instant::now());
+        self.last_round = started;
+        let found = archive.run(move |archive| round.run(archive)).await?;
+        let Some(kms) = server.kms().filter(|kms| kms.audit.id() == situation.own) else {
+            return Ok(());
+        };
+        let overtaken = server.retention.archiving.overtaken_log();
+        let failed = |failure| io::Error::other(format!("{failure}"));
+        let standbys = kms.other_standbys().map_err(failed)?;
+        let listing = Listing {
+            kms: &kms,
+            standbys: &standbys,
+            is_restored: found.continuity.is_some(),
+            overtaken,
+        };
+        let list = |registry: &mut Registry| {
+            for (id, state) in &found.logs {
+                listing.enter(registry, *id, state);
+            }
+            registry.continuity = found.continuity.or(registry.continuity);
+        };
+        Registry::update(&kms, None, &list).await.map_err(failed)?;
+        mirror::update(&kms).await.map_err(failed)?;
+        self.reached = found.reached;
+        if is_full {
+            self.last_full = Some((situation, started));
+        }
+        Ok(())
+    }
+}
+
+impl Worker for Adopter {
+    async fn round(&mut self) -> Next {
+        let Some(server) = running(&self.server) else {
+            return Next::Stop;
+        };
+        let Some(archive) = server.retention.archive() else {
+            return Next::Stop;
+        };
+        let round = server
+            .kms()
+            .and_then(|kms| self.plan(&server, &kms, archive.interval()));
+        let Some(round) = round else {
+            return Next::After(TICK);
+        };
+        let result = self.run(&server, archive, round).await;
+        let since = self.failing_since.take().unwrap_or_else(Instant::now);
+        let Err(error) = result else {
+            server.checks.post(JOB, None);
+            return Next::After(TICK);
+        };
+        self.failing_since = Some(since);
+        if since.elapsed() >= FAILURE_TIME_MAX {
+            server.checks.post(JOB, Some(job_failure(JOB, error)));
+        }
+        Next::Retry {
+            min: TICK,
+            max: RETRY_PAUSE_MAX,
+        }
+    }
+}
+
+impl Round {
+    fn run(mut self, archive: &AuditArchive) -> io::Result<Found> {
+        self.own_first = files::list(&self.folder)?
+            .first()
+            .map_or(0, |(number, _)| *number);
+        let (mut found, own) = (Found::default(), self.situation.own);
+        // The archive of this server's log is compared first, if a restore has brought an earlier part of it.
+        let restore = self.situation.restore.filter(|_| self.is_full);
+        let own_upload = restore.map(|_| Upload::begin(archive, own)).transpose()?;
+        let is_replacement_due = match &own_upload {
+            Some(upload) => upload.divergence(&self.folder)?.is_some(),
+            None => false,
+        };
+        let restore = restore.filter(|_| !is_replacement_due);
+        let mut states = Vec::from_iter(own_upload.and_then(|it| Some((own, it.state()?.clone()))));
+        found.reached.clone_from(&self.reached);
+        for id in archive.logs()?.into_iter().filter(|id| *id != own) {
+            let listed = self.registry.get(id);
+            let is_wanted = match listed {
+                Some(log) if log.first == EXPIRED => false,
+                Some(log) => {
+                    restore.is_some()
+                        || self.is_full && log.is_detached()
+                        || is_followed(log, self.now)
+                }
+                None => self.is_full || self.lacks_standby(),
+            };
+            // A node of this cluster sends its log itself.
+            let state = match (is_wanted && !self.present.contains(&id)).then(|| archive.state(id))
+            {
+                Some(Err(error)) if error.kind() == ErrorKind::InvalidData => {
+                    tracing::warn!(%error, "skipping an audit log in the backup target");
+                    None
+                }
+                state => state.transpose()?.flatten(),
+            };
+            // Any other unknown log belongs to a copy of this server.
+            let is_known = |state: &LogState| {
+                listed.is_some()
+                    || restore.is_some_and(|restore| self.precedes(id, state, restore))
+                    || self.has_standby(state)
+            };
+            let Some(state) = state.filter(is_known) else {
+                continue;
+            };
+            if self.download(archive, id, &state)? {
+                found.reached.insert(id, state.clone());
+            }
+            states.push((id, state.clone()));
+            found.logs.push((id, state));
+        }
+        found.continuity = restore.and_then(|restore| self.continuity(restore, &states));
+        if self.is_full {
+            for log in self
+                .registry
+                .logs
+                .iter()
+                .filter(|log| log.id != own && log.ended.is_some())
+            {
+                // A target that is full or read-only must not keep its logs from being read.
+                if let Err(error) = self.keep_up(archive, log) {
+                    tracing::warn!(%error, "cannot update a former audit log in the backup target");
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    fn has_standby(&self, state: &LogState) -> bool {
+        self.standbys.iter().any(|it| Some(it.id) == state.standby)
+    }
+
+    fn lacks_standby(&self) -> bool {
+        let is_listed = |id| self.registry.logs.iter().any(|log| log.standby == Some(id));
+        self.standbys
+            .iter()
+            .any(|it| it.until.is_none() && !is_listed(it.id))
+    }
+
+    /// Completes the copy of a log, and returns whether it has all that `state` describes.
+    fn download(&self, archive: &AuditArchive, id: LogId, state: &LogState) -> io::Result<bool> {
+        let (folder, listed) = (copy_folder(&self.folder, &id), self.registry.get(id));
+        let reached = self.reached.get(&id).filter(|_| !self.is_full);
+        if reached.is_none_or(|reached| reached.end != state.end) {
+            let first = state.first.max(listed.map_or(0, |log| log.first));
+            let first = first.max(reached.map_or(0, |reached| reached.end.segment));
+            let closed =
+                listed.filter(|log| log.copied_until.is_some() && !is_followed(log, self.now));
+            let last = closed
+                .map_or(u64::MAX, |log| log.end.segment)
+                .min(state.copied_segment);
+            make_folder(folder_of(&folder))?;
+            make_folder(&folder)?;
+            archive.download(id, &folder, first..=last, &|| place(archive, &folder))?;
+        }
+        let is_complete = state.is_reached_in(&folder)?;
+        // A clone of a standby writes the same log under another ID.
+        let is_own_standby =
+            state.standby.is_some() && listed.is_none_or(|log| log.standby == state.standby);
+        if is_complete && is_own_standby {
+            archived::note_receipt(&folder, state.time.into(), self.now)?;
+        }
+        Ok(is_complete)
+    }
+
+    /// Returns whether a log began before `restore`. A restore skips many segment numbers, which shows
+    /// that even if the clock of the new machine is behind.
+    fn precedes(&self, id: LogId, state: &LogState, restore: Millis) -> bool {
+        let is_other = id != self.situation.own;
+        state.since < restore || is_other && state.first < self.own_first
+    }
+
+    /// Returns the effect of `restore`, if the logs with these `states` lead up to it.
+    fn continuity(&self, restore: Millis, states: &[(LogId, LogState)]) -> Option<Continuity> {
+        let earlier = self.registry.continuity;
+        let leading_up = states.iter().filter(|(id, state)| {
+            state.standby.is_none()
+                && self.precedes(*id, state, restore)
+                && earlier.is_none_or(|earlier| state.time > earlier.restore)
+        });
+        let (id, oldest) = leading_up.min_by_key(|(_, state)| state.since)?;
+        let folder = match *id == self.situation.own {
+            true => self.folder.clone(),
+            false => copy_folder(&self.folder, id),
+        };
+        // That log may itself have begun with a restore that nothing made up for.
+        let first = StoredSegment::open(&segment_path(&folder, oldest.first)).ok();
+        let began = self
+            .registry
+            .lost_before(first.and_then(|it| restored_at(&it)));
+        Some(Continuity {
+            restore,
+            lost_before: began
+                .map(Millis::from)
+                .max(earlier.and_then(|it| it.lost_before)),
+        })
+    }
+
+    /// Applies the pruning of a former log to the archive, and sends what only this server has of it.
+    fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<()> {
+        if self.may_destroy {
+            archive.prune(log.id, log.first)?;
+        }
+        let folder = copy_folder(&self.folder, &log.id);
+        let last = files::list(&folder)?.pop();
+        let Some((segment, path)) = last.filter(|_| self.may_upload && log.first != EXPIRED) else {
+            return Ok(());
+        };
+        let offset = StoredSegment::open(&path)?.length();
+        let (end, mut upload) = (
+            LogPosition { segment, offset },
+            Upload::begin(archive, log.id)?,
+        );
+        while !upload.send(&folder, log.first, end, &|_| {})? {}
+        if upload
+            .state()
+            .is_some_and(|state| state.end >= end && state.copied_segment >= segment)
+        {
+            return Ok(());
+        }
+        let name = Some(log.name.clone()).filter(|name| name != SINGLE_NAME);
+        let time = log.copied_until.or(log.ended).unwrap_or(self.now.into());
+        upload.write_state(&folder, (name, log.standby), log.first, (end, time))
+    }
+}
+
+/// Decides how much of the next segment the disk of `folder` takes.
+pub(super) fn place(archive: &AuditArchive, folder: &Path) -> io::Result<Placement> {
+    files::check_room(folder)?;
+    Ok(
+        match is_short(Space::of(folder)?) && archive.is_on_other_device() {
+            true => Placement::Evicted,
+            false => Placement::Whole,
+        },
+    )
+}

@@ -1,0 +1,219 @@
+//! Keeps the closed segments of all logs in the data folder small and searchable: compresses them,
+//! summarizes them, and evicts the oldest to the backup target before the disk fills.
+
+use std::collections::HashMap;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Weak;
+use std::time::Duration;
+
+use strongroom_backup::audit_archive::AuditArchive;
+use strongroom_core::audit::copies::copy_folder;
+use strongroom_core::audit::log::content::{SegmentSource, StoredSegment, Unfetched};
+use strongroom_core::audit::log::shrinking;
+use strongroom_core::kms::Kms;
+use strongroom_core::runner::{Next, Worker};
+use strongroom_service_cloudtrail::copies::files::list;
+use strongroom_service_cloudtrail::copies::registry::Registry;
+use strongroom_service_cloudtrail::history::{Lookups, index};
+use strongroom_store::StoreVersion;
+
+use super::disk::is_short;
+use super::files::{Space, blocking};
+use super::{PAUSE_FACTOR, PAUSE_MAX, PAUSE_MIN, running};
+use crate::server::Server;
+
+/// The most segments that one round compresses or evicts, because a server that stops waits for it.
+const SEGMENTS_PER_ROUND_MAX: usize = 8;
+/// How long the segments of the last search stay in memory, at least.
+const SEARCH_MEMORY_TIME: Duration = Duration::from_secs(10);
+
+/// The worker.
+pub(super) struct Compaction {
+    server: Weak<Server>,
+    /// The segments that need no more work, each with the change times of its file and its summary.
+    finished: HashMap<PathBuf, Stamp>,
+    released: tokio::time::Instant,
+}
+
+type Stamp = [Option<(i64, i64)>; 2];
+
+/// The work of one round.
+struct Round {
+    log: PathBuf,
+    folders: Vec<PathBuf>,
+    /// The last free space is for records.
+    has_room: bool,
+    may_compress: bool,
+    archive: Option<AuditArchive>,
+    remaining: usize,
+}
+
+impl Compaction {
+    pub(super) fn new(server: Weak<Server>) -> Self {
+        Self {
+            server,
+            finished: HashMap::new(),
+            released: tokio::time::Instant::now(),
+        }
+    }
+}
+
+impl Worker for Compaction {
+    async fn round(&mut self) -> Next {
+        let Some(server) = running(&self.server) else {
+            return Next::Stop;
+        };
+        let Some(kms) = server.answering() else {
+            return Next::After(PAUSE_MIN);
+        };
+        let started = tokio::time::Instant::now();
+        if started >= self.released + SEARCH_MEMORY_TIME {
+            kms.extensions.get::<Lookups>().release_if_idle();
+            self.released = started;
+        }
+        let mut round = Round::of(&kms, server.retention.archive().cloned());
+        drop((server, kms));
+        let mut finished = std::mem::take(&mut self.finished);
+        let done = blocking(move || {
+            let result = round.evict().and(round.finish_segments(&mut finished));
+            Ok((finished, result.map(|()| round.remaining == 0)))
+        });
+        let has_more = done.await.and_then(|(finished, result)| {
+            self.finished = finished;
+            result
+        });
+        match has_more {
+            Ok(true) => Next::After(Duration::ZERO),
+            Ok(false) => {
+                Next::After((started.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MIN * 5))
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot compress, index or evict a segment of the audit log; retrying");
+                Next::Retry {
+                    min: PAUSE_MIN,
+                    max: PAUSE_MAX,
+                }
+            }
+        }
+    }
+}
+
+/// Returns whether closed segments may be compressed. An earlier release cannot read them.
+pub(super) fn may_compress(kms: &Kms) -> bool {
+    kms.audit.has_room()
+        && kms
+            .records
+            .version()
+            .is_ok_and(|version| version >= StoreVersion::V5)
+}
+
+impl Round {
+    fn of(kms: &Kms, archive: Option<AuditArchive>) -> Self {
+        let log = kms.audit.folder().to_owned();
+        // The upkeep of the copies reports a list that cannot be read.
+        let listed = Registry::read(kms).unwrap_or_default().logs.into_iter();
+        let copies = listed.map(|other| copy_folder(&log, &other.id));
+        Self {
+            folders: copies.chain([log.clone()]).collect(),
+            log,
+            has_room: kms.audit.has_room(),
+            may_compress: may_compress(kms),
+            archive,
+            remaining: SEGMENTS_PER_ROUND_MAX,
+        }
+    }
+
+    /// Compresses and summarizes the closed segments, newest first. One failure stops no other.
+    fn finish_segments(&mut self, finished: &mut HashMap<PathBuf, Stamp>) -> io::Result<()> {
+        let (mut earlier, mut result) = (std::mem::take(finished), Ok(()));
+        for folder in &self.folders {
+            result = result.and(index::remove_orphans(folder));
+            for path in closed_segments(folder)?.into_iter().rev() {
+                let found = stamp(&path);
+                if earlier.remove(&path) == Some(found) && self.may_compress {
+                    finished.insert(path, found);
+                } else if self.remaining > 0 && self.has_room {
+                    match self.finish(&path) {
+                        Ok(()) => {
+                            let now = stamp(&path);
+                            self.remaining -= usize::from(now != found);
+                            // Until the upgrade is finalized, each round looks at the segment again.
+                            finished.extend(self.may_compress.then_some((path, now)));
+                        }
+                        Err(error) if is_transient(&error) => {}
+                        Err(error) => result = Err(error),
+                    }
+                }
+            }
+        }
+        result
+    }
+
+    fn finish(&self, path: &Path) -> io::Result<()> {
+        if self.may_compress {
+            shrinking::compress(&self.log, path)?;
+        }
+        index::summarize(&StoredSegment::open(path)?)
+    }
+
+    /// Evicts the oldest segments of each log while the disk is short of space.
+    fn evict(&mut self) -> io::Result<()> {
+        let needs_room = || Space::of(&self.log).map(is_short);
+        let Some(archive) = &self.archive else {
+            return Ok(());
+        };
+        if !needs_room()? || !archive.is_on_other_device() {
+            return Ok(());
+        }
+        let mut result = Ok(());
+        for folder in &self.folders {
+            for path in closed_segments(folder)? {
+                if self.remaining == 0 || !needs_room()? {
+                    return result;
+                }
+                match evict(&self.log, &path, archive) {
+                    Ok(freed) => self.remaining -= usize::from(freed > 0),
+                    // The copy is behind or cannot be read, which has a condition of its own.
+                    Err(error) if is_transient(&error) => break,
+                    Err(error) => result = Err(error),
+                }
+            }
+        }
+        result
+    }
+}
+
+/// Returns the bytes that it has freed.
+fn evict(log: &Path, path: &Path, archive: &AuditArchive) -> io::Result<u64> {
+    let segment = StoredSegment::open(path)?;
+    let Some(id) = segment.id().filter(|_| !segment.is_evicted()) else {
+        return Ok(0);
+    };
+    let copy = archive
+        .fetch(id)
+        .map_err(|cause| io::Error::other(Unfetched(cause)))?;
+    let named =
+        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+    shrinking::evict(log, &segment, copy).map_err(named)
+}
+
+fn closed_segments(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut listed = list(folder)?;
+    listed.pop();
+    Ok(listed.into_iter().map(|(_, path)| path).collect())
+}
+
+fn stamp(segment: &Path) -> Stamp {
+    [segment, &index::summary_path(segment)].map(|path| {
+        let file = path.metadata().ok()?;
+        Some((file.ctime(), file.ctime_nsec()))
+    })
+}
+
+/// Pruning, a backup or the backup target is in the way, and the next round tries again.
+fn is_transient(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::WouldBlock)
+        || Unfetched::of(error).is_some()
+}

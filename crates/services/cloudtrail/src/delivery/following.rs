@@ -1,0 +1,60 @@
+//! Finds the copies of other logs that have grown, for the deliveries whose positions are in the list
+//! of logs: syslog and webhooks. Only the leader follows them, so that each event is sent once.
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+
+use strongroom_core::audit::copies::copy_folder;
+use strongroom_core::audit::log::LogPosition;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+
+use crate::copies::registry::{Log, Registry, is_writable};
+use crate::copies::{LogId, sources};
+
+/// By log, the end of its copy when a delivery last reached that.
+#[derive(Default)]
+pub(super) struct Followed(HashMap<LogId, LogPosition>);
+
+/// A copy that may have undelivered records.
+pub(super) struct Grown {
+    pub(super) log: LogId,
+    pub(super) folder: PathBuf,
+    pub(super) from: LogPosition,
+    end: LogPosition,
+}
+
+impl Followed {
+    /// Returns the grown copies of the logs that have a `position`.
+    pub(super) async fn grown(
+        &self,
+        kms: &Kms,
+        position: fn(&Registry, &Log) -> Option<LogPosition>,
+    ) -> Result<Vec<Grown>, Failure> {
+        if kms.lead().is_none() || !is_writable(kms) {
+            return Ok(Vec::new());
+        }
+        let (registry, mut grown) = (Registry::read(kms)?, Vec::new());
+        for log in registry.logs.iter().filter(|log| log.is_unattended(kms)) {
+            if let Some(from) = position(&registry, log)
+                && let Some(extent) = sources::local_extent(kms, log.id).await
+                // Delivery would pass missing segments for good.
+                && !log.rejects(extent)
+                && self.0.get(&log.id) != Some(&extent.end)
+            {
+                grown.push(Grown {
+                    log: log.id,
+                    folder: copy_folder(kms.audit.folder(), &log.id),
+                    from,
+                    end: extent.end,
+                });
+            }
+        }
+        Ok(grown)
+    }
+
+    /// Notes that `copy` has no further record.
+    pub(super) fn finish(&mut self, copy: &Grown) {
+        self.0.insert(copy.log, copy.end);
+    }
+}
