@@ -65,8 +65,9 @@ export function sharesChoice() {
  * @param {Change} change
  */
 function lossOf({ operation, input: request }) {
-  if (operation === "iam:RemoveUserFromGroup")
+  if (operation === "iam:RemoveUserFromGroup") {
     return { Principal: `user/${request.UserName}`, Group: request.GroupName };
+  }
   const [, kind, policy] = /^iam:(?:Delete|Put)(User|Group|Role)(Policy)?$/.exec(operation) ?? [];
   if (!kind || (policy && String(request.PolicyName).toLowerCase() !== ACCESS_POLICY)) return undefined;
   // IAM deletes only an empty group.
