@@ -215,10 +215,19 @@ impl Folder {
 
     /// Replaces the file `name`, which every start makes anew, in this folder (mode 0600): whoever reads it meanwhile
     /// finds the old one or the new one, but a power failure may leave neither. No disk is waited for.
+    /// On a full disk, the old file is overwritten in place instead.
     pub fn remake_file(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         let mut draft = Draft::in_folder(&self.path, name)?;
-        draft.write_all(bytes)?;
-        draft.replace_unsynced()
+        match draft.write_all(bytes) {
+            Ok(()) => draft.replace_unsynced(),
+            Err(full) if full.kind() == io::ErrorKind::StorageFull => {
+                let opened = File::options().write(true).open(self.path.join(name));
+                let mut file = opened.map_err(|_| full)?;
+                file.write_all(bytes)?;
+                file.set_len(bytes.len() as u64)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// The content of the file `name`, or `None` when there is none; an error when it is longer

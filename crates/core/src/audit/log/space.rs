@@ -9,6 +9,8 @@ use rustix::io::{Errno, retry_on_intr};
 
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
+/// The most by which [`held_bytes`] errs, even if each block of a reserve is an extent of its own.
+const EXTENT_TREE_BYTES_MAX: u64 = 256 << 10;
 
 /// Returns whether a write failed for lack of space.
 pub(super) fn is_full(error: &io::Error) -> bool {
@@ -53,8 +55,10 @@ pub(super) fn allocate(
     if free < missing {
         return Err(Errno::NOSPC.into());
     }
-    let offset = end.saturating_add(held);
-    match retry_on_intr(|| fallocate(file, FallocateFlags::KEEP_SIZE, offset, missing)) {
+    // The range overlaps what is held, so that no hole is left. XFS wants free space for all of it.
+    let certain = held.saturating_sub(EXTENT_TREE_BYTES_MAX);
+    let (offset, length) = (end.saturating_add(certain), wanted.saturating_sub(certain));
+    match retry_on_intr(|| fallocate(file, FallocateFlags::KEEP_SIZE, offset, length)) {
         Ok(()) => Ok(()),
         Err(error @ (Errno::NOSPC | Errno::DQUOT)) => Err(error.into()),
         Err(_) if free >= wanted => Ok(()),
