@@ -203,9 +203,10 @@ impl Event<'_> {
     /// A name that is no ARN refers to the caller's account and the Region of the call.
     fn name_in<'n>(&'n self, member: &str, text: &'n str) -> Option<Name<'n>> {
         let service = self.record.service.as_str();
-        // Any other text there is an asset, or a key whose ARN the record has.
         if (service, member) == ("strongroom", "resource") {
-            return Name::of_arn(text);
+            // Any other text is an asset, or a key whose ARN the record has. A search is no use of
+            // its name, or a second one would not warn of a misspelling.
+            return Name::of_arn(text).filter(|_| self.record.operation != "SearchEvents");
         }
         let of_path = RESOURCE_TYPES.iter().find(|declared| {
             declared.service == service && declared.path_members.contains(&member)
