@@ -10,7 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 import hvac
 import pytest
 from botocore.exceptions import ClientError
-from cluster import Cluster
+from cluster import PASSWORD, Cluster
+from deployment import Deployment
+from deployment import client as s3_client
 from faulty_proxy import FaultyProxy
 from journal_site import Site, destroy, journal, new_key, wait, wait_for_copy, wait_for_digest_key
 from nodes import ACCOUNT, ALLOW_ALL, Node, add_vault_user
@@ -241,6 +243,50 @@ def test_a_revocation_without_a_copy_takes_effect_but_fails_our_commands(site: S
         assert is_refused(node.connect("sts", user).get_caller_identity, "InvalidClientTokenId")
         assert "could not copy it" in node.command(*guardrail, status=1)
         assert is_refused(kms.list_keys, "AccessDeniedException")
+
+
+@pytest.mark.parametrize("is_cluster", [False, True])
+def test_hsms_and_the_s3_gateway_report_a_revocation_without_a_copy(site: Site, is_cluster: bool) -> None:
+    site.more_configuration = '[[service]]\nprincipal = "s3.amazonaws.com"\nsocket = "s3.sock"'
+    if is_cluster:
+        site.etcd.start()
+    node = site.begin(site.node("a") if is_cluster else site.single("a"))
+    (cluster := Cluster(node)).begin(("us-east-1a",))
+    (node.folder / "cloudhsm-cli").symlink_to(node.program)
+    admin, alice = cluster.admin, {"CLOUDHSM_ROLE": "crypto-user", "CLOUDHSM_PIN": f"alice:{PASSWORD}"}
+
+    def hsm(user: dict[str, str], line: str, *, is_copied: bool, script: str = "") -> str:
+        program = ["./cloudhsm-cli"] if user is alice else [node.program, "cloudhsm"]
+        variables = user | {"STRONGROOM_PKCS11": cluster.configuration}
+        command = [*program, *line.split()]
+        done = subprocess.run(
+            command, input=script, env=variables, cwd=node.folder, capture_output=True, text=True, check=False
+        )
+        expected = (0, 0) if is_copied else (1, 1)
+        assert (done.returncode, done.stderr.count("could not copy it")) == expected, done.stdout + done.stderr
+        assert set(re.findall(r'"error_code": (\d+)', done.stdout)) == {"0"}
+        return done.stdout
+
+    _, endpoint = site.enter_context(Deployment(node.folder)).gateway("--folder", "objects")
+    s3 = s3_client(endpoint, (site.root["AccessKeyId"], site.root["SecretAccessKey"]))
+    s3.create_bucket(Bucket="orders")
+
+    def deny(action: str) -> dict[str, str]:
+        denial = {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": "arn:aws:s3:::orders/*"}
+        policy = json.dumps({"Version": "2012-10-17", "Statement": [denial]})
+        return dict(s3.put_bucket_policy(Bucket="orders", Policy=policy)["ResponseMetadata"]["HTTPHeaders"])
+
+    assert UNCOPIED not in deny("s3:PutObject")
+    hsm(alice, "key generate-symmetric aes --label doomed --key-length-bytes 16", is_copied=True)
+    with site.outage():
+        assert UNCOPIED in deny("s3:GetObject")
+        hsm(alice, "key delete --filter attr.label=doomed", is_copied=False)
+        # A login changes the user's record too, but ends no access.
+        assert "doomed" not in hsm(alice, "key list", is_copied=True)
+        script = "user delete --username alice --role crypto-user\nuser list\n"
+        assert '"username": "admin"' in hsm(admin, "interactive", is_copied=False, script=script)
+        assert "alice" not in hsm(admin, "user list", is_copied=True)
+        hsm(admin, "cluster zeroize --confirm", is_copied=False)
 
 
 def test_the_removal_of_a_slot_without_a_copy_takes_effect_but_fails(site: Site) -> None:

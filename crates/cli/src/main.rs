@@ -341,7 +341,7 @@ fn main() -> ExitCode {
     }
     if cloudhsm_cli::is_invoked_as_cloudhsm_cli() {
         return cloudhsm_cli::run_standalone::<LocalServer>()
-            .unwrap_or_else(|error| output::unparsed(&error));
+            .map_or_else(|error| output::unparsed(&error), uncopied::conclude);
     }
     let command = match input::parse_arguments::<Arguments>(std::env::args_os()) {
         Ok(arguments) => arguments.command,

@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal};
 
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Secret};
+use strongroom_client::uncopied;
 use strongroom_crypto::certificate::Certificate;
 use strongroom_hsm_api::application::{
     self as api, Command, GetAccess, GetMode, Greeting, ListTokens, ListTrustAnchors, Service,
@@ -63,9 +64,16 @@ impl Connection {
 
     /// Sends a command to the HSM, and translates its error to a message.
     pub(super) fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, CommandError> {
-        self.hsm
-            .call(command)
-            .map_err(|error| self.explain::<C>(error))
+        self.send(command).map_err(|error| self.explain::<C>(error))
+    }
+
+    /// Sends a command, and notes a change that the server's backup journal lacks.
+    fn send<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, ClientError> {
+        let reply = self.hsm.call(command);
+        if self.hsm.take_uncopied() {
+            uncopied::note();
+        }
+        reply
     }
 
     /// Returns the cluster's mode.
@@ -81,7 +89,7 @@ impl Connection {
         key: u64,
         command: &C,
     ) -> Result<C::Reply, CommandError> {
-        self.hsm.call(command).map_err(|error| {
+        self.send(command).map_err(|error| {
             if matches!(error, ClientError::Refused(_))
                 && !self.is_admin()
                 && let Ok(access) = self.hsm.call(&GetAccess { key })

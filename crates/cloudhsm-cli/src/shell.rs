@@ -10,6 +10,7 @@ use clap::{Parser, Subcommand};
 use rustyline::error::ReadlineError;
 use rustyline::history::MemHistory;
 use rustyline::{Config, Editor};
+use strongroom_cli_client::uncopied;
 
 use super::response::{CommandError, Response};
 use super::session::Session;
@@ -127,9 +128,13 @@ fn run_line(session: &mut Session, line: &str) -> io::Result<LineResult> {
         return Ok(LineResult::Quit);
     };
     session.select(line.cluster_id);
-    match execute(&command, session) {
+    let result = match execute(&command, session) {
         Ok(response) => output::print(response.text()).map(|()| LineResult::Succeeded),
         Err(error) => print_error(&error),
+    }?;
+    match uncopied::conclude(ExitCode::SUCCESS) == ExitCode::SUCCESS {
+        true => Ok(result),
+        false => Ok(LineResult::Failed),
     }
 }
 

@@ -71,9 +71,13 @@ impl Connection {
     /// Sends the reply to the command `id`.
     pub(crate) fn reply<'a, R: Field<'a>>(&self, id: u64, reply: Result<R, ErrorCode>) {
         match reply {
-            Ok(reply) => self.send(id, SUCCESS, |out| reply.write(out)),
+            Ok(reply) => self.reply_success(id, SUCCESS, &reply),
             Err(error) => self.reply_error(id, error),
         }
+    }
+
+    pub(crate) fn reply_success<'a, R: Field<'a>>(&self, id: u64, status: u16, reply: &R) {
+        self.send(id, status, |out| reply.write(out));
     }
 
     pub(crate) fn reply_error(&self, id: u64, error: ErrorCode) {

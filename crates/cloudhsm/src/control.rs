@@ -121,6 +121,10 @@ impl Hsm {
                 self.require_state()?.changes.release(command.sequence);
                 Ok(())
             }),
+            api::NoteUncopied::NUMBER => run(request, out, |api::NoteUncopied {}| {
+                self.uncopied_count.fetch_add(1, Ordering::Relaxed);
+                Ok(())
+            }),
             _ => Err(Code::UnknownCommand),
         }
     }

@@ -1,7 +1,7 @@
 //! The state of an HSM, which starts sealed, loads its records and then serves applications. It
 //! performs no I/O: replies go to a transport, and slow work goes to queues that workers drain.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
 use rustls::ServerConfig;
@@ -51,6 +51,8 @@ pub struct Hsm {
     pub(crate) lease: Lease,
     /// Whether the stored version allows former passwords in user records.
     pub(crate) keeps_password_history: AtomicBool,
+    /// The number of transactions that the service could not copy to its backup journal.
+    pub(crate) uncopied_count: AtomicU64,
     memory: Mutex<Box<dyn WorkingMemory>>,
     /// The number of open connections.
     pub(crate) connection_count: AtomicUsize,
@@ -114,6 +116,7 @@ impl Hsm {
             state: OnceLock::new(),
             lease: Lease::unlimited(),
             keeps_password_history: AtomicBool::new(false),
+            uncopied_count: AtomicU64::new(0),
             memory: Mutex::new(setup.working_memory),
             connection_count: AtomicUsize::new(0),
             pooled: Queue::new(POOLED_MAX, POOLED_BYTES_MAX),

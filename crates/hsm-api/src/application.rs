@@ -45,6 +45,12 @@ pub const TOKEN_LENGTH: usize = 80;
 /// digits. [`Activate`] then accepts only the password with that digest. The certificate is public,
 /// so that password must be random.
 pub const ACTIVATION_MARK: &str = "Activation password SHA-256 ";
+/// The `session` of a request whose client understands the status [`UNCOPIED`]. Applications have no
+/// sessions, so the field is otherwise 0, and older HSMs ignore it.
+pub const REPORT_UNCOPIED: u32 = 1;
+/// The status of a successful change that the server could not copy to its backup journal. The
+/// reply has its usual body.
+pub const UNCOPIED: u16 = 0xffff;
 /// Commands from this number on store nothing, so a client can resend one whose outcome is unknown.
 const RETRYABLE_FROM: u8 = 64;
 

@@ -148,6 +148,8 @@ commands! {
         /// The sequence number of the last such transaction.
         sequence: u64,
     } -> ();
+    /// Reports that the backup journal lacks a transaction whose clients still wait for a reply.
+    37 NoteUncopied {} -> ();
 }
 
 crate::message! {

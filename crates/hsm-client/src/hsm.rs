@@ -4,7 +4,7 @@
 
 use std::fmt;
 use std::io::{self, ErrorKind};
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -76,6 +76,8 @@ pub struct Hsm {
     connect_error: Mutex<Option<String>>,
     /// The label that the HSM last reported, and the one that applications see for it.
     labels: Mutex<Option<(String, String)>>,
+    /// Whether a reply has had the status [`api::UNCOPIED`].
+    has_uncopied: AtomicBool,
 }
 
 /// The reason that a call failed.
@@ -155,6 +157,7 @@ impl Hsm {
             connecting: Mutex::default(),
             connect_error: Mutex::default(),
             labels: Mutex::default(),
+            has_uncopied: AtomicBool::new(false),
         })
     }
 
@@ -181,6 +184,10 @@ impl Hsm {
                     if due.is_none_or(|old| self.renew_ticket(&mut connection, &old).is_ok()) {
                         self.release(connection);
                     }
+                    let frame = decode::<ReplyFrame<'_>>(reply.expose());
+                    if frame.is_ok_and(|frame| frame.status == api::UNCOPIED) {
+                        self.has_uncopied.store(true, Ordering::Relaxed);
+                    }
                     return decode_reply(reply.expose());
                 }
                 // The idle connection was dead: the HSM closed it or has restarted.
@@ -197,6 +204,12 @@ impl Hsm {
             }
         }
         Err(ClientError::Unreachable)
+    }
+
+    /// Returns whether the server's backup journal has missed a change of this client since the
+    /// last time that this was asked.
+    pub fn take_uncopied(&self) -> bool {
+        self.has_uncopied.swap(false, Ordering::Relaxed)
     }
 
     /// Returns the ticket if its renewal is due. Without renewals, a client that opens no new
@@ -595,14 +608,15 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 fn encode_request<'a, C: Command<'a>>(command: &C) -> Secret<Vec<u8>> {
     let mut request = Vec::with_capacity(512);
-    append_request(&mut request, 0, 0, C::NUMBER, |out| command.write(out));
+    let write = |out: &mut Vec<u8>| command.write(out);
+    append_request(&mut request, 0, api::REPORT_UNCOPIED, C::NUMBER, write);
     request.into()
 }
 
 fn decode_reply<R: for<'b> Field<'b>>(reply: &[u8]) -> Result<R, ClientError> {
     let malformed = |_| ClientError::Unreachable;
     let frame: ReplyFrame<'_> = decode(reply).map_err(malformed)?;
-    if frame.status == SUCCESS {
+    if matches!(frame.status, SUCCESS | api::UNCOPIED) {
         return decode(frame.body).map_err(malformed);
     }
     let code = decode(&frame.status.to_be_bytes());

@@ -2,9 +2,11 @@
 //! is still current; otherwise the command runs again.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use strongroom_hsm_api::application::{REPORT_UNCOPIED, UNCOPIED};
 use strongroom_hsm_api::control::{RECORDS_LENGTH_MAX, creates_object};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
 use strongroom_hsm_api::frame::RequestFrame;
 use strongroom_hsm_api::wire::{Field, decode};
 
@@ -60,9 +62,12 @@ impl Hsm {
     {
         let (hsm, application) = (Arc::clone(self), Arc::clone(context.application));
         let (epoch, consumed) = (context.epoch, context.consumed.clone());
+        // An audit event alone ends no access, whatever else its transaction has.
+        let watched = (!edits.is_empty()).then(|| self.watch_copy(&pending));
         let done = move |outcome: Result<(), CommitError>| {
             let Err(error) = outcome else {
-                return pending.connection.reply(pending.id, Ok(reply));
+                let status = watched.map_or(SUCCESS, |status| status());
+                return pending.connection.reply_success(pending.id, status, &reply);
             };
             application.refund(epoch, &consumed);
             for handle in pending.provisional.drain(..) {
@@ -84,6 +89,22 @@ impl Hsm {
             event: Some(event),
             done: Box::new(done),
         });
+    }
+
+    /// Call this before submitting a change. The result gives the status of its successful reply:
+    /// [`UNCOPIED`] if the client asks for that, and the journal has missed a transaction since.
+    pub(super) fn watch_copy(
+        self: &Arc<Self>,
+        pending: &PendingReply,
+    ) -> impl FnOnce() -> u16 + Send + use<> {
+        let request = decode::<RequestFrame<'_>>(pending.frame.expose());
+        let is_asked = request.is_ok_and(|request| request.session == REPORT_UNCOPIED);
+        let hsm = Arc::clone(self);
+        let before = hsm.uncopied_count.load(Ordering::Relaxed);
+        move || match is_asked && hsm.uncopied_count.load(Ordering::Relaxed) != before {
+            true => UNCOPIED,
+            false => SUCCESS,
+        }
     }
 
     /// Queues a command to run again. Running it on this thread could stall all other commits.

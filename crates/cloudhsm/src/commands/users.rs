@@ -258,14 +258,15 @@ impl Hsm {
     }
 
     pub(super) fn zeroize(
-        &self,
+        self: &Arc<Self>,
         context: &RequestContext<'_>,
         pending: &PendingReply,
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
         context.require_approval_of_zeroization()?;
         let (connection, id) = (Arc::clone(&pending.connection), pending.id);
-        let reply = move || connection.reply(id, Ok(()));
+        let status = self.watch_copy(pending);
+        let reply = move || connection.reply_success(id, status(), &());
         context
             .state
             .changes

@@ -1,6 +1,7 @@
 //! Handles the gateway's messages, on the socket that only the service `s3.amazonaws.com` can
 //! reach. Replies are JSON; a failure is an S3 error with its HTTP status.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -17,6 +18,7 @@ use strongroom_aws::s3::operation::{Executor, Level, Route};
 use strongroom_aws::s3::wire::{self, Response};
 use strongroom_aws::s3::{Address, Code, Error, Operation, Request};
 use strongroom_aws::sigv4::s3::Chunks;
+use strongroom_aws::strongroom::UNCOPIED_HEADER;
 use strongroom_aws::text::{NO_LEADER, s3 as text};
 use strongroom_base::hex;
 use strongroom_base::id::uuid;
@@ -29,6 +31,7 @@ use strongroom_core::operation::{AuditClass, Input};
 use strongroom_core::request;
 use strongroom_core::storage::buckets::Bucket;
 use strongroom_core::threads::join::join_all;
+use strongroom_core::threads::uncopied;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::StoreError;
 use zeroize::Zeroize;
@@ -225,13 +228,19 @@ fn is_change(kms: &Kms, message: &BucketRequest) -> bool {
 async fn answer_bucket_request(kms: &Kms, path: &str, message: &BucketRequest) -> BucketResponse {
     let request_id = uuid(&*kms.env.random);
     let host_id = STANDARD.encode(sha256(&[request_id.as_bytes()]));
-    let mut response = match execute(kms, path, message, &request_id).await {
+    let (result, is_uncopied) =
+        uncopied::watch(pin!(execute(kms, path, message, &request_id))).await;
+    let mut response = match result {
         Ok(response) => response,
         Err(error) => error_response(kms, message, &error, &request_id, &host_id),
     };
     let ids = [("x-amz-request-id", request_id), ("x-amz-id-2", host_id)];
     let ids = ids.map(|(name, id)| (name.to_owned(), id));
     response.headers.extend(ids);
+    if is_uncopied {
+        let header = (UNCOPIED_HEADER.to_owned(), "true".to_owned());
+        response.headers.push(header);
+    }
     response
 }
 

@@ -13,10 +13,10 @@ use strongroom_core::failure::Failure;
 use strongroom_core::key_process::Client;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
-use strongroom_core::threads::scope;
+use strongroom_core::threads::{scope, uncopied};
 use strongroom_hsm_api::control::{
-    Abandon, Apply, Changes as HsmChanges, Confirm, LoadRecords, RECORDS_LENGTH_MAX, Serve,
-    StoredRecord,
+    Abandon, Apply, Changes as HsmChanges, Confirm, LoadRecords, NoteUncopied, RECORDS_LENGTH_MAX,
+    Serve, StoredRecord,
 };
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 use tokio::sync::{Mutex, Notify};
@@ -212,10 +212,18 @@ impl Replicator {
         if outcome == CommitOutcome::Zeroized {
             state.members.remove(hsm);
         }
-        if has_revoked && let Some(kms) = kms_handle.upgrade() {
-            kms.records.copy_revocation().await?;
-        }
-        match timeout(APPLY_TIMEOUT, change_feed.call(&Confirm { sequence })).await {
+        let (copied, is_uncopied) = match kms_handle.upgrade().filter(|_| has_revoked) {
+            Some(kms) => uncopied::watch(pin!(kms.records.copy_revocation())).await,
+            None => (Ok(()), false),
+        };
+        copied?;
+        let confirming = async {
+            if is_uncopied {
+                change_feed.call(&NoteUncopied {}).await?;
+            }
+            change_feed.call(&Confirm { sequence }).await
+        };
+        match timeout(APPLY_TIMEOUT, confirming).await {
             // Zeroization is already durable. The HSM exits after it, which is not a failure.
             _ if outcome == CommitOutcome::Zeroized => Ok(outcome),
             Ok(confirmed) => confirmed.map(|()| outcome).map_err(HsmError::from),

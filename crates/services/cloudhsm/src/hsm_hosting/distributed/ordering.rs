@@ -15,7 +15,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
-use strongroom_core::threads::scope;
+use strongroom_core::threads::{scope, uncopied};
 use strongroom_hsm_api::control::Changes as HsmChanges;
 use strongroom_hsm_api::wire::decode;
 use tokio::sync::Notify;
@@ -52,6 +52,9 @@ pub(super) struct Propose {
     /// The only term in which it may be stored.
     #[n(3)]
     pub(super) term: u64,
+    /// Whether the node understands [`Verdict::Uncopied`]. Version 0.7.0 does not.
+    #[n(4)]
+    pub(super) knows_uncopied: Option<bool>,
 }
 
 impl Message for Propose {
@@ -75,6 +78,9 @@ pub(super) enum Verdict {
     /// The proposal's term is over, so it stored nothing.
     #[n(3)]
     Expired,
+    /// This transaction is stored and may end access, but the backup journal lacks it.
+    #[n(4)]
+    Uncopied,
 }
 
 /// The digests of the latest transactions that this node refused.
@@ -152,11 +158,15 @@ async fn decide(kms: &Kms, from: NodeId, proposal: &Propose) -> Option<Verdict> 
         Ok(order @ (Order::Stored | Order::StoredEarlier)) => {
             drop((lead, records));
             // A former leader may have stored a revocation, and failed before it copied it.
-            let needs_copy = has_revoked || matches!(order, Order::StoredEarlier);
-            match needs_copy && kms.records.copy_revocation().await.is_err() {
-                true => Some(Verdict::Unknown),
-                false => Some(Verdict::Decided),
+            if !has_revoked && matches!(order, Order::Stored) {
+                return Some(Verdict::Decided);
             }
+            let copied = uncopied::watch(pin!(kms.records.copy_revocation())).await;
+            Some(match copied {
+                (Err(_), _) => Verdict::Unknown,
+                (Ok(()), true) if proposal.knows_uncopied == Some(true) => Verdict::Uncopied,
+                (Ok(()), _) => Verdict::Decided,
+            })
         }
         Ok(Order::Overtaken) => {
             queues.reserve(name, hsm);

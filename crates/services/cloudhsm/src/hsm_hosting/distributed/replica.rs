@@ -14,7 +14,8 @@ use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Nodes};
 use strongroom_core::restriction::Restriction;
 use strongroom_hsm_api::control::{
-    Abandon, CatchUp, Changes as HsmChanges, Commit, Confirm, Lease, Release, Serve, TakeChanges,
+    Abandon, CatchUp, Changes as HsmChanges, Commit, Confirm, Lease, NoteUncopied, Release, Serve,
+    TakeChanges,
 };
 use strongroom_hsm_api::wire::encode;
 use strongroom_store::Table;
@@ -245,6 +246,7 @@ impl<'r> Replica<'r> {
             hsm: self.hsm.to_owned(),
             changes: encode(changes),
             term: 0,
+            knows_uncopied: Some(true),
         };
         let mut may_be_stored = false;
         while self.progress.borrow().sequence < changes.sequence
@@ -253,6 +255,10 @@ impl<'r> Replica<'r> {
             proposal.term = self.nodes.term();
             match ask_in_term(&self.nodes, proposal.term, &proposal).await {
                 Ok(Verdict::Decided) => break,
+                Ok(Verdict::Uncopied) => {
+                    self.process.control.call(&NoteUncopied {}).await?;
+                    break;
+                }
                 Ok(Verdict::Refused) => return self.abandon(changes).await,
                 Err(LinkError::NotSent(_)) if !may_be_stored => return self.abandon(changes).await,
                 Ok(Verdict::Expired) if may_be_stored || self.nodes.check_lease() => {}
