@@ -76,6 +76,7 @@ def test_finalizing_names_an_old_stopped_or_sealed_node(nodes: Joiners) -> None:
     a.command("seal")
     check_refusal({a: absent})
     assert "sealed" in a.command("upgrade", "finalize", "--yes", status=1)
+    a.command("unseal", "--secret-file", "../secret")
 
     # Every node can still roll back.
     for program in (PREVIOUS_FORMAT.program(), NEW):
