@@ -1,10 +1,8 @@
 """A node that returns to a snapshot begins a new audit log, and no reader loses a call."""
 
-import contextlib
 import hashlib
 import pathlib
 import shutil
-from collections.abc import Iterator
 
 import pytest
 from audit_history import History, accept_gap, cluster, search, segments, syslog, verify, wait_for_copy, wait_for_gap

@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import json
+import os
 import pathlib
 import shutil
 import threading
@@ -16,9 +17,10 @@ from access_api import AccessApi
 from audit_history import syslog, verify
 from botocore.exceptions import BotoCoreError, ClientError
 from cluster import until
-from journal_site import Site, destroy, new_key, recovery, wait
+from copies import remove_audit_archive
+from journal_site import Site, destroy, move, new_key, recovery, unwritable, wait, wait_for_copy
 from nodes import Node
-from second_site import serving
+from second_site import own_clock, serving
 from standbys import promote
 from trails import delivered
 
@@ -131,7 +133,6 @@ def test_a_second_recovery_has_the_logs_of_both_earlier_servers(site: Site) -> N
     requests = call(first, key := new_key(first))
     first.stop()
     second = recovered(site, "b")
-    second.command("resume", "--yes")
     requests |= call(second, key)
     assert_history(second, key, requests)
     second.stop()
@@ -163,6 +164,85 @@ def test_records_of_an_outage_follow_it(site: Site) -> None:
     wait_for_archive(site, main)
     destroy(main)
     assert_history(recovered(site, "b"), key, requests)
+
+
+def history_start(node: Node) -> float:
+    return float(AccessApi(node.endpoint, node.nodes.root).search_events().get("HistoryStart", 0))
+
+
+def test_a_moved_server_copies_its_log_before_it_is_resumed(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key, moved = new_key(main), move(site, main)
+    moved.start()
+    new_key(moved)
+    requests = call(moved, key)
+    wait_for_archive(site, moved)
+    destroy(moved)
+    assert_history(recovered(site, "b"), key, requests)
+
+
+def test_a_recovery_with_a_clock_that_is_far_behind_expires_nothing(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    requests = call(main, key := new_key(main))
+    main.stop()
+    node = site.single("b")
+    node.settings["audit"] = {"max_age": "400d"}
+    node.configure()
+    clock = own_clock(node)
+    clock.set_ahead(-500 * 24 * 60 * 60)
+    node.command("recover", "--secret-file", "../secret", "--yes", status=1)
+    clock.set_ahead(0)
+    recovery(node)
+    node.start()
+    assert_history(node, key, requests)
+
+
+def test_a_later_recovery_remembers_that_an_earlier_one_found_no_log(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    main.command("backup", backup := str(site.folder / "manual"))
+    call(main, key := new_key(main))
+    destroy(main)
+    lost = int(time.time())
+    remove_audit_archive(site.target)
+    recovery(second := site.single("b"), backup)
+    second.start()
+    wait(second, (second.data / "audit/copies/logs").exists)
+    requests = call(second, key)
+    second.stop()
+    third = recovered(site, "c")
+    wait(third, lambda: has_each_once(searched(third, key)[0], requests))
+    assert history_start(third) >= lost
+
+
+@pytest.mark.long
+def test_a_recovery_knows_that_the_copy_was_behind(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    wait_for_archive(site, main)
+    with unwritable(archived(site)[0].parent), unwritable(*site.target.glob("audit-*/logs")):
+        call(main, key)
+        time.sleep(60)
+        main.reports("audit_copy_lagging")
+        time.sleep(1)
+        new_key(main)
+        wait_for_copy(main)
+        destroy(main)
+    lost, node = int(time.time()), recovered(site, "b")
+    wait(node, lambda: "was last copied at" in searched(node, key)[1])
+    assert history_start(node) >= lost
+
+
+def test_the_target_mends_a_shortened_segment(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    requests = call(main, key := new_key(main), count=200)
+    segment = max(main.data.glob("audit/*.log"))
+    length = segment.stat().st_size
+    main.stop()
+    main.start()
+    wait(main, lambda: segment.stat().st_size < length and list(site.target.glob(f"audit-*/*/{segment.stem}*.segment")))
+    os.truncate(segment, segment.stat().st_size // 2)
+    main.command("audit", "accept-gaps")
+    assert_history(main, key, requests)
 
 
 def test_pruning_reaches_the_target(site: Site) -> None:

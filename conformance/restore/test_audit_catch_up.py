@@ -10,6 +10,9 @@ from snapshots import remedy, revert, take_snapshot
 from standbys import create_standby, promote
 from trails import delivered
 
+# The cause depends on how much of that log the backup target has.
+FORMER_LOG = "earlier run of this server"
+
 
 @pytest.fixture
 def main(site: Site) -> Node:
@@ -44,7 +47,7 @@ def test_a_restore_does_not_take_the_position_of_an_earlier_restore(site: Site, 
     history.encrypt(second, 60)
     second.command("resume", "--keep", "journal", "--yes")
     advance(second, history)
-    wait_for_gap(second, "lacks the newest records")
+    wait_for_gap(second, FORMER_LOG)
 
 
 def test_a_second_catch_up_keeps_the_log_that_the_first_replaced(site: Site, main: Node) -> None:
@@ -64,7 +67,7 @@ def test_a_second_catch_up_keeps_the_log_that_the_first_replaced(site: Site, mai
     copy.command("resume", "--yes")
     advance(copy, history)
     history.wait_until_listed(copy)
-    wait_for_gap(copy, "lacks the newest records")
+    wait_for_gap(copy, FORMER_LOG)
     assert [condition["name"] for condition in copy.status()["conditions"]].count("audit_gap") == 2
     assert "start " not in copy.reports("audit_gap")["next_step"]
 
@@ -79,7 +82,7 @@ def test_a_reverted_log_that_cannot_be_replaced_at_the_start_is_replaced_later(m
         main.spawn()
         wait(main, lambda: "a backup is still reading" in main.log())
     main.command(*remedy(main, "store_behind"), "--yes")
-    main.reports("audit_gap", "lacks the newest records")
+    main.reports("audit_gap", FORMER_LOG)
 
 
 def test_a_standby_is_not_promoted_until_its_overtaken_log_is_replaced(site: Site, main: Node) -> None:

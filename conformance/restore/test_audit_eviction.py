@@ -76,7 +76,10 @@ def test_evicted_segments_are_searched_verified_and_backed_up(site: Site, monkey
         server.pass_day(calls=20, context_bytes=1000)
     wait(node, lambda: len(list(site.target.glob("audit-*/*/*.segment"))) >= 3)
     assert not server.evicted()
+    damaged = max(site.target.glob("audit-*/*/*.segment"), key=lambda path: path.stat().st_size)
+    damaged.write_bytes(damaged.read_bytes()[:-1])
     server.disk.fill(left_bytes=40 * MIB)
+    wait(node, lambda: damaged.name.split("-")[0] in [path.stem for path in server.evicted()])
     wait(node, lambda: len(server.evicted()) >= 3)
     for summary in server.log.glob("index/*.summary"):
         summary.write_bytes(summary.read_bytes()[:-1] + b"?")

@@ -125,7 +125,7 @@ def test_sixty_days_on_hold_change_nothing_of_the_original(site: Site) -> None:
     assert original.kms.decrypt(CiphertextBlob=blob)["Plaintext"] == b"data"
     assert site.database.accepts(login)
     assert {path: path.read_bytes() for path in files} == files
-    assert set(copy.backups.iterdir()) <= files.keys()
+    assert set(copy.backups.glob("*.backup")) <= files.keys()
     assert not list(site.folder.glob("trails/**/*_us-east-1_r*"))
     assert held_calls.isdisjoint(site.digested_requests())
     assert not site.webhook.posts
@@ -147,10 +147,10 @@ def test_sixty_days_on_hold_change_nothing_of_the_original(site: Site) -> None:
     for _ in range(3):
         copy.advance(1)
     assert {path: path.read_bytes() for path in files} == files
-    series = sorted(copy.backups.iterdir())
+    series = sorted(copy.backups.glob("*.backup"))
     assert [path in files for path in series] == [True, True, False, False]
     original.advance(1)
-    assert sorted(copy.backups.iterdir())[2:] == series[2:]
+    assert sorted(copy.backups.glob("*.backup"))[2:] == series[2:]
     assert original.kms.decrypt(CiphertextBlob=blob)["Plaintext"] == b"data"
     verify = trail_verifier(site, original, copy)
     report = verify()

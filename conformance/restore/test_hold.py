@@ -11,7 +11,7 @@ import s3
 from audited_server import ACCOUNT
 from authorities import Authority
 from clients import refused
-from copies import CopiedServer
+from copies import CopiedServer, remove_audit_archive
 from damaged_rows import flip, rows
 from deployment import eventually
 from importing import external_key, fill
@@ -144,6 +144,7 @@ def test_a_copied_data_folder_is_held(pair: Pair, has_anchor: bool) -> None:
     original.open()
     key = doomed_key(original)
     original.stop()
+    remove_audit_archive(original.backups)
     shutil.copytree(original.data, copy.data, ignore=shutil.ignore_patterns("*.sock"))
     if has_anchor:
         (copy.data / "restore-hold").touch()

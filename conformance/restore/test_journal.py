@@ -5,6 +5,7 @@ import re
 
 import disk_loss
 import pytest
+from copies import contents
 from journal_site import (
     Site,
     accept,
@@ -157,7 +158,7 @@ def test_a_journal_that_was_off_begins_when_the_setting_is_removed(site: Site) -
     main = site.begin(site.single("a", journal="off"))
     first = new_key(main)
     main.stop()
-    assert [file.suffix for file in site.target.iterdir()] == [".backup"]
+    assert [file.suffix for file in contents(site.target)] == [".backup"]
     assert "no journal" in site.single("b").command("restore", "--until", "end", status=1)
 
     del main.settings["backup"]["journal"]

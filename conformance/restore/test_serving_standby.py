@@ -3,6 +3,7 @@
 import base64
 import hmac
 import json
+import re
 import shutil
 import signal
 import subprocess
@@ -240,7 +241,8 @@ def test_it_follows_a_promotion_but_a_recovered_copy_only_by_choice(site: Site) 
     assert_decrypts(standby, ciphertext, later)
     production = journal(other)["name"]
 
-    wait(other, lambda: "kms:Decrypt" in other.command("audit", "list", "--all-nodes"))
+    wait(other, (other.data / "serving-standbys").exists)
+    wait(other, lambda: "kms:Decrypt" in other.command("audit", "list"))
     assert "may go on decrypting" in other.command("seal")
     recovery(staging := site.single("staging"))
     staging.start()
@@ -383,6 +385,20 @@ def test_a_copy_of_it_is_another_standby(site: Site) -> None:
     wait(standby, lambda: LACKS_STANDBY in standby.command("audit", "list"))
     assert standby.command("seal").count("may go on decrypting") == 1
     assert main.command("seal").count("may go on decrypting") == 2
+
+
+def test_no_slot_that_it_may_need_is_removed_unasked(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    standby, secret = serving(site), ("--secret-file", "../secret")
+    printed = main.command("slot", "add", "second", "--shares", "2", "--threshold", "2", *secret)
+    # The [seal] of both sites names this file.
+    site.set_secret("\n".join(re.findall(r"srshare1-\S+", printed)))
+    main.command("slot", "test", "second", *secret)
+    refusal = main.command("slot", "remove", "initial", *secret, status=1)
+    assert "seals at once" in refusal and "each standby, and then pass --allow-sealed-start" in refusal
+    main.command("slot", "remove", "initial", "--allow-sealed-start", *secret)
+    assert_decrypts(standby, encrypt(main, new_key(main)))
+    assert "initial" not in standby.command("slot", "list")
 
 
 def test_a_hold_of_the_main_site_stops_it_or_says_that_it_cannot(site: Site) -> None:

@@ -8,7 +8,7 @@ import pytest
 from access_api import AccessApi
 from botocore.exceptions import ClientError
 from cluster import Cluster
-from copies import contents
+from copies import contents, remove_audit_archive
 from journal_site import (
     Site,
     assert_decrypts,
@@ -107,6 +107,7 @@ def test_a_standby_stops_at_a_bad_file_and_only_force_promotes_it(site: Site) ->
     new_key(main)
     new_key(main)
     destroy(main)
+    remove_audit_archive(site.target)
     file = site.file(last_good + 1)
     file.write_bytes(file.read_bytes()[:-1])
 

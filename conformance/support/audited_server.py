@@ -108,7 +108,8 @@ class AuditedServer(contextlib.ExitStack):
         return self.command("audit", "verify", status=status)
 
     def events(self) -> list[dict[str, Any]]:
-        return [json.loads(line) for line in self.command("audit", "list", "--json").splitlines()]
+        lines = self.command("audit", "list", "--json").splitlines()
+        return [json.loads(line) for line in lines if not line.startswith("strongroom: ")]
 
     def request_ids(self) -> set[str]:
         return {event.get("requestID", "") for event in self.events()}

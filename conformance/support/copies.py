@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import shutil
 from typing import Any
 
 import dev_server
@@ -48,5 +49,12 @@ class CopiedServer(AuditedServer):
         return dict(self.kms.describe_key(KeyId=arn)["KeyMetadata"])
 
 
+def remove_audit_archive(target: pathlib.Path) -> None:
+    for folder in target.glob("audit-*"):
+        shutil.rmtree(folder)
+
+
 def contents(folder: pathlib.Path) -> dict[pathlib.Path, bytes]:
-    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+    """Returns all files but those of the audit archive, which a running server keeps replacing."""
+    kept = [path for path in folder.iterdir() if not path.name.startswith("audit-")]
+    return {path: path.read_bytes() for top in kept for path in [top, *top.rglob("*")] if path.is_file()}

@@ -90,7 +90,7 @@ def wait_for_backup(node: Node, wanted: int) -> dict[str, Any]:
 
 
 def stored(path: pathlib.Path) -> list[int]:
-    return sorted(number(file.name) for file in path.iterdir())
+    return sorted(number(file.name) for file in path.iterdir() if not file.name.startswith("audit-"))
 
 
 def wait_for_files(path: pathlib.Path, *wanted: int) -> None:
@@ -98,7 +98,8 @@ def wait_for_files(path: pathlib.Path, *wanted: int) -> None:
 
 
 def events(node: Node, name: str) -> list[dict[str, Any]]:
-    found = map(json.loads, node.command("audit", "list", "--json").splitlines())
+    lines = node.command("audit", "list", "--json").splitlines()
+    found = [json.loads(line) for line in lines if not line.startswith("strongroom: ")]
     return [event for event in found if event["eventName"] == name]
 
 
@@ -192,7 +193,7 @@ def test_a_backup_without_the_log_restores_and_delivery_continues(server: Node) 
     )
     server.stop()
     verified = server.command("audit", "verify")
-    assert "a backup without the earlier log was restored" in verified and verified.endswith("intact\n")
+    assert "with a restore" in verified and verified.endswith("intact\n")
     [restore] = events(server, "RestoreServerBackup")
     assert restore["serviceEventDetails"]["omittedLastSegment"] == str(last_segment)
 
@@ -269,7 +270,10 @@ def test_a_full_disk_keeps_the_previous_backup(server: Node, clock: MovedClock) 
             (backups / "filler").write_bytes(bytes(1 << 20))
         clock.set_ahead(DAY + 60)
         server.reports("backup_failed", "No space left on device")
-        until(lambda: {file.name for file in backups.iterdir()}, lambda names: names == {first, "filler"})
+        until(
+            lambda: {file.name for file in backups.iterdir() if file.is_file()},
+            lambda names: names == {first, "filler"},
+        )
         assert server.run(server.program, "backup", "verify", f"backups/{first}").endswith("intact\n")
         (backups / "filler").unlink()
         wait_for_files(backups, 2)
@@ -285,7 +289,7 @@ def test_surplus_backups_make_room_for_the_next(server: Node, clock: MovedClock)
         server.kill()
         # As after a kill before the removal: one backup more than `keep`, and no room for another.
         schedule(server, folder="backups", keep=1)
-        with min(backups.iterdir()).open("ab") as oldest, pytest.raises(OSError, match="No space"):
+        with min(backups.glob("*.backup")).open("ab") as oldest, pytest.raises(OSError, match="No space"):
             oldest.write(bytes(1 << 20))
         clock.set_ahead(4 * DAY)
         server.start()
@@ -389,7 +393,7 @@ def test_development_backups_follow_the_development_clock(folder: pathlib.Path) 
         assert stored(backups) == [2, 3]
     (folder / "data").rename(folder / "old")
     with Deployment(folder) as site:
-        made = site.run("restore", max(backups.iterdir()), "--data", "data").split()[-1]
+        made = site.run("restore", max(backups.glob("*.backup")), "--data", "data").split()[-1]
         endpoint = site.dev()
         site.run("anchor", "accept", "--data", "data", "--backup", made)
         assert dev_server.client(endpoint, "kms", "000000000000").describe_key(KeyId=key)["KeyMetadata"]["Enabled"]

@@ -86,7 +86,7 @@ def test_months_pass_without_an_operator(
             values.add(value)
             newest = server.kms.encrypt(KeyId=key, Plaintext=b"December")["CiphertextBlob"]
             dev_server.advance(server.endpoint, 1)
-            backups |= {file.name for file in (disk.from_outside / "backups").iterdir()}
+            backups |= {file.name for file in (disk.from_outside / "backups").glob("*.backup")}
             assert disk.free_bytes() > DISK_BYTES // 3
 
         assert len(server.kms.list_key_rotations(KeyId=key)["Rotations"]) == day_count // 90
@@ -103,7 +103,7 @@ def test_months_pass_without_an_operator(
         for condition in ["disk_filling", "audit_pruning_stalled", "backup_failed", "backup_overdue"]:
             health.wait_for_absence(server.status, server.metrics, condition)
         server.stop()
-        kept = sorted((disk.from_outside / "backups").iterdir())
+        kept = sorted((disk.from_outside / "backups").glob("*.backup"))
         assert len(kept) == BACKUPS_KEPT
         (folder / "backup").write_bytes(kept[-1].read_bytes())
 

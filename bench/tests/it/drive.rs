@@ -17,6 +17,7 @@ fn load(url: &str, connections: usize, interval: Option<Duration>) -> Tally {
         host: endpoint.host.clone(),
         access_key_id: "test".to_owned(),
         secret_access_key: "test".to_owned(),
+        session_token: None,
         region: "us-east-1".to_owned(),
     };
     let call = |number| Call::Kms("Encrypt".to_owned(), format!("{{\"Number\":{number}}}"));

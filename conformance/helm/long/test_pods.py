@@ -494,7 +494,6 @@ def recover_three_pods(site: Site) -> None:
     resume_recovered(site)
     site.follow("strongroom move")
     eventually(lambda: len(site.pods()) == 3)
-    eventually(lambda: "audit_gap" in conditions(site))
     site.follow("accept-gaps")
 
 

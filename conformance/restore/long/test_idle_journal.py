@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from copies import contents
 from journal_site import Site, encrypt, new_key, wait_for_copy
 from zones import Zones
 
@@ -25,7 +26,7 @@ def test_an_idle_site_writes_at_most_one_object_a_minute(site: Site, tmp_path_fa
         start = time.time()
         time.sleep(60 * MINUTES)
         for one in (site, cluster):
-            ages = [file.stat().st_mtime - start for file in one.target.rglob("*") if file.is_file()]
+            ages = [file.stat().st_mtime - start for file in contents(one.target)]
             written = sorted(round(age) for age in ages if 0 <= age < 60 * MINUTES)
             print(f"\n{len(one.all)} idle server(s) wrote objects after {written} of {60 * MINUTES} seconds")
             assert one.files() and len(written) <= MINUTES

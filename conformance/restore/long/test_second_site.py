@@ -154,7 +154,6 @@ def test_the_loss_of_the_main_site_fails_no_call_at_the_second(site: Site, area:
         assert_decrypts(standby, *ciphertexts)
 
         promote(standby)
-        standby.command("audit", "accept-gaps")
         key = shared.create_key()["KeyMetadata"]["Arn"]
         ciphertexts.append(encrypt(standby, key))
         direct.wait_for_more(standby)

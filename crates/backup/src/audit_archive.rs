@@ -154,10 +154,12 @@ impl Backups {
         // Only the journal's writer asks whether the original is running.
         let is_asking = self.journal.is_some() && self.provenance() == Provenance::Rebooted;
         let is_original = !records.is(Restriction::Restored) && !is_asking;
+        // Once a moved server has stored a file, it has taken its original's place in the target.
+        let may_be_clone = records.is_moved() && self.report().last.is_none();
         self.is_standby()
             || (is_original || records.journals_hold())
                 && !records.is(Restriction::Behind)
-                && !records.is_moved()
+                && !may_be_clone
     }
 }
 
@@ -234,6 +236,40 @@ impl AuditArchive {
         pruned.try_for_each(|piece| self.remove(&piece.path(log)))
     }
 
+    /// Returns the copy of a closed segment. It blocks for a limited time, and fails with
+    /// [`ErrorKind::InvalidData`] if the copy is damaged.
+    pub fn copy_of(&self, segment: SegmentId) -> io::Result<Vec<u8>> {
+        self.in_time(move |archive| archive.read(&Piece::of_segment(segment).path(segment.log)))
+    }
+
+    /// Replaces a damaged copy with the `stored` form of its segment. It blocks for a limited time.
+    pub fn mend(&self, segment: SegmentId, stored: Vec<u8>) -> io::Result<()> {
+        self.in_time(move |archive| {
+            let path = Piece::of_segment(segment).path(segment.log);
+            archive.write(&path, &stored)
+        })
+    }
+
+    fn in_time<T, F>(&self, work: F) -> io::Result<T>
+    where
+        T: Send + 'static,
+        F: FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    {
+        let turn = Arc::clone(&self.fetches).try_acquire_owned();
+        let turn = turn.map_err(|_| ErrorKind::TimedOut)?;
+        let (archive, (sender, receiver)) = (self.clone(), mpsc::sync_channel(1));
+        let thread = std::thread::Builder::new().name("backup".into());
+        let run = move || {
+            let _turn = turn;
+            // The caller may have stopped waiting.
+            let _ = sender.send(work(&archive));
+        };
+        affinity::unpinned(|| thread.spawn(run))?;
+        receiver
+            .recv_timeout(FETCH_TIME_MAX)
+            .map_err(|_| ErrorKind::TimedOut)?
+    }
+
     fn write_state(&self, log: LogId, state: &LogState) -> io::Result<()> {
         self.write(&state_path(log), &state.to_bytes()?)
     }
@@ -297,26 +333,12 @@ impl AuditArchive {
 
 impl SegmentSource for AuditArchive {
     fn fetch(&self, segment: SegmentId) -> Result<Vec<u8>, String> {
-        let hangs = || {
-            format!(
+        self.copy_of(segment).map_err(|error| match error.kind() {
+            ErrorKind::NotConnected => SEALED.to_owned(),
+            ErrorKind::TimedOut => format!(
                 "{} does not answer; check the backup target",
                 self.address()
-            )
-        };
-        let turn = Arc::clone(&self.fetches)
-            .try_acquire_owned()
-            .map_err(|_| hangs())?;
-        let (archive, (sender, receiver)) = (self.clone(), mpsc::sync_channel(1));
-        let reader = std::thread::Builder::new().name("backup".into());
-        let read = move || {
-            let _turn = turn;
-            // The caller may have stopped waiting.
-            let _ = sender.send(archive.read(&Piece::of_segment(segment).path(segment.log)));
-        };
-        affinity::unpinned(|| reader.spawn(read)).map_err(|error| error.to_string())?;
-        let read = receiver.recv_timeout(FETCH_TIME_MAX).map_err(|_| hangs())?;
-        read.map_err(|error| match error.kind() {
-            ErrorKind::NotConnected => SEALED.to_owned(),
+            ),
             ErrorKind::NotFound => format!(
                 "{} lacks segment {}; mount the target, or copy that folder from the former target",
                 self.address(),

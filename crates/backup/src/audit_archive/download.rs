@@ -45,10 +45,12 @@ impl AuditArchive {
         pieces.sort_by_key(|piece| (piece.segment, !piece.is_whole(), piece.end));
         for piece in pieces {
             let local = open(folder, piece.segment)?;
-            if local
-                .as_ref()
-                .is_some_and(|it| !it.is_plain() || it.length() >= piece.end)
-            {
+            let is_needless = |local: &StoredSegment| match local.is_plain() {
+                true => local.length() >= piece.end,
+                // Only a whole segment can replace a compressed file that has lost its end.
+                false => local.id().is_some() || !piece.is_whole(),
+            };
+            if local.as_ref().is_some_and(is_needless) {
                 continue;
             }
             let stored = match self.read(&piece.path(log)) {

@@ -182,8 +182,7 @@ impl Row {
 
     /// Returns the references by type and name in a call of Strongroom's own API.
     fn assets(&self) -> impl Iterator<Item = &Value> {
-        let parameters =
-            Some(&self.request_parameters).filter(|_| self.event_source == "strongroom");
+        let parameters = (self.event_source == "strongroom").then_some(&self.request_parameters);
         let get = |name| parameters.and_then(|all| all.get(name));
         let narrowed = get("narrowing").and_then(|narrowing| narrowing.get("from"));
         let all = items(get("resources")).iter().chain(get("resource"));

@@ -17,7 +17,7 @@ pub(super) fn list_omissions(out: &mut Findings, server: &Server) -> io::Result<
             server.command("restore --objects DIR"),
         ),
         (
-            "audit events that no trail or backup has",
+            "audit events that had not reached the backup target or a trail",
             "read them in the former data folder, if it survives",
             "strongroom audit list --data DIR".to_owned(),
         ),

@@ -61,6 +61,9 @@ struct Situation {
     own: LogId,
     /// The time of a restore whose earlier logs have not been found.
     restore: Option<Millis>,
+    /// Whether the archive has been seen to work since that restore, so that an empty one is no
+    /// missing disk.
+    is_archive_usable: bool,
     /// The first segment of each log that only copies have.
     detached: Vec<(LogId, u64)>,
 }
@@ -88,6 +91,8 @@ struct Found {
     /// The logs that were downloaded, with their states.
     logs: Vec<(LogId, LogState)>,
     continuity: Option<Continuity>,
+    /// The number of evicted segments of former logs that it lacks.
+    missing: usize,
     reached: HashMap<LogId, LogState>,
 }
 
@@ -104,11 +109,6 @@ impl Adopter {
 
     /// Returns the round that is due, if any.
     fn plan(&self, server: &Server, kms: &Kms, interval: Duration) -> Option<Round> {
-        let is_finalized = kms.records.version().ok()? >= StoreVersion::V5;
-        // Until the hold is recorded, the restore has no fixed time.
-        if !is_finalized || !is_writable(kms) || server.folder.path().join(MARKER_FILE).exists() {
-            return None;
-        }
         // The upkeep of the copies reports a list that cannot be read.
         let (registry, now) = (Registry::read(kms).ok()?, server.env.clock.now());
         let own = kms.audit.id();
@@ -120,13 +120,15 @@ impl Adopter {
             .logs
             .iter()
             .filter(|log| log.id != own && log.is_detached());
+        let restore = restore.map(Millis::from).filter(|time| {
+            registry
+                .continuity
+                .is_none_or(|known| known.restore != *time)
+        });
         let situation = Situation {
             own,
-            restore: restore.map(Millis::from).filter(|time| {
-                registry
-                    .continuity
-                    .is_none_or(|known| known.restore != *time)
-            }),
+            restore,
+            is_archive_usable: restore.is_some() && server.retention.archiving.has_copied(),
             detached: detached.clone().map(|log| (log.id, log.first)).collect(),
         };
         let standbys = kms.other_standbys().unwrap_or_default();
@@ -183,12 +185,19 @@ impl Adopter {
             for (id, state) in &found.logs {
                 listing.enter(registry, *id, state);
             }
-            registry.continuity = found.continuity.or(registry.continuity);
+            if found.continuity.is_some() {
+                // A node whose copy still lags says so again.
+                (registry.continuity, registry.unarchived) = (found.continuity, None);
+            }
         };
         Registry::update(&kms, None, &list).await.map_err(failed)?;
         mirror::update(&kms).await.map_err(failed)?;
         self.reached = found.reached;
         if is_full {
+            server
+                .retention
+                .archiving
+                .set_missing_of_former(found.missing);
             self.last_full = Some((situation, started));
         }
         Ok(())
@@ -203,9 +212,13 @@ impl Worker for Adopter {
         let Some(archive) = server.retention.archive() else {
             return Next::Stop;
         };
-        let round = server
-            .kms()
-            .and_then(|kms| self.plan(&server, &kms, archive.interval()));
+        let mut round = None;
+        if let Some(kms) = server.kms().filter(|kms| may_list(&server, kms)) {
+            if let Err(failure) = server.store_archive_lag(&kms).await {
+                tracing::debug!(%failure, "cannot store whether the copy of the audit log is behind");
+            }
+            round = self.plan(&server, &kms, archive.interval());
+        }
         let Some(round) = round else {
             return Next::After(TICK);
         };
@@ -277,7 +290,18 @@ impl Round {
             states.push((id, state.clone()));
             found.logs.push((id, state));
         }
-        found.continuity = restore.and_then(|restore| self.continuity(restore, &states));
+        found.continuity = restore.and_then(|restore| {
+            let lost = Continuity {
+                restore,
+                lost_before: Some(restore),
+            };
+            match self.continuity(restore, &states) {
+                Some(_) if self.registry.unarchived.is_some() => Some(lost),
+                Some(continuity) => Some(continuity),
+                // It is stored, so that a later restore does not forget it.
+                None => self.situation.is_archive_usable.then_some(lost),
+            }
+        });
         if self.is_full {
             for log in self
                 .registry
@@ -286,8 +310,11 @@ impl Round {
                 .filter(|log| log.id != own && log.ended.is_some())
             {
                 // A target that is full or read-only must not keep its logs from being read.
-                if let Err(error) = self.keep_up(archive, log) {
-                    tracing::warn!(%error, "cannot update a former audit log in the backup target");
+                match self.keep_up(archive, log) {
+                    Ok(missing) => found.missing += missing,
+                    Err(error) => {
+                        tracing::warn!(%error, "cannot update a former audit log in the backup target");
+                    }
                 }
             }
         }
@@ -314,9 +341,11 @@ impl Round {
             let first = first.max(reached.map_or(0, |reached| reached.end.segment));
             let closed =
                 listed.filter(|log| log.copied_until.is_some() && !is_followed(log, self.now));
-            let last = closed
-                .map_or(u64::MAX, |log| log.end.segment)
-                .min(state.copied_segment);
+            let last = closed.map_or(u64::MAX, |log| log.end.segment).min(
+                state
+                    .copied_segment
+                    .max(listed.map_or(0, |log| log.end.segment)),
+            );
             make_folder(folder_of(&folder))?;
             make_folder(&folder)?;
             archive.download(id, &folder, first..=last, &|| place(archive, &folder))?;
@@ -365,14 +394,15 @@ impl Round {
     }
 
     /// Applies the pruning of a former log to the archive, and sends what only this server has of it.
-    fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<()> {
+    /// Returns the number of its evicted segments that the archive lacks.
+    fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<usize> {
         if self.may_destroy {
             archive.prune(log.id, log.first)?;
         }
         let folder = copy_folder(&self.folder, &log.id);
         let last = files::list(&folder)?.pop();
         let Some((segment, path)) = last.filter(|_| self.may_upload && log.first != EXPIRED) else {
-            return Ok(());
+            return Ok(0);
         };
         let offset = StoredSegment::open(&path)?.length();
         let (end, mut upload) = (
@@ -384,12 +414,23 @@ impl Round {
             .state()
             .is_some_and(|state| state.end >= end && state.copied_segment >= segment)
         {
-            return Ok(());
+            return Ok(upload.missing().len());
         }
         let name = Some(log.name.clone()).filter(|name| name != SINGLE_NAME);
         let time = log.copied_until.or(log.ended).unwrap_or(self.now.into());
-        upload.write_state(&folder, (name, log.standby), log.first, (end, time))
+        upload.write_state(&folder, (name, log.standby), log.first, (end, time))?;
+        Ok(upload.missing().len())
     }
+}
+
+/// Returns whether the list of logs can take what the archive adds to it.
+fn may_list(server: &Server, kms: &Kms) -> bool {
+    let is_finalized = kms
+        .records
+        .version()
+        .is_ok_and(|version| version >= StoreVersion::V5);
+    // Until the hold is recorded, the restore has no fixed time.
+    is_finalized && is_writable(kms) && !server.folder.path().join(MARKER_FILE).exists()
 }
 
 /// Decides how much of the next segment the disk of `folder` takes.

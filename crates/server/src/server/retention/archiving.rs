@@ -10,12 +10,15 @@ use std::time::Duration;
 use strongroom_backup::audit_archive::{AuditArchive, Divergence, LogId, Upload};
 use strongroom_base::Instant;
 use strongroom_core::audit::log::{LogPosition, segments, shrinking};
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
 use strongroom_core::kms::standbys::standby_id;
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::storage::records::Millis;
 use strongroom_core::threads::sharded::locked;
 use strongroom_health::{Condition, Finding};
 use strongroom_service_cloudtrail::copies::note_longer_copy;
+use strongroom_service_cloudtrail::copies::registry::Registry;
 use tokio::time::timeout;
 
 use super::compaction::may_compress;
@@ -51,6 +54,10 @@ struct Status {
     fault: Option<(String, &'static str)>,
     /// The number of evicted segments that the archive lacks.
     missing: usize,
+    /// The same for former logs.
+    missing_of_former: usize,
+    /// Whether the archive has had all of this log since the start.
+    has_copied: bool,
     /// The space that eviction can use.
     spare_bytes: u64,
     /// The last log that was replaced because the archive had more of it.
@@ -88,10 +95,33 @@ impl Worker for Archiver {
     }
 }
 
+impl Status {
+    fn is_lagging(&self, now: Instant) -> bool {
+        self.behind_since
+            .is_some_and(|since| now.since(since) > LAG_MAX)
+    }
+}
+
 impl Archiving {
     /// Returns how many more bytes of the log the backup target takes off the data folder's disk.
     pub(super) fn spare_bytes(&self) -> u64 {
         locked(&self.status).spare_bytes
+    }
+
+    /// Returns whether the archive has been seen to work.
+    pub(super) fn has_copied(&self) -> bool {
+        locked(&self.status).has_copied
+    }
+
+    pub(super) fn set_missing_of_former(&self, segments: usize) {
+        locked(&self.status).missing_of_former = segments;
+    }
+
+    /// Returns whether the archive is too far behind. That is unknown while a start catches up.
+    pub(super) fn is_lagging(&self, now: Instant) -> Option<bool> {
+        let status = locked(&self.status);
+        let is_lagging = status.is_lagging(now);
+        (is_lagging || status.has_copied).then_some(is_lagging)
     }
 
     pub(super) fn overtaken_log(&self) -> Option<LogId> {
@@ -102,10 +132,7 @@ impl Archiving {
     pub(super) fn findings(&self, archive: &AuditArchive, now: Instant) -> Vec<Finding> {
         let (status, address) = (locked(&self.status), archive.address());
         let mut findings = Vec::new();
-        if status
-            .behind_since
-            .is_some_and(|since| now.since(since) > LAG_MAX)
-        {
+        if status.is_lagging(now) {
             let (cause, remedy) = status.fault.clone().unwrap_or_else(|| {
                 let cause = "it is still receiving earlier records, or does not answer";
                 (cause.to_owned(), "if this lasts, check the backup target")
@@ -113,7 +140,7 @@ impl Archiving {
             let cause = format!("the copy of the audit log in {address} is behind: {cause}");
             findings.push(Condition::AuditCopyLagging.found(cause, remedy));
         }
-        if status.missing > 0 {
+        if status.missing + status.missing_of_former > 0 {
             findings.push(Condition::AuditGap.found(
                 format!("{address} lacks segments of the audit log that were moved there"),
                 "copy that folder from the former backup target or from a copy of it",
@@ -132,6 +159,19 @@ impl Server {
         }
     }
 
+    /// Stores whether the archive lags. If the journal still works, a recovery thus learns that it lacks
+    /// more than the last seconds.
+    pub(super) async fn store_archive_lag(&self, kms: &Kms) -> Result<(), Failure> {
+        let (log, now) = (kms.audit.id(), self.env.clock.monotonic());
+        let Some(is_lagging) = self.retention.archiving.is_lagging(now) else {
+            return Ok(());
+        };
+        if Registry::read(kms)?.is_unarchived(log) == is_lagging {
+            return Ok(());
+        }
+        Registry::update(kms, None, &|list| list.set_unarchived(log, is_lagging)).await
+    }
+
     async fn archive_audit_log(&self) -> Next {
         let Some(archive) = self.retention.archive() else {
             return Next::Stop;
@@ -141,7 +181,7 @@ impl Server {
         let Some(round) = self.plan_round() else {
             *cached = None;
             let mut status = locked(&archiving.status);
-            (status.behind_since, status.spare_bytes) = (None, 0);
+            (status.behind_since, status.spare_bytes, status.has_copied) = (None, 0, false);
             return Next::After(IDLE_PAUSE);
         };
         let (log, now) = (round.log, self.env.clock.monotonic());
@@ -157,7 +197,7 @@ impl Server {
         match result {
             Ok((upload, Outcome::Complete, spare_bytes)) => {
                 (status.behind_since, status.spare_bytes) = (None, spare_bytes);
-                status.missing = upload.missing().len();
+                (status.missing, status.has_copied) = (upload.missing().len(), true);
                 *cached = Some((upload, listed.unwrap_or(now)));
                 return Next::After(archive.interval());
             }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use strongroom_backup::audit_archive::AuditArchive;
 use strongroom_core::audit::copies::copy_folder;
-use strongroom_core::audit::log::content::{SegmentSource, StoredSegment, Unfetched};
+use strongroom_core::audit::log::content::{StoredSegment, Unfetched};
 use strongroom_core::audit::log::shrinking;
 use strongroom_core::kms::Kms;
 use strongroom_core::runner::{Next, Worker};
@@ -26,6 +26,8 @@ use crate::server::Server;
 
 /// The most segments that one round compresses or evicts, because a server that stops waits for it.
 const SEGMENTS_PER_ROUND_MAX: usize = 8;
+/// The most segments without a copy that eviction passes over, before it takes the copy to be behind.
+const UNCOPIED_MAX: usize = 16;
 /// How long the segments of the last search stay in memory, at least.
 const SEARCH_MEMORY_TIME: Duration = Duration::from_secs(10);
 
@@ -169,12 +171,18 @@ impl Round {
         }
         let mut result = Ok(());
         for folder in &self.folders {
+            let mut uncopied = 0;
             for path in closed_segments(folder)? {
                 if self.remaining == 0 || !needs_room()? {
                     return result;
                 }
                 match evict(&self.log, &path, archive) {
                     Ok(freed) => self.remaining -= usize::from(freed > 0),
+                    Err(error)
+                        if error.kind() == ErrorKind::NotFound && uncopied < UNCOPIED_MAX =>
+                    {
+                        uncopied += 1;
+                    }
                     // The copy is behind or cannot be read, which has a condition of its own.
                     Err(error) if is_transient(&error) => break,
                     Err(error) => result = Err(error),
@@ -191,12 +199,21 @@ fn evict(log: &Path, path: &Path, archive: &AuditArchive) -> io::Result<u64> {
     let Some(id) = segment.id().filter(|_| !segment.is_evicted()) else {
         return Ok(0);
     };
-    let copy = archive
-        .fetch(id)
-        .map_err(|cause| io::Error::other(Unfetched(cause)))?;
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-    shrinking::evict(log, &segment, copy).map_err(named)
+    match archive.copy_of(id) {
+        Ok(copy) => shrinking::evict(log, &segment, copy).map_err(named),
+        Err(error) if error.kind() == ErrorKind::NotFound => Err(error),
+        // The next round reads the new copy.
+        Err(error) if error.kind() == ErrorKind::InvalidData => {
+            tracing::warn!(%error, "replacing a copy of the audit log in the backup target");
+            archive
+                .mend(id, segment.stored()?)
+                .map(|()| 0)
+                .map_err(named)
+        }
+        Err(error) => Err(io::Error::other(Unfetched(error.to_string()))),
+    }
 }
 
 fn closed_segments(folder: &Path) -> io::Result<Vec<PathBuf>> {

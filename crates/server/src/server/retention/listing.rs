@@ -60,7 +60,10 @@ impl Listing<'_> {
             }
         };
         if is_lost {
-            log.ended.get_or_insert(now.into());
+            if log.copied_until.is_none() {
+                // The clock of a new machine can be far behind, which would make the log expire.
+                log.ended = Some(log.ended.unwrap_or(now.into()).max(state.time));
+            }
             (log.coverage, log.copied_until) = (Coverage::Copied, Some(state.time));
             log.end = log.end.max(state.end);
         }

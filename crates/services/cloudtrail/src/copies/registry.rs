@@ -43,12 +43,16 @@ const HOLD_EVENT_DELAY_MAX: Duration = Duration::from_secs(1);
 pub struct Registry {
     #[n(0)]
     pub logs: Vec<Log>,
-    /// The last restore whose earlier log was in the backup target. From stored version 5.
+    /// The last restore whose earlier logs were looked for in the backup target. From stored version 5.
     #[n(1)]
     pub continuity: Option<Continuity>,
     /// The position of syslog in the log that a restore has left behind. From stored version 5.
     #[n(2)]
     pub former_stream: Option<(LogId, LogPosition)>,
+    /// The logs that the backup target has not been receiving. The journal tells a recovery of them.
+    /// From stored version 5.
+    #[n(3)]
+    pub unarchived: Option<Vec<LogId>>,
 }
 
 /// The effect of all restores up to one on the history of events.
@@ -311,6 +315,19 @@ impl Registry {
             }
             _ => Some(restore),
         }
+    }
+
+    /// Returns whether the backup target has not been receiving the log `id`.
+    pub fn is_unarchived(&self, id: LogId) -> bool {
+        self.unarchived.iter().flatten().any(|other| *other == id)
+    }
+
+    /// Changes the result of [`Self::is_unarchived`].
+    pub fn set_unarchived(&mut self, id: LogId, is_unarchived: bool) {
+        let mut logs = self.unarchived.take().unwrap_or_default();
+        logs.retain(|other| *other != id);
+        logs.extend(is_unarchived.then_some(id));
+        self.unarchived = Some(logs).filter(|logs| !logs.is_empty());
     }
 
     /// Returns the log `id`.

@@ -246,10 +246,12 @@ fn the_list_of_logs_has_fixed_bytes() {
                 time: Some(Millis(10)),
             },
         }),
-        stray: None,
-        doubtful_from: None,
+        ..Log::default()
     };
-    let registry = Registry { logs: vec![log] };
+    let registry = Registry {
+        logs: vec![log],
+        ..Registry::default()
+    };
     let (id, history) = ("01".repeat(16), "02".repeat(16));
     let expected = format!("0181818a50{id}616150{history}030104820506078208098401820203f582f40a");
     assert_eq!(hex::encode(&registry.to_bytes()), expected);

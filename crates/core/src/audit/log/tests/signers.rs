@@ -57,7 +57,7 @@ async fn who_waits_for_the_disk_has_a_checkpoint_too() {
 async fn records_that_nobody_waits_for_share_a_checkpoint_four_times_a_second() {
     let bench = Bench::new();
     let log = bench.open_signed();
-    let started = std::time::Instant::now();
+    let started = tokio::time::Instant::now();
     for number in 0..30 {
         append(&log, number..number + 1).await;
         tokio::time::sleep(Duration::from_millis(20)).await;
