@@ -397,7 +397,9 @@ def test_no_slot_that_it_may_need_is_removed_unasked(site: Site) -> None:
     refusal = main.command("slot", "remove", "initial", *secret, status=1)
     assert "seals at once" in refusal and "each standby, and then pass --allow-sealed-start" in refusal
     main.command("slot", "remove", "initial", "--allow-sealed-start", *secret)
-    assert_decrypts(standby, encrypt(main, new_key(main)))
+    ciphertext = encrypt(main, new_key(main))
+    # It seals for a moment, and then opens the new slot.
+    wait(standby, lambda: not error_of(lambda: assert_decrypts(standby, ciphertext)))
     assert "initial" not in standby.command("slot", "list")
 
 

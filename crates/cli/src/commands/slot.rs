@@ -10,9 +10,11 @@ use std::path::{Path, PathBuf};
 use strongroom_admin::proof::to_hex;
 use strongroom_admin::socket::{Refusal, StatusAnswer, request};
 use strongroom_base::Secret;
+use strongroom_core::kms::standbys;
 use strongroom_hsm::proof::Subject;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::slot::{NAME_LENGTH_MAX, SlotChange, SlotInfo, SlotStatus, is_valid_name};
+use strongroom_hsm_api::status::SealKind;
 
 use super::unseal::{boxed, exchange_key};
 use crate::operator::Server;
@@ -64,7 +66,7 @@ struct Removal {
     /// prompting
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// Remove it even if auto-unseal needs it, so that the next start stays sealed
+    /// Remove it even if auto-unseal may need it, so that a standby seals or the next start stays sealed
     #[arg(long)]
     allow_sealed_start: bool,
 }
@@ -166,7 +168,7 @@ fn remove(removal: &Removal) -> Result<(), Failed> {
     let (slot, data) = (&find(&slots, name)?.info, server.data()?);
     let source = server.unseal_sources()?.secret;
     if !removal.allow_sealed_start {
-        refuse_if_needed(server, &slots, name)?;
+        refuse_if_needed(server, &slots, slot)?;
     }
     let mut prover = Prover::ask(server, &slots, removal.secret_file.as_deref())?;
     apply(server, &mut prover, &SlotChange::Remove(name.to_owned()))?;
@@ -206,8 +208,13 @@ fn remove(removal: &Removal) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Fails if the auto-unseal of any node needs the slot `name`.
-fn refuse_if_needed(server: &Server, slots: &[SlotStatus], name: &str) -> Result<(), Failed> {
+/// Fails if the auto-unseal of any node needs `removed`, or that of a serving standby may need it.
+fn refuse_if_needed(
+    server: &Server,
+    slots: &[SlotStatus],
+    removed: &SlotInfo,
+) -> Result<(), Failed> {
+    let name = removed.name.as_str();
     let is_other_recovery = |slot: &SlotStatus| {
         slot.info.name != name && slot.is_tested && !slot.info.kind.is_hardware()
     };
@@ -218,14 +225,27 @@ fn refuse_if_needed(server: &Server, slots: &[SlotStatus], name: &str) -> Result
     let request = request::ListSlotDependents {
         name: name.to_owned(),
     };
-    let causes = server.ask(request)?.causes;
+    let mut causes = server.ask(request)?.causes;
+    let mut last_step = "or pass";
+    // Another site has neither this machine's TPM nor a slot's key file.
+    if removed.kind != SealKind::Tpm && SlotKey::split(&removed.hardware).is_none() {
+        let listed = standbys::listed_in(&server.data()?)?;
+        for standby in listed.iter().filter(|standby| standby.until.is_none()) {
+            causes.push(format!(
+                "the standby {} seals at once if its [seal] opens only this slot, which cannot be \
+                 checked from here",
+                standby.name
+            ));
+            last_step = "do the same on each standby, and then pass";
+        }
+    }
     if causes.is_empty() {
         return Ok(());
     }
     Err(format!(
         "slot {name} was not removed, because the next start could stay sealed: {}\n  \
          give [seal] the secret or device of another slot first, which needs no restart unless it \
-         is a systemd credential, or pass --allow-sealed-start",
+         is a systemd credential, {last_step} --allow-sealed-start",
         causes.join("; ")
     )
     .into())
