@@ -87,6 +87,25 @@ def test_access_names_the_shares_that_a_call_of_iam_has_left(me: Workstation) ->
     assert me.client("iam").list_user_policies(UserName="dave")["PolicyNames"] == []
 
 
+def test_an_owner_revokes_nothing_that_an_owner_needs_to_share(me: Workstation) -> None:
+    lead, dave = settings(me, "lead"), settings(me, "dave")
+    for command in ("group add staff", "group join staff lead", "allow staff --secret billing/* --read --share"):
+        me.run(command)
+    revoke = "revoke {} --secret billing/* --read --keep-others".format
+    assert "could not give it again" in me.refused(revoke("staff"), **lead)
+    # The lead no longer depends on the group, but Dave does, for a part of the folder.
+    me.run("revoke staff --secret billing/* --share")
+    me.run("allow lead --secret billing/* --read --share")
+    me.run("group join staff dave")
+    me.run("allow dave --secret billing/db --share")
+    assert "could not give it again" in me.refused(revoke("staff"), **lead)
+    me.run("allow dave --secret billing/* --read")
+    _, output, notes = me.attempt(revoke("staff"), **lead)
+    assert "Removed from group/staff" in output.decode() + notes
+    assert "could not give it again" in me.refused(revoke("dave"), **lead)
+    me.run("allow staff --secret billing/db", **dave)
+
+
 def test_a_deleted_secret_does_not_keep_an_owner_from_their_folder(me: Workstation) -> None:
     lead = settings(me, "lead")
     me.run("allow lead --secret billing/* --write --share")

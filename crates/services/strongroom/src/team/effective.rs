@@ -384,9 +384,9 @@ impl<'p> Part<'p> {
             reason = format!("only {}: {reason}", actions.join(", "));
         }
         let mut sources = Vec::new();
-        for given in given {
-            let own = given.permission.right;
-            if matches_pattern(&given.permission.pattern, asset.resource.arn())
+        for held in given {
+            let own = held.permission.right;
+            if matches_pattern(&held.permission.pattern, asset.resource.arn())
                 && own.actions().any(|action| actions.contains(&action))
             {
                 // The level `write` deletes nothing.
@@ -397,13 +397,15 @@ impl<'p> Part<'p> {
                 }
                 let is_removable = match owner {
                     Some(owner) => {
-                        iam.may_show(&given.permission.pattern) && owner.may_remove(given)?
+                        iam.may_show(&held.permission.pattern)
+                            && !held.is_needed_to_share(given)
+                            && owner.may_remove(held)?
                     }
-                    None => given.is_removable(iam)?,
+                    None => held.is_removable(iam)?,
                 };
                 sources.push(HeldPermission {
                     is_removable: Some(Switch(is_removable)),
-                    ..given.describe(iam.call)?
+                    ..held.describe(iam.call)?
                 });
             }
         }

@@ -83,6 +83,26 @@ impl Given {
         self.end.is_none_or(|own| end.is_some_and(|end| end <= own))
     }
 
+    /// Returns whether somebody with the permissions `all` is an owner who can pass on less without
+    /// it. No owner could restore that. Its holder's other permissions may go in the same call.
+    pub(super) fn is_needed_to_share(&self, all: &[Self]) -> bool {
+        let (right, pattern) = (self.permission.right, self.permission.pattern.as_str());
+        let overlaps = |other: &Self| {
+            let other = &other.permission;
+            other.right.kind == right.kind
+                && (covers(&other.pattern, pattern) || covers(pattern, &other.pattern))
+        };
+        let replaces = |other: &Self| {
+            other.holder != self.holder
+                && other.backs(right, pattern)
+                && other.lasts_until(self.end)
+        };
+        self.permission.giver.owner().is_none()
+            && all.iter().any(|other| other.holder == self.holder)
+            && all.iter().any(|other| other.is_share() && overlaps(other))
+            && !all.iter().any(replaces)
+    }
+
     pub(super) fn is_share(&self) -> bool {
         self.permission.right.level == PermissionLevel::Share
     }

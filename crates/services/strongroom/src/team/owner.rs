@@ -134,18 +134,19 @@ impl<'o> Owner<'o> {
         Ok(())
     }
 
-    /// Returns whether it shared `held`, or has the permissions to give it again.
+    /// Returns whether it shared `held`, or would still have the permissions to give it again.
     pub(super) fn may_remove(&self, held: &Given) -> Result<bool, Failure> {
         let permission = &held.permission;
         Ok(permission.giver.owner() == Some(&self.id)
             || !matches!(
                 permission.right.level,
                 PermissionLevel::Share | PermissionLevel::List
-            ) && orphans::is_backed(held, &self.given)?)
+            ) && !held.is_needed_to_share(&self.given)
+                && orphans::is_backed(held, &self.given)?)
     }
 
-    /// As [`Self::may_remove`], and also requires that no policy would keep it from giving `held`
-    /// back to `holder`.
+    /// As [`Self::may_remove`], and also requires that no other owner needs `held`, and that no
+    /// policy would keep it from giving `held` back to `holder`.
     pub(super) async fn could_give_again(
         &self,
         held: &Given,
@@ -153,12 +154,20 @@ impl<'o> Owner<'o> {
         scope: &Scope,
     ) -> Result<bool, Failure> {
         let permission = &held.permission;
-        Ok(permission.giver.owner() == Some(&self.id)
-            || self.may_remove(held)?
-                && holder.entity().id != self.id
-                && sharing::restriction(self.call, scope, permission.right, held.end)
-                    .await?
-                    .is_none())
+        if permission.giver.owner() == Some(&self.id) {
+            return Ok(true);
+        }
+        if !self.may_remove(held)? || holder.entity().id == self.id {
+            return Ok(false);
+        }
+        for member in holder.members(self.call).await? {
+            if held.is_needed_to_share(&orphans::given_to(self.call, &member.entity().id)?) {
+                return Ok(false);
+            }
+        }
+        let restriction =
+            sharing::restriction(self.call, scope, permission.right, held.end).await?;
+        Ok(restriction.is_none())
     }
 
     /// Fails if its permissions are no longer those that the checks have seen.

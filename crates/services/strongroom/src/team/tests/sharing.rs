@@ -762,7 +762,7 @@ async fn an_owner_does_not_take_away_what_another_has_shared_from() {
     let refusal = team
         .call(&team.bench.user("heir"), "RevokeAccess", input)
         .await;
-    check(&refusal.unwrap_err(), "only an administrator");
+    check(&refusal.unwrap_err(), "could not give it again");
     assert!(team.reads("shop/db").await);
 }
 
