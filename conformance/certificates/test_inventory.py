@@ -170,9 +170,22 @@ def test_the_command_line_searches_all_authorities_and_revokes(root: Authority, 
         assert text in shell.run(f"! strongroom ca revoke {given}")
 
 
-def test_revoking_without_a_crl_fails(pca: Client, shell: Shell) -> None:
+def test_revoking_without_a_crl_fails(pca: Client, crls: str, shell: Shell) -> None:
     root = Authority.root(pca, RevocationConfiguration={"CrlConfiguration": {"Enabled": False}})
-    assert "clients still accept" in shell.run(f"! strongroom ca revoke {serial(root.issue())}")
+    leaf = root.issue()
+    refusal = shell.run(f"! strongroom ca revoke {serial(leaf)}")
+    assert "clients still accept" in refusal and "listener" not in refusal
+    remedy = refusal.split("`")[1].replace("ARN", root.arn).replace("HOST:PORT", crls.removeprefix("http://"))
+    shell.run(remedy)
+    assert root.revoked(crls) == {leaf.serial_number}
+
+
+def test_revoking_without_a_crl_listener_fails(account: str, shell: Shell, tmp_path: Path) -> None:
+    with running(tmp_path) as endpoint:
+        root = Authority.root(client(endpoint, "acm-pca", account))
+        shell.environment["AWS_ENDPOINT_URL"] = endpoint
+        refusal = shell.run(f"! strongroom ca revoke {serial(root.issue())}")
+        assert "no CRL listener, so clients still accept" in refusal and "[crl]" in refusal
 
 
 def test_revoking_with_a_disabled_key_fails(root: Authority, pca: Client, connect: Connect, shell: Shell) -> None:

@@ -150,15 +150,7 @@ pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
     // The revocation stands even if the caller may not describe the CA.
     let input = json!({ "CertificateAuthorityArn": authority });
     let described = customer.try_call("DescribeCertificateAuthority", &input);
-    let crl = "/CertificateAuthority/RevocationConfiguration/CrlConfiguration/Enabled";
-    if described.is_ok_and(|it| it.pointer(crl) == Some(&Value::Bool(false))) {
-        return Err(
-            "the CA publishes no CRL, so clients still accept the certificate\n  \
-             enable its CRL with `aws acm-pca update-certificate-authority \
-             --revocation-configuration`, and install that CRL on the clients"
-                .into(),
-        );
-    }
+    require_published_crl(&described.unwrap_or_default())?;
     match unusable_key(&mut customer, authority) {
         Some((key, state)) => Err(format!(
             "the CA's key {} is {}, so clients still accept the certificate\n  \
@@ -169,6 +161,37 @@ pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
         .into()),
         None => Ok(()),
     }
+}
+
+/// Fails if the answer of DescribeCertificateAuthority shows that no client can fetch a CRL.
+fn require_published_crl(described: &Value) -> Result<(), Failed> {
+    let crl = "/CertificateAuthority/RevocationConfiguration/CrlConfiguration/Enabled";
+    let (mut causes, mut remedies) = (Vec::new(), Vec::new());
+    if described.get("LacksCrlListener") == Some(&Value::Bool(true)) {
+        causes.push("the server has no CRL listener");
+        remedies.push(
+            "add a [crl] table to the server's configuration and restart it, or pass --crl to \
+             `strongroom dev`",
+        );
+    }
+    if described.pointer(crl) == Some(&Value::Bool(false)) {
+        causes.push("the CA publishes no CRL");
+        remedies.push(
+            "enable its CRL with `aws acm-pca update-certificate-authority \
+             --certificate-authority-arn ARN --revocation-configuration \
+             'CrlConfiguration={Enabled=true,CustomCname=HOST:PORT}'`, and install \
+             http://HOST:PORT/crl/CA_ID.crl on the clients",
+        );
+    }
+    if causes.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "{}, so clients still accept the certificate\n  {}",
+        causes.join(" and "),
+        remedies.join("\n  ")
+    )
+    .into())
 }
 
 /// Returns the ARN and the state of the CA's key, if the caller may see that it is not enabled.

@@ -6,13 +6,14 @@ use strongroom_aws::acm_pca::CertificateAuthorityStatus::{
 use strongroom_aws::acm_pca::{
     CertificateAuthorities, CertificateAuthority, CertificateAuthorityType,
     CertificateAuthorityUsageMode, DeleteCertificateAuthorityRequest,
-    DescribeCertificateAuthorityRequest, DescribeCertificateAuthorityResponse,
-    ListCertificateAuthoritiesRequest, ListCertificateAuthoritiesResponse, ResourceOwner,
-    RestoreCertificateAuthorityRequest, TStamp, UpdateCertificateAuthorityRequest,
+    DescribeCertificateAuthorityRequest, ListCertificateAuthoritiesRequest,
+    ListCertificateAuthoritiesResponse, ResourceOwner, RestoreCertificateAuthorityRequest, TStamp,
+    UpdateCertificateAuthorityRequest,
 };
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::acm_pca as text;
+use strongroom_aws::{boolean, structure};
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
@@ -29,12 +30,22 @@ use crate::acm_pca::queries::CertificateWrites;
 const PAGE_SIZE_DEFAULT: i32 = 100;
 const RESTORATION_DAYS_DEFAULT: u32 = 30;
 
+boolean!(LacksCrlListener);
+
+structure! {
+    Description {
+        certificate_authority: CertificateAuthority = "CertificateAuthority", required;
+        // Not in AWS's model, and present only if it is true. `strongroom ca revoke` reads it.
+        lacks_crl_listener: LacksCrlListener = "LacksCrlListener";
+    }
+}
+
 /// AWS Private CA API, DescribeCertificateAuthority.
 pub(super) struct DescribeCertificateAuthority;
 
 impl Operation for DescribeCertificateAuthority {
     type Input = DescribeCertificateAuthorityRequest;
-    type Output = DescribeCertificateAuthorityResponse;
+    type Output = Description;
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
         vec![authority::target(&input.certificate_authority_arn)]
@@ -43,8 +54,10 @@ impl Operation for DescribeCertificateAuthority {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let arn = request.input().certificate_authority_arn.as_str();
         let authority = authority::find(request.call(), arn)?;
-        Ok(DescribeCertificateAuthorityResponse {
-            certificate_authority: Some(describe(request.kms(), &authority.record)?),
+        let is_lacking = !request.kms().settings.has_crl_listener;
+        Ok(Description {
+            certificate_authority: describe(request.kms(), &authority.record)?,
+            lacks_crl_listener: is_lacking.then_some(LacksCrlListener(true)),
         })
     }
 }
