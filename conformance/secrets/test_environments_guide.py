@@ -138,6 +138,17 @@ def test_a_job_needs_no_key_and_its_log_shows_no_value(job: Job, github: GitHub)
         assert "***" in shown and [text for text in PARTS if text in shown] == [], command
 
 
+def test_a_job_s_log_shows_no_access_key_and_a_short_value_gets_no_mask(job: Job) -> None:
+    settings = {"AWS_ENDPOINT_URL": os.environ["AWS_ENDPOINT_URL"], "AWS_ACCESS_KEY_ID": "700000000136"}
+    settings |= {"AWS_SECRET_ACCESS_KEY": "test"}
+    for command in ["user add masked --output -", "user rotate-key masked --output -", "env dave.env"]:
+        shown = log(job.run(f"strongroom {command}", **settings))
+        [line] = [line for line in shown.splitlines() if "AWS_SECRET_ACCESS_KEY" in line]
+        assert line.rstrip("'").endswith("***"), command
+    printed = job.run("printf prod | strongroom secret put stage; strongroom secret get stage", **settings)
+    assert "prod" in printed and "::add-mask" not in printed
+
+
 def test_only_the_runner_gets_the_masks(job: Job) -> None:
     job.run("strongroom secret export shop/env --json > out")
     assert json.loads((job.shell.folder / "out").read_text()) == VALUES

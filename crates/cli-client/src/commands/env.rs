@@ -7,19 +7,23 @@ use std::path::{Path, PathBuf};
 use strongroom_base::Secret;
 use strongroom_base::durable::{Draft, PRIVATE_MODE};
 
+use crate::secrets::masks::Masking;
 use crate::settings_file::reading::{Script, find_ca};
 use crate::settings_file::{CA_VARIABLES, NODE_CA, ca_file_name};
 use crate::{Failed, documents, files, output, platform};
 
 const FILE_BYTES_MAX: u64 = 8 << 20;
+const SECRET_VARIABLES: [&str; 2] = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 
 #[derive(clap::Args)]
 pub struct Arguments {
     /// The settings, such as admin.env
     file: PathBuf,
+    #[command(flatten)]
+    masking: Masking,
 }
 
-pub(crate) fn run(Arguments { file }: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(Arguments { file, masking }: &Arguments) -> Result<(), Failed> {
     platform::forbid_dumps()?;
     if files::is_output_seen() {
         return Err(
@@ -49,6 +53,11 @@ pub(crate) fn run(Arguments { file }: &Arguments) -> Result<(), Failed> {
             .expose_mut()
             .push_str(&format!("$env:{name} = {value}\n"));
     }
+    let secrets = script
+        .variables
+        .iter()
+        .filter(|(name, _)| SECRET_VARIABLES.contains(&name.as_str()));
+    masking.hide(secrets.filter_map(|(_, value)| value.as_deref()))?;
     Ok(output::print(statements.expose())?)
 }
 

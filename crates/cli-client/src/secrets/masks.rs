@@ -18,7 +18,7 @@ const STEP_VARIABLE: &str = "GITHUB_ENV";
 const MASK_CHARS_MIN: usize = 6;
 
 /// The option that turns masks off.
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 pub(crate) struct Masking {
     /// In GitHub Actions, do not hide the values in the job's log
     #[arg(long)]
@@ -32,8 +32,11 @@ impl Masking {
             .text()
             .map(str::to_owned)
             .or_else(|| content.base64());
-        let quoted = Secret::new(Value::from(text).to_string());
-        self.hide([quoted.expose().as_str()].into_iter())
+        // Its quotes must not bring a short text up to the length of a mask.
+        let quoted = text
+            .filter(|text| is_long(text.trim()))
+            .map(|text| Secret::new(Value::from(text).to_string()));
+        self.hide(quoted.iter().map(|quoted| quoted.expose().as_str()))
     }
 
     /// Hides `values` from now on, if this process is a step of a job. Standard output may be data,
@@ -87,8 +90,12 @@ fn add_value(value: &str, masks: &mut BTreeSet<String>) {
 fn add_lines(value: &str, masks: &mut BTreeSet<String>) {
     let lines = value.split(['\r', '\n']).map(str::trim);
     let is_content = |line: &&str| !line.chars().all(|letter| "{}[],'\"".contains(letter));
-    let is_long = |line: &&str| line.chars().count() >= MASK_CHARS_MIN;
-    masks.extend(lines.filter(is_content).filter(is_long).map(str::to_owned));
+    let lines = lines.filter(is_content).filter(|line| is_long(line));
+    masks.extend(lines.map(str::to_owned));
+}
+
+fn is_long(text: &str) -> bool {
+    text.chars().count() >= MASK_CHARS_MIN
 }
 
 /// The parser limits the depth, and each level of quoting doubles the escapes.

@@ -17,6 +17,7 @@ use crate::commands::audit::source;
 use crate::customer::{Api, Asked, Customer, IAM, element, unexpected};
 use crate::files::{self, Output, Readers};
 use crate::input::identifier;
+use crate::secrets::masks::Masking;
 use crate::settings_file::{Ca, SettingsFile};
 
 #[derive(clap::Args)]
@@ -30,6 +31,8 @@ pub(super) struct Destination {
     /// The server's URL as the user reaches it [default: the one that you use]
     #[arg(long, value_name = "URL")]
     url: Option<String>,
+    #[command(flatten)]
+    masking: Masking,
 }
 
 #[derive(clap::Args)]
@@ -38,7 +41,7 @@ pub(super) struct Rotate {
     #[arg(value_parser = identifier)]
     name: String,
     /// Delete the earlier key, once the new one has been used
-    #[arg(long, conflicts_with_all = ["now", "output", "force", "url"])]
+    #[arg(long, conflicts_with_all = ["now", "output", "force", "url", "no_mask"])]
     finish: bool,
     /// Delete all earlier keys at once and end the user's sessions, because one is lost or has leaked
     #[arg(long)]
@@ -55,6 +58,7 @@ pub(super) struct Draft {
     file: Output,
     endpoint: String,
     certificates: Vec<Vec<u8>>,
+    masking: Masking,
 }
 
 impl Destination {
@@ -87,6 +91,7 @@ impl Destination {
             file,
             endpoint: endpoint.trim_end_matches('/').to_owned(),
             certificates: customer.trusted_certificates()?,
+            masking: self.masking.clone(),
         })
     }
 }
@@ -109,10 +114,11 @@ impl Draft {
             secret_access_key: secret.expose(),
         }
         .script();
-        let written = self
-            .file
-            .write_all(script.expose().as_bytes())
-            .map_err(Failed::from);
+        let hidden = self.masking.hide([secret.expose().as_str()].into_iter());
+        let written = hidden.and_then(|()| {
+            let bytes = script.expose().as_bytes();
+            self.file.write_all(bytes).map_err(Failed::from)
+        });
         if let Err(error) = written.and_then(|()| self.file.finish()) {
             delete(customer, user, &id).map_err(|other| {
                 format!("{error}\n  and access key {id} could not be deleted: {other}")
