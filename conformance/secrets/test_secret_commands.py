@@ -182,7 +182,8 @@ def test_a_clean_environment_has_none_of_our_settings(me: Workstation) -> None:
     me.run("secret put aws", json.dumps(own).encode())
     ca = str(Path(__file__).parents[1] / "support/attestation-root.pem")
     ours = {"AWS_ENDPOINT_URL_STS": me.endpoint, "AWS_CA_BUNDLE": ca, "NODE_EXTRA_CA_CERTS": ca}
-    ours |= {"BAO_TOKEN": "session", "VAULT_TOKEN": "session"}
+    ours |= {"BAO_TOKEN": "session", "VAULT_TOKEN": "session", "AWS_ACCESS_KEY": "a", "AWS_SECRET_KEY": "b"}
+    ours |= {"AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://127.0.0.1:1", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "c"}
     _, output, notes = me.attempt("run -s aws -- env", AWS_BUCKET="b", AWS_ROLE_SESSION_NAME="me", **ours)
     kept = {name: me.environment[name] for name in ["HOME", "PATH"]} | {
         "AWS_BUCKET": "b",
@@ -208,8 +209,11 @@ def test_a_program_reads_another_secret_only_with_the_credentials_passed_on(me: 
     for name in ["shop/api-key", "payroll/db"]:
         me.run(f"secret put {name}", name.encode())
     command = "run --secret shop/api-key {} -- strongroom secret get payroll/db".format
-    assert me.attempt(command(""))[:2] == (1, b"")
-    assert me.run(command("--pass-credentials")) == b"payroll/db"
+    me.write(".aws/config", me.profile("p"))
+    for option in ["", " --profile p"]:
+        status, output, notes = me.attempt(command("") + option)
+        assert (status, output, "give it --pass-credentials" in notes) == (1, b"", True), notes
+        assert me.run(command("--pass-credentials") + option) == b"payroll/db"
     assert "cannot be used with" in me.refused(command("--pass-credentials --clean-env"))
 
 

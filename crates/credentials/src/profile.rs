@@ -17,6 +17,7 @@ use strongroom_client::Credentials;
 
 use super::role::{Identity, Proof, Role, RoleRequest, role_arn};
 use super::selection::Context;
+use super::settings::{IGNORE_LOGIN, WITHHELD};
 use super::token::{TokenFile, TokenSource};
 use super::variables::{ENDPOINT, PROFILE, STS_ENDPOINT, credentials, variable};
 use crate::{Failed, documents, platform};
@@ -61,6 +62,9 @@ impl Profile {
             credentials.remove(name),
         ];
         if sections.iter().all(Option::is_none) {
+            if variable(IGNORE_LOGIN).is_some() {
+                return Err(format!("the profile {name} was not found: {WITHHELD}").into());
+            }
             return Err(format!(
                 "the profile {name} does not exist\n  check --profile and {PROFILE}, or add \
                  [profile {name}] to ~/.aws/config or AWS_CONFIG_FILE with `strongroom profile add`"

@@ -23,6 +23,9 @@ use crate::{Failed, output};
 
 /// The variable with which `strongroom run` keeps its program from using the saved login.
 pub const IGNORE_LOGIN: &str = "STRONGROOM_IGNORE_LOGIN";
+/// The cause and the remedy if such a program finds no credentials.
+pub(crate) const WITHHELD: &str = "`strongroom run` withholds your credentials, profiles and login \
+    from its program; to pass them on, give it --pass-credentials";
 
 /// The environment and login of this process.
 pub const PROCESS: Context<'static> = Context {
@@ -296,6 +299,9 @@ fn missing_in_workload(endpoint: Option<&str>, context: &Context<'_>) -> Option<
 }
 
 fn no_credentials(endpoint: Option<&str>, context: &Context<'_>) -> Failed {
+    if (context.variable)(IGNORE_LOGIN).is_some() {
+        return format!("no credentials found: {WITHHELD}").into();
+    }
     if let Some(remedy) = missing_in_workload(endpoint, context) {
         return format!("no credentials found: {remedy}").into();
     }
