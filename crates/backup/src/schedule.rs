@@ -27,7 +27,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::state::Clocks;
-use strongroom_core::storage::journal::Moment;
+use strongroom_core::storage::journal::{Moment, WAIT_MAX};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::aside::aside;
 use strongroom_health::Finding;
@@ -92,6 +92,7 @@ impl Backups {
             unpruned: None,
             unabsorbed: None,
             series: None,
+            sweep: None,
             entered: None,
         })
     }
@@ -125,6 +126,8 @@ pub struct Scheduler {
     unabsorbed: Option<Series>,
     /// The series of this server, once it has been unsealed and not on hold.
     series: Option<Series>,
+    /// Closed when the first sweep of that series has ended.
+    sweep: Option<oneshot::Receiver<()>>,
     /// When it last looked at the live record, if it has since it began to lead and since the last backup.
     entered: Option<Moment>,
 }
@@ -161,7 +164,12 @@ impl Scheduler {
         let series = *self.series.insert(Series { domain, history });
         // Every backup begins with another sweep, and reports what is wrong with the target.
         let target = Arc::clone(&self.schedule.target);
-        drop(detach(move || target.sweep(&series)));
+        let (sweeping, sweep) = oneshot::channel();
+        self.sweep = Some(sweep);
+        drop(detach(move || {
+            target.sweep(&series);
+            drop(sweeping);
+        }));
         Ok(series)
     }
 
@@ -184,6 +192,10 @@ impl Scheduler {
             self.keep_standing(leads).await;
         }
         if let Some(due) = due {
+            // It would take the new backup for a remnant of a kill.
+            if let Some(sweep) = self.sweep.take() {
+                let _ended = tokio::time::timeout(WAIT_MAX, sweep).await;
+            }
             let series = due.series;
             self.unpruned = match self.back_up(due).await {
                 // The next round backs up the history that has begun meanwhile.
