@@ -12,6 +12,9 @@ def test_it_keeps_its_audit_log_if_it_cannot_end_the_journal_of_a_promoted_serve
     promote(other)
     ciphertext, name = encrypt(other, new_key(other)), journal(other)["name"]
     wait(standby, lambda: journal(standby)["name"] == name and standby.is_ready())
+    with unwritable(standby.data / "audit"):
+        assert "was not promoted" in standby.command("promote", "--yes", status=1)
+    new_key(other)
     other.stop()
     with unwritable(site.target / name):
         assert "was not promoted" in standby.command("promote", "--yes", status=1)

@@ -360,9 +360,15 @@ impl Standby {
         // Before the main server is stopped for a store that cannot be opened.
         let read = self.read_to_end(backups, true).await;
         self.freeze_and_check(backups).await?;
-        // The main site knows a serving standby by its audit log, which must outlast a refusal.
-        if backups.serving.is_none() && (read.is_ok() || force) {
-            self.keep_audit_log_ahead(backups).await.map_err(|fault| {
+        if let Some(link) = self.follower.stored_link()
+            && (read.is_ok() || force)
+        {
+            // The main site knows a serving standby by its audit log, which must outlast a refusal.
+            let prepared = match backups.serving.is_some() {
+                true => backups.check_audit_log_after(&link),
+                false => backups.keep_audit_log_after(&link).await,
+            };
+            prepared.map_err(|fault| {
                 format!("the standby was not promoted: {fault}; fix that, and repeat the command")
             })?;
         }
@@ -387,9 +393,14 @@ impl Standby {
         };
         self.freeze_and_check(backups).await?;
         host.adopt_seal().await?;
-        self.keep_audit_log_ahead(backups).await.map_err(|fault| {
-            format!("the promotion is incomplete: {fault}; fix that, and repeat the command")
-        })?;
+        if let Some(link) = self.follower.stored_link() {
+            backups.keep_audit_log_after(&link).await.map_err(|fault| {
+                format!(
+                    "the promotion is incomplete, and the main server may already refuse all \
+                     calls: {fault}; fix that, and repeat the command"
+                )
+            })?;
+        }
         if problem.is_some() {
             let newest = HistoryId::new(backups.site.env.clock.now(), [u8::MAX; 4])
                 .0
@@ -432,14 +443,6 @@ impl Standby {
             tracing::warn!(%failure, "only the end of its journal can stop the former main server");
         }
         Ok(lag)
-    }
-
-    /// Replaces the audit log, if the main server's has overtaken it.
-    async fn keep_audit_log_ahead(&self, backups: &Backups) -> Result<(), Fault> {
-        match self.follower.stored_link() {
-            Some(link) => backups.keep_audit_log_after(&link).await,
-            None => Ok(()),
-        }
     }
 
     async fn freeze_and_check(&self, backups: &Backups) -> Result<(), String> {

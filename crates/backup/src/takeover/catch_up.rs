@@ -114,11 +114,24 @@ impl Backups {
 
     /// The delivery positions in the file `link` must all precede this server's log.
     pub(crate) async fn keep_audit_log_after(&self, link: &Link) -> Result<(), Fault> {
-        let segments = segments(self.site.audit.folder()).map_err(Fault::local)?;
-        match segments.first() {
-            Some((first, _)) if *first <= link.log_segment => self.replace_audit_log(link).await,
-            _ => Ok(()),
+        match self.is_audit_log_overtaken(link)? {
+            true => self.replace_audit_log(link).await,
+            false => Ok(()),
         }
+    }
+
+    /// Fails if [`Self::keep_audit_log_after`] would have to write to a folder that takes no file.
+    pub(crate) fn check_audit_log_after(&self, link: &Link) -> Result<(), Fault> {
+        if link.cluster.is_none() && self.is_audit_log_overtaken(link)? {
+            tempfile::tempfile_in(self.site.audit.folder())
+                .map_err(|error| Fault::local(format!("cannot begin a new audit log: {error}")))?;
+        }
+        Ok(())
+    }
+
+    fn is_audit_log_overtaken(&self, link: &Link) -> Result<bool, Fault> {
+        let segments = segments(self.site.audit.folder()).map_err(Fault::local)?;
+        Ok(matches!(segments.first(), Some((first, _)) if *first <= link.log_segment))
     }
 
     /// Begins a new audit log, because the writer of the file `link` has continued this one. The log of a
