@@ -80,6 +80,7 @@ def test_a_restart_does_not_hide_an_uncopied_revocation(site: Site) -> None:
     with unwritable(site.files()[-1].parent):
         main.connect("kms").disable_key(KeyId=key)
         main.kill()
+        assert_doubted(main, "revocations: 1")
         main.start()
         main.reports("journal_failing", "may undo 1 revocation")
         assert_doubted(main, "revocations: 1")

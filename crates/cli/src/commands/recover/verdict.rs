@@ -1,8 +1,8 @@
 //! Decides whether a backup target passes a check. The drill and `backup verify` both ask here.
 
-use std::io;
 use std::path::Path;
 use std::time::Duration;
+use std::{fs, io};
 
 use strongroom_admin::socket::request;
 use strongroom_backup::journal::Doubt;
@@ -25,7 +25,7 @@ const REMEDY: &str = "if the server still exists, start and unseal it, and follo
 pub(crate) struct Subject {
     /// Absent for a copy or a single backup, which is old by its nature.
     live: Option<LiveTarget>,
-    /// Describes the changes that a running server has not copied.
+    /// Describes the changes that the server has not copied.
     uncopied: Option<String>,
 }
 
@@ -51,8 +51,8 @@ impl Subject {
         // A command that needs the configuration has already failed without it.
         let config = server.config().and_then(|file| config::read(file).ok());
         Self {
+            uncopied: uncopied_changes(server, config.as_ref()),
             live: config.and_then(|config| LiveTarget::find(&config, path)),
-            uncopied: uncopied_changes(server),
         }
     }
 
@@ -129,11 +129,27 @@ impl Verdict {
     }
 }
 
-fn uncopied_changes(server: &Server) -> Option<String> {
-    let Ok(status) = server.ask(request::Status {}) else {
-        return None;
+/// Reads the count of a server that is stopped or sealed from its data folder.
+fn recorded_revocations(config: &Config) -> Option<String> {
+    let journal = config.backup.as_ref()?.journal().ok()??;
+    // Another user's folder says nothing, whereas an unreadable count is at least 1.
+    fs::read_dir(&config.data).ok()?;
+    journal.recall_revocation_count(&config.data);
+    let count = journal.uncopied_revocations();
+    (count > 0).then(|| {
+        format!(
+            "the server in {} has changes that its journal lacks (revocations: {count})",
+            config.data.display()
+        )
+    })
+}
+
+fn uncopied_changes(server: &Server, config: Option<&Config>) -> Option<String> {
+    let mut status = server.ask(request::Status {}).ok();
+    let journal = status.as_mut().and_then(|status| status.journal.take());
+    let Some((status, journal)) = status.zip(journal) else {
+        return recorded_revocations(config?);
     };
-    let journal = status.journal?;
     let (keys, revocations) = (journal.uncopied_keys?, journal.uncopied_revocations);
     let is_restricted = |activity: Activity| status.restrictions.contains_key(activity.name());
     // A new leader does not know the count of the former one.
