@@ -22,6 +22,7 @@ from nodes import Node
 from second_site import error_of, serving
 from snapshots import key_state
 from standbys import create_standby, promote
+from system_files import mount_for
 
 UNATTENDED = ("init", "--unattended", "--secret-file", "../secret")
 
@@ -101,6 +102,19 @@ def test_a_copy_beside_its_original_revokes_but_takes_no_key_even_after_both_res
     assert key_state(copy, key) == "Disabled"
     main.start()
     assert key_state(main, key) == "Enabled" and not list(site.target.glob("held-*"))
+
+
+def test_a_recovery_with_the_machine_id_and_path_of_a_running_server_on_hold_is_a_copy(site: Site) -> None:
+    main, key = idle_server(site)
+    recover_unattended(main)
+    new_key(main)
+    copy = site.single("b")
+    copy.settings[""]["data"] = str(main.data)
+    copy.configure()
+    mount_for(copy, copy.folder, str(main.folder))
+    assert "this server is a copy" in str(recovery(copy)["doubts"])
+    new_key(main)
+    assert key_state(main, key) == "Enabled"
 
 
 def test_a_copy_that_an_operator_has_restored_leaves_nothing_in_the_target_of_a_stopped_original(site: Site) -> None:

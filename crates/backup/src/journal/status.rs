@@ -53,6 +53,8 @@ pub(crate) struct Report {
     pub(crate) last: Option<(String, u64, UnixMillis)>,
     /// The number of the last file that this process has begun to store.
     pub(crate) attempted: Arc<AtomicU64>,
+    /// The last span that this process has begun for its files on hold.
+    pub(crate) held_span: Option<u64>,
     /// The number of the last full file that this process has written, or 0.
     pub(crate) full_file: u64,
     /// When the first round began that has not succeeded yet.

@@ -41,6 +41,10 @@ impl Backups {
             archive.pulse.beat();
             let is_last = Instant::now() >= deadline;
             match self.read_file(archive, next).await? {
+                // A server that has just been resumed may still be storing its last file of the hold.
+                Some(tip) if self.report().held_span == Some(tip.point.span) => {
+                    break Original::Silent;
+                }
                 Some(_) => break Original::Running,
                 None if is_last => break Original::Silent,
                 None => sleep(POLL_INTERVAL).await,

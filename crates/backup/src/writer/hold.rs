@@ -121,6 +121,7 @@ impl Writer {
         archive.run(Archive::prepare).await?;
         let kms = backups.records_in(term)?;
         let span = kms.records.begin_span(None, |_| {}).await?;
+        backups.report().held_span = Some(span);
         let claim = Claim {
             archive,
             term,
