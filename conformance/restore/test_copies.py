@@ -101,8 +101,8 @@ def test_a_forked_server_becomes_live_only_when_the_other_has_stopped(site: Site
 def test_a_discarded_history_has_only_copies_as_its_successors(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     recovery(staging := site.single("staging"))
-    main.start()
-    main.reports("history_forked")
+    main.spawn()
+    main.reports("store_behind")
     main.command("resume", "--keep", "store", "--yes")
     main.stop()
     (staging.data / "restore-hold").touch()
@@ -113,6 +113,7 @@ def test_a_discarded_history_has_only_copies_as_its_successors(site: Site) -> No
 def test_the_first_history_remains_a_copy_in_a_new_target(site: Site) -> None:
     (former := site.begin(site.single("a"))).stop()
     recovery(main := site.single("b"))
+    add_unjournaled_key(former)
     former.start()
     former.reports("history_forked")
     former.stop()

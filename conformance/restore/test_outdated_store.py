@@ -145,11 +145,55 @@ def test_the_changes_of_a_test_copy_can_be_discarded(site: Site) -> None:
     staging.reports("history_forked", "is a copy")
 
 
+def test_an_original_serves_nothing_even_before_the_first_change_of_its_successor(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    ciphertext = encrypt(main, new_key(main))
+    successor, stop_successor = recovery_elsewhere(site, main)
+    main.spawn()
+    command = remedy(main, "store_behind")
+    with pytest.raises(ClientError, match="journal"):
+        assert_decrypts(main, ciphertext)
+    assert "--keep" in main.command("resume", "--yes", status=1)
+    assert "is running" in main.command(*command, "--yes", status=1)
+    assert live_journals(successor) == [journal(successor)["name"]]
+    stop_successor()
+    main.command(*command, "--yes")
+    assert_decrypts(main, ciphertext, encrypt(main, new_key(main)))
+    assert live_journals(main) == [journal(main)["name"]]
+
+
+@pytest.mark.parametrize("is_reverted", [False, True])
+def test_a_read_without_the_target_does_not_keep_an_outdated_store_serving(site: Site, is_reverted: bool) -> None:
+    main = site.begin(site.single("a"))
+    ciphertext = encrypt(main, key := new_key(main))
+    main.connect("secretsmanager").create_secret(Name="db", SecretString="value")
+    if is_reverted:
+        take_snapshot(main)
+        main.connect("kms").schedule_key_deletion(KeyId=key)
+        revert(main)
+    else:
+        successor, stop_successor = recovery_elsewhere(site, main)
+        successor.connect("kms").schedule_key_deletion(KeyId=key)
+        stop_successor()
+    with site.outage():
+        main.start()
+        main.connect("secretsmanager").get_secret_value(SecretId="db")
+        # This stores the date of the read.
+        main.stop()
+    main.spawn()
+    command = remedy(main, "store_behind")
+    with pytest.raises(ClientError, match="journal"):
+        assert_decrypts(main, ciphertext)
+    main.command(*command, "--yes")
+    assert key_state(main, key) == "PendingDeletion"
+
+
 def test_a_server_that_has_contested_keeps_serving_after_a_restart(site: Site) -> None:
     main = site.begin(site.single("a"))
     ciphertext = encrypt(main, new_key(main))
     main.stop()
     recovery(staging := site.single("b"))
+    add_unjournaled_key(main)
     main.start()
     wait(main, lambda: not live_journals(main))
     main.stop()

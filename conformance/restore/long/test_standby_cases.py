@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from botocore.exceptions import ClientError
 from journal_site import Site, destroy, encrypt, journal, keys, new_key, wait
+from snapshots import add_unjournaled_key
 from standbys import assert_superseded, create_standby, follow_guide, promote, start_standby
 
 
@@ -74,15 +75,16 @@ def test_a_standby_follows_a_restored_server_until_the_original_contests_that(si
     successor.command("resume", "--yes")
     start_standby(standby)
     wait(standby, lambda: journal(standby)["name"] == journal(successor)["name"])
+    # Without it, the original would be behind instead of contesting.
+    own = add_unjournaled_key(main)
     main.start()
     main.reports("history_forked")
-    # Only now, because the original would be behind instead of contesting.
     new_key(successor)
     assert "--force" in standby.command("promote", "--yes", status=1)
     key = new_key(main)
     main.command("resume", "--keep", "store", "--yes")
     promote(standby)
-    assert keys(standby) == {key}
+    assert keys(standby) == {own, key}
 
 
 def test_a_planned_switch_delivers_all_events_and_outlasts_the_old_journal(site: Site) -> None:

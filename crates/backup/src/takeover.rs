@@ -208,12 +208,15 @@ impl Backups {
             histories.retain(|history| history.archive.id() == own);
         }
         // A server that contests has run beside the other, and reports that.
-        let replaces = |other: &Archive| match other.id() == own {
-            true => other.base.is_some(),
-            false => other.id() > own && standing.is_none(),
+        let replaces =
+            |other: &Archive| other.id() == own || (other.id() > own && standing.is_none());
+        let successor = match role {
+            Role::Newcomer => Box::pin(self.find_successor(store, &evidence.others)).await,
+            Role::Writer => None,
         };
-        let is_replaced =
-            role == Role::Newcomer && histories.iter().any(|history| replaces(&history.archive));
+        let is_replaced = successor.is_some()
+            || (role == Role::Newcomer
+                && histories.iter().any(|history| replaces(&history.archive)));
         let rivals = histories.iter().map(|history| Rival {
             kin: store.kin(&history.archive, history.tip.as_ref()),
             rows: Rows::Unexamined,
@@ -232,8 +235,18 @@ impl Backups {
         }
         if facts.is_outdated.is_none() {
             let (mut is_outdated, written) = (false, self.own_part(store, &evidence.own).await);
-            for copy in copies.values().filter(|copy| replaces(&copy.archive)) {
-                is_outdated |= self.has_all_changes(copy, store, &written).await;
+            // It counts before its first change, or the store would serve through the later ones.
+            let mut unchanged = None;
+            if let Some(history) = successor
+                && !copies
+                    .values()
+                    .any(|copy| copy.archive.name == history.archive.name)
+            {
+                unchanged = Box::pin(self.copy_journal(history)).await.ok();
+            }
+            for copy in copies.values().chain(&unchanged) {
+                is_outdated |=
+                    replaces(&copy.archive) && self.outdates(copy, store, &written).await;
             }
             facts.is_outdated = Some(is_outdated);
         }
@@ -274,15 +287,25 @@ impl Backups {
         part
     }
 
-    /// Returns whether `copy` has every change of `store`, and of its journal `own`.
-    async fn has_all_changes(&self, copy: &JournalCopy, store: &Subject, own: &History) -> bool {
-        let Some(tip) = &own.tip else {
-            return store.is_ancestor_of(copy);
-        };
-        // A server that was killed has stored bookkeeping after its last file.
-        copy.lineage.has(tip.change())
-            && (store.is_ancestor_of(copy)
-                || self.copy_journal(own).await.is_ok_and(|own| !own.differs()))
+    /// Returns whether `store`, whose journal is `own`, must stop serving in favour of `copy`. Only
+    /// keys of its own prevent that, because reads and the server's upkeep also change records.
+    async fn outdates(&self, copy: &JournalCopy, store: &Subject, own: &History) -> bool {
+        if copy.archive.id() == store.archive.id() && copy.archive.base.is_none() {
+            // It catches up if it can, and the intents of a call that was cut short stop no server.
+            return copy.has_all_keys()
+                && !store.is_ancestor_of(copy)
+                && !store.has(copy.tip.snapshot());
+        }
+        if copy.has_all_keys() || store.is_ancestor_of(copy) {
+            return true;
+        }
+        // A successor that began with all keys of the store has deleted the others.
+        let tip = own.tip.as_ref();
+        tip.is_some_and(|tip| copy.lineage.has(tip.change()))
+            && self
+                .copy_journal(own)
+                .await
+                .is_ok_and(|own| own.has_all_keys())
     }
 
     /// Restores the rivals in `facts`, and returns those that differ from the store by their index.

@@ -53,6 +53,11 @@ impl JournalCopy {
     pub(super) fn differs(&self) -> bool {
         !self.only_in_journal.is_empty() || !self.only_in_store.is_empty()
     }
+
+    /// Returns whether it has all key material and secret values of the store.
+    pub(super) fn has_all_keys(&self) -> bool {
+        !self.only_in_store.has_absent_keys()
+    }
 }
 
 impl Backups {

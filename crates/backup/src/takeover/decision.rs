@@ -74,7 +74,7 @@ pub(super) struct Facts {
     pub(super) last_file: LastFile,
     /// Whether nothing shows that later files are missing.
     pub(super) has_end: bool,
-    /// Whether a history that has replaced the store's own has every change of the store, and more.
+    /// Whether the store has no key of its own beside a journal that has gone on without it.
     /// `None` until that is examined.
     pub(super) is_outdated: Option<bool>,
     /// The store's own journal first, and then the oldest.
@@ -181,7 +181,7 @@ pub(super) struct Request {
     /// The cause of the present hold, if it has one.
     pub(super) hold: Option<HoldCause>,
     pub(super) is_node: bool,
-    /// Whether the server is not on hold, and another history competes with its own.
+    /// Whether another history competes with that of a server that is not on hold, or has left it behind.
     pub(super) has_other_history: bool,
     /// Those that differ from the store, in the order of [`Facts::rivals`].
     pub(super) rivals: Vec<Rival>,

@@ -21,6 +21,7 @@ use strongroom_store::{Engine, Entry, Name, SCAN_ENTRIES_MAX, SealedStore, Store
 const LISTED_MAX: usize = 10_000;
 
 const ABSENT: &str = "is new on the kept side, or was deleted on the other";
+const PENDING_DELETION: &str = "is pending deletion";
 
 /// The cost of discarding one side.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,6 +175,12 @@ impl Losses {
         *self == Self::default()
     }
 
+    /// Returns whether the kept side lacks key material or a secret value already.
+    pub(super) fn has_absent_keys(&self) -> bool {
+        let items = self.keys.items.iter();
+        self.keys.count > items.filter(|it| it.ends_with(PENDING_DELETION)).count()
+    }
+
     fn add(&mut self, catalog: &Catalog, table: Table, row: Row<'_>, policy_owner: Option<&str>) {
         let before = self.keys.count + self.revocations.count;
         let mut comparisons = catalog
@@ -274,7 +281,7 @@ impl Losses {
                 .deletion
                 .is_none_or(|date| Some(date) > kept.deletion)
         {
-            self.keys.add(format!("{arn}: is pending deletion"));
+            self.keys.add(format!("{arn}: {PENDING_DELETION}"));
         }
         if kept.state != discarded.state && discarded.state != KeyState::Enabled {
             self.revocations.add(format!(
@@ -302,7 +309,7 @@ impl Losses {
                     self.keys.add(format!("{arn}: a value"));
                 }
                 match (kept.deletion, discarded.deletion) {
-                    (Some(_), None) => self.keys.add(format!("{arn}: is pending deletion")),
+                    (Some(_), None) => self.keys.add(format!("{arn}: {PENDING_DELETION}")),
                     (None, Some(_)) => self
                         .revocations
                         .add(format!("{arn}: is not pending deletion")),

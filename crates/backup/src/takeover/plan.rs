@@ -57,8 +57,8 @@ pub(super) struct Plan {
     /// The refusal for an operator who has not chosen to do without the end of a journal.
     pub(super) bad_end: Option<String>,
     pub(super) last_file: OwnEnd,
-    /// Whether the operator takes the target back from the server that left this store behind.
-    pub(super) overrules_successor: bool,
+    /// Whether the store is behind another server, from which it must take the records or the target.
+    pub(super) has_successor: bool,
 }
 
 /// The last file of the store's own journal.
@@ -194,8 +194,8 @@ impl Backups {
                     .unless_stalled(WAIT_MAX, self.is_passed_over(&store))
                     .await?);
         comparison.needs_settling |= comparison.has_other_history;
-        plan.overrules_successor = store.is_held
-            && (store.cause, keep) == (Some(HoldCause::Behind), Some(Side::Store))
+        plan.has_successor = store.is_held
+            && store.cause == Some(HoldCause::Behind)
             && evidence
                 .all()
                 .any(|it| it.archive.id() > archive.id() || store.is_continued_on_hold(it));
@@ -306,7 +306,7 @@ impl Plan {
             keep,
             hold: store.cause.filter(|_| store.is_held),
             is_node: store.is_node(),
-            has_other_history: self.comparison.has_other_history,
+            has_other_history: self.comparison.has_other_history || self.has_successor,
             rivals: store.rivals(&copies),
             complete: copies.iter().rposition(|copy| continues_all(copy, &copies)),
         });

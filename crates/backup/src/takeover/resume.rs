@@ -73,7 +73,7 @@ impl Backups {
             mut settled,
             last_file,
             bad_end,
-            overrules_successor,
+            has_successor,
         } = Box::pin(self.plan(keep)).await?;
         comparison.refusal = bad_end.or(comparison.refusal);
         let catches_up = source.is_some();
@@ -88,7 +88,7 @@ impl Backups {
                      and repeat the command",
                 ));
             }
-            if (comparison.has_other_history && source.is_none()) || overrules_successor {
+            if (comparison.has_other_history || has_successor) && source.is_none() {
                 match self.take_over().await {
                     Ok(Standing::Live) => {}
                     Ok(_) => return Err(refused(ORIGINAL_RUNS)),

@@ -236,6 +236,23 @@ impl Backups {
         Ok(record.is_some_and(|record| record.live > id && standing_in(&record, id).is_none()))
     }
 
+    /// Returns the newest of `others` if [`Self::is_replaced`] holds for a store that is not on hold,
+    /// and not a copy.
+    pub(super) async fn find_successor<'h>(
+        &self,
+        store: &Subject,
+        others: &'h [History],
+    ) -> Option<&'h History> {
+        if store.is_held || store.copy_of().is_some() {
+            return None;
+        }
+        let newest = others.iter().rfind(|other| other.tip.is_some())?;
+        let (own, id) = (&store.archive, newest.archive.id());
+        let reading = own.unless_stalled(WAIT_MAX, self.is_replaced(own, others));
+        (id > own.id() && !store.is_settled(id) && matches!(reading.await, Ok(true)))
+            .then(|| store.continued(newest))
+    }
+
     /// Returns whether a recovery would not take the history of `store`.
     pub(super) async fn is_passed_over(&self, store: &Subject) -> Result<bool, Fault> {
         let (record, own) = (self.sound_record(&store.archive).await?, store.archive.id());
@@ -298,15 +315,8 @@ impl Backups {
             let id = Some(other.archive.id());
             // A promotion supersedes a server, whether or not that runs.
             let is_open = other.tip.is_some() && other.end.is_none() && id != replaced;
-            // A server that has just been resumed may still be storing its last file of the hold.
-            let end = other
-                .held
-                .as_deref()
-                .filter(|held| !self.wrote_end_of(held));
-            if ids.contains(&id)
-                && is_open
-                && self.ask(end.unwrap_or(other)).await? == Original::Running
-            {
+            let end = other.held.as_deref().unwrap_or(other);
+            if ids.contains(&id) && is_open && self.ask(end).await? == Original::Running {
                 return Ok(Original::Running);
             }
         }

@@ -54,11 +54,14 @@ impl World {
 
     pub(super) fn stage(&mut self) {
         let journal = self.settle();
-        let data = match self.chance.one_in(2) {
+        let is_clone = self.chance.one_in(2);
+        let data = match is_clone {
             true => self.duplicate_main(),
             false => self.restore(Until::End, false).unwrap(),
         };
         let (is_shared, answers) = (!self.chance.one_in(3), self.chance.one_in(2));
+        // Only with a key that the copy lacks does the original keep serving.
+        let has_own_key = !is_clone && is_shared && !answers && self.create_key();
         let target = if is_shared {
             self.setup.target.clone()
         } else {
@@ -70,7 +73,7 @@ impl World {
         staging.ask(KEEP_STORE).unwrap();
         let was_stopped = self.chance.one_in(3);
         if is_shared && !answers && !was_stopped {
-            // It wakes before the copy's first call, unless resuming has postponed a deletion.
+            // It wakes before the copy's first call.
             staging.copy();
             self.look_around();
         }
@@ -91,7 +94,7 @@ impl World {
         }
         let home = self.main().data();
         self.start(&home);
-        if is_shared && !answers && (was_stopped || !self.may(Activity::Serve)) {
+        if is_shared && !answers && !has_own_key {
             // It cannot tell this from its return after a move.
             assert!(self.main().reports(Condition::StoreBehind));
             drop(staging);

@@ -10,6 +10,7 @@ use strongroom_core::audit::server_events::put_hold;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::timers;
 use strongroom_health::Condition;
 
 use super::copies::KEEP_STORE;
@@ -18,19 +19,55 @@ use super::target::TargetState;
 use super::world::{ROUND_TIME, World};
 use crate::sim::chance::Seeded;
 
+/// What an original does around the time at which it is replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Original {
+    Idles,
+    Reads,
+    /// Its journal has the date of the read, and its successor has discarded that.
+    HasRead,
+    Revokes,
+    /// It wakes before the first change of its successor.
+    WakesEarly,
+}
+
 impl World {
     pub(super) fn pause(&mut self) {
-        self.copy();
-        let mut original = self.main.take().unwrap();
-        let data = self.restore(Until::End, false).unwrap();
-        self.start(&data);
-        self.resume();
-        self.copy();
-        self.disable_key();
-        original.copy();
-        assert_behind(&original);
-        self.look_around();
-        assert!(self.is_healthy(), "the original contests its successor");
+        use Original::*;
+        for conduct in [Idles, Reads, HasRead, Revokes, WakesEarly] {
+            let name = format!("{conduct:?}");
+            let secret = json!({"Name": name, "SecretString": "value", "ClientRequestToken": "0".repeat(32)});
+            self.send("secretsmanager", "CreateSecret", &secret)
+                .unwrap();
+            let [ours, theirs] = [(); 2].map(|()| json!({"KeyId": self.new_key().unwrap()}));
+            self.copy();
+            let data = self.restore(Until::End, false).unwrap();
+            let mut original = self.main.take().unwrap();
+            if conduct == HasRead {
+                self.read_secret(&mut original, &name);
+                self.clock.run(ROUND_TIME);
+                original.copy();
+            }
+            self.start(&data);
+            self.main().ask(KEEP_STORE).unwrap();
+            self.copy();
+            if conduct != WakesEarly {
+                self.send("kms", "DisableKey", &theirs).unwrap();
+            }
+            match conduct {
+                Reads => self.read_secret(&mut original, &name),
+                Revokes => {
+                    original.call(&self.signer, "DisableKey", &ours).unwrap();
+                    let status = original.server.backups.journal_status().unwrap();
+                    assert_eq!(status.uncopied_revocations, 1);
+                }
+                Idles | HasRead | WakesEarly => {}
+            }
+            original.copy();
+            assert_behind(&original);
+            self.look_around();
+            assert!(self.is_healthy(), "the original contests its successor");
+        }
     }
 
     /// The successor first continues the folder of the hold, and then begins a history.
@@ -99,6 +136,9 @@ impl World {
     }
 
     pub(super) fn fork_recovered_copy(&mut self) {
+        // The copy keeps serving only because it has a value that the journal lacks.
+        let parameter = json!({"Name": "deleted", "Value": "value", "Type": "SecureString"});
+        self.send("ssm", "PutParameter", &parameter).unwrap();
         self.copy();
         let data = self.restore_unattended();
         let mut copy = self.setup.start(&data, None);
@@ -106,6 +146,8 @@ impl World {
         copy.call(&self.signer, "DisableKey", &json!({"KeyId": self.keys[0]}))
             .unwrap();
         self.set_target(TargetState::Working);
+        self.send("ssm", "DeleteParameter", &json!({"Name": "deleted"}))
+            .unwrap();
         assert!(self.create_key());
         self.recover_lost();
         copy.copy();
@@ -142,6 +184,15 @@ impl World {
         assert!(self.create_key(), "a server on hold refuses a key");
         self.copy();
         former
+    }
+
+    /// The first read of the day changes the secret's record.
+    fn read_secret(&self, server: &mut Running, name: &str) {
+        let input = json!({"SecretId": name});
+        let reply = server.send(&self.signer, "secretsmanager", "GetSecretValue", &input);
+        assert!(reply.status.is_success());
+        let kms = server.server.kms().unwrap();
+        server.run(timers::settle(&kms)).unwrap();
     }
 
     fn held_folder(&self) -> PathBuf {
