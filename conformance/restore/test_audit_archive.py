@@ -18,7 +18,7 @@ from audit_history import syslog, verify
 from botocore.exceptions import BotoCoreError, ClientError
 from cluster import until
 from copies import remove_audit_archive
-from journal_site import Site, destroy, move, new_key, recovery, unwritable, wait, wait_for_copy
+from journal_site import Site, accept, destroy, move, new_key, recovery, unwritable, wait, wait_for_copy
 from nodes import Node
 from second_site import own_clock, serving
 from standbys import promote
@@ -204,7 +204,7 @@ def test_a_later_recovery_remembers_that_an_earlier_one_found_no_log(site: Site)
     destroy(main)
     lost = int(time.time())
     remove_audit_archive(site.target)
-    recovery(second := site.single("b"), backup)
+    recovery(second := site.single("b"), backup, "--keep", "journal")
     second.start()
     wait(second, (second.data / "audit/copies/logs").exists)
     requests = call(second, key)
@@ -230,6 +230,42 @@ def test_a_recovery_knows_that_the_copy_was_behind(site: Site) -> None:
     lost, node = int(time.time()), recovered(site, "b")
     wait(node, lambda: "was last copied at" in searched(node, key)[1])
     assert history_start(node) >= lost
+
+
+def test_a_server_on_hold_follows_the_log_of_its_original(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    requests = call(main, key := new_key(main))
+    main.stop()
+    node = site.single("b")
+    clock = own_clock(node)
+    accept(node, site.restore(node, "--until", "end"))
+    wait(node, lambda: has_each_once(listed(node), requests))
+    clock.set_ahead(200)
+    main.start()
+    requests |= call(main, key)
+    main.stop()
+    wait(node, lambda: has_each_once(listed(node), requests))
+
+
+def test_a_moved_standby_continues_its_log_at_the_main_site(site: Site) -> None:
+    main = site.single("a")
+    clock = own_clock(main)
+    site.begin(main)
+    key, standby = new_key(main), serving(site)
+    requests = call(standby, key)
+    assert_history(main, key, requests)
+    moved = move(site, standby)
+    moved.settings["standby"] = standby.settings["standby"]
+    moved.configure()
+    moved.start()
+    requests |= call(moved, key)
+    wait(main, lambda: has_each_once(listed(main), requests))
+    moved.stop()
+    for report in site.target.glob("standby-*/*.journal"):
+        report.unlink()
+    clock.set_ahead(200)
+    main.command(*main.reports("standby_silent")["next_step"].split("`")[3].split()[1:])
+    assert_history(main, key, requests)
 
 
 def test_the_target_mends_a_shortened_segment(site: Site) -> None:

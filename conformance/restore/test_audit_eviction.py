@@ -81,9 +81,12 @@ def test_evicted_segments_are_searched_verified_and_backed_up(site: Site, monkey
     server.disk.fill(left_bytes=40 * MIB)
     wait(node, lambda: damaged.name.split("-")[0] in [path.stem for path in server.evicted()])
     wait(node, lambda: len(server.evicted()) >= 3)
-    for summary in server.log.glob("index/*.summary"):
-        summary.write_bytes(summary.read_bytes()[:-1] + b"?")
+    wait(node, lambda: len(list(server.log.glob("index/*.summary"))) >= len(server.evicted()))
+    summaries = {path: path.read_bytes() for path in server.log.glob("index/*.summary")}
+    for path, content in summaries.items():
+        path.write_bytes(content[:-1] + bytes([content[-1] ^ 1]))
     server.assert_complete()
+    wait(node, lambda: all(path.read_bytes() == content for path, content in summaries.items()))
 
     api, found = AccessApi(node.endpoint, site.root), set()
     page: dict[str, object] = {"NextMarker": None}
@@ -103,7 +106,7 @@ def test_evicted_segments_are_searched_verified_and_backed_up(site: Site, monkey
     node.stop()
     status, notes = attempt(node, "audit", "list", "--key", server.key, "--output", "partial")
     assert status == 1 and re.search(r"from 2\S+ to 2\S+", notes), notes
-    assert attempt(node, "audit", "verify")[0] == 1
+    assert attempt(node, "audit", "verify")[0] == 2
 
 
 def test_a_segment_without_a_copy_is_never_evicted(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,11 +10,11 @@ mod upload;
 
 use std::io::{self, ErrorKind, Read};
 use std::path::PathBuf;
-use std::sync::{Arc, Weak, mpsc};
+use std::sync::{Arc, Mutex, Weak, mpsc};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_base::{Env, affinity, hex};
+use strongroom_base::{Env, Instant, affinity, hex};
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::log::content::{SegmentId, SegmentSource};
 use strongroom_core::kms::Kms;
@@ -63,6 +63,8 @@ pub struct AuditArchive {
     /// `audit-DOMAIN`, with the beginning of the domain's ID.
     name: String,
     fetches: Arc<Semaphore>,
+    /// When a bucket last refused the filler.
+    refused: Arc<Mutex<Option<Instant>>>,
 }
 
 /// What the writer of a log last said about it.
@@ -144,6 +146,7 @@ impl Backups {
             backups_kept: schedule.keep,
             name: format!("{PREFIX}{}", hex::encode(&[a, b, c, d])),
             fetches: Arc::new(Semaphore::new(FETCHES_MAX)),
+            refused: Arc::default(),
         })
     }
 

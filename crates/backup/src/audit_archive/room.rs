@@ -4,6 +4,9 @@
 //! keeps filler there, and removes that when the bucket refuses a file.
 
 use std::io::{self, ErrorKind};
+use std::time::Duration;
+
+use strongroom_core::threads::sharded::locked;
 
 use super::AuditArchive;
 use crate::disk::{file_bytes, spare_bytes};
@@ -13,6 +16,8 @@ const FILLER_FILE_BYTES: usize = 4 << 20;
 /// The filler is as long as the store, which the journal may have to copy whole, and this much more.
 /// A log needs none until its pieces are that long.
 pub(super) const FILLER_BYTES_MIN: u64 = 16 << 20;
+/// The pause after a bucket has refused the filler, because each attempt briefly takes its last space.
+const FILLING_PAUSE: Duration = Duration::from_secs(10 * 60);
 
 impl AuditArchive {
     /// Returns how many more bytes it may take, or `u64::MAX` in a bucket.
@@ -29,10 +34,7 @@ impl AuditArchive {
     pub(super) fn check_room(&self, bytes: usize) -> io::Result<()> {
         match self.spare_bytes()? >= bytes as u64 {
             true => Ok(()),
-            false => Err(io::Error::new(
-                ErrorKind::StorageFull,
-                "the rest of its space is for the journal and the backups",
-            )),
+            false => Err(no_room()),
         }
     }
 
@@ -40,6 +42,10 @@ impl AuditArchive {
     pub(super) fn fill(&self) -> io::Result<()> {
         if self.target.folder().is_some() {
             return Ok(());
+        }
+        let now = self.env.clock.monotonic();
+        if locked(&self.refused).is_some_and(|time| now.since(time) < FILLING_PAUSE) {
+            return Err(no_room());
         }
         let bytes = FILLER_BYTES_MIN.saturating_add(file_bytes(&self.data)?);
         let stored = self.filler()?;
@@ -49,7 +55,8 @@ impl AuditArchive {
             let mut content = vec![0; FILLER_FILE_BYTES];
             self.env.random.fill(&mut content);
             self.files()?
-                .put_file(&self.path(&filler_path(number)), content)?;
+                .put_file(&self.path(&filler_path(number)), content)
+                .inspect_err(|_| *locked(&self.refused) = Some(now))?;
         }
         Ok(())
     }
@@ -63,6 +70,11 @@ impl AuditArchive {
     fn filler(&self) -> io::Result<Vec<u64>> {
         self.list(FILLER_FOLDER, |name| name.parse().ok())
     }
+}
+
+fn no_room() -> io::Error {
+    let cause = "the rest of its space is for the journal and the backups";
+    io::Error::new(ErrorKind::StorageFull, cause)
 }
 
 fn filler_path(number: u64) -> String {

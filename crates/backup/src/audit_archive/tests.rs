@@ -39,6 +39,7 @@ fn archive() -> (TempDir, AuditArchive) {
         backups_kept: 1,
         name: "audit-0".to_owned(),
         fetches: Arc::new(Semaphore::new(FETCHES_MAX)),
+        refused: Arc::default(),
     };
     (folder, archive)
 }

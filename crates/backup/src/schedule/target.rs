@@ -113,7 +113,7 @@ pub trait Files {
     /// Creates or replaces a file durably, with all of `content` or not at all.
     fn put_file(&self, path: &str, content: Vec<u8>) -> io::Result<()>;
 
-    /// Reads a file as the target has stored it.
+    /// Reads a file as the target has stored it. It fails with `NotFound` if there is none.
     fn open_file(&self, path: &str) -> io::Result<Box<dyn Read>>;
 
     /// Removes a file, unless it is already gone.

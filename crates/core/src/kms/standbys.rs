@@ -1,5 +1,5 @@
-//! What the main site knows of its serving standbys. Their last uses reach it in reports, and their
-//! audit events do not, so each answer that could lack either asks here.
+//! What the main site knows of its serving standbys. Their last uses reach it in reports, so each
+//! answer that could lack one asks here.
 
 mod halt;
 

@@ -6,6 +6,7 @@
 
 use std::fs::File;
 use std::io::{self, Read};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use nix::fcntl::{FcntlArg, fcntl};
@@ -21,6 +22,7 @@ pub(super) fn keep(folder: &Path) -> Option<File> {
     let index = File::options()
         .write(true)
         .read(true)
+        .custom_flags(libc::O_NOFOLLOW)
         .open(folder.join(INDEX_FILE));
     let index = index.ok()?;
     if lock(&index, libc::F_WRLCK).is_ok() {

@@ -1,8 +1,9 @@
 //! Files as the objects of a bucket.
 
-use std::io::{self, Cursor, Read};
+use std::io::{self, Cursor, ErrorKind, Read};
 
 use super::BucketTarget;
+use super::document::Refused;
 use super::upload::Upload;
 use crate::schedule::objects::PIECES_MAX;
 use crate::schedule::target::Files;
@@ -25,7 +26,12 @@ impl Files for BucketTarget {
     }
 
     fn open_file(&self, path: &str) -> io::Result<Box<dyn Read>> {
-        Ok(Box::new(self.get_object(path)?))
+        match self.get_object(path) {
+            Err(error) if Refused::code_of(&error) == Some("NoSuchKey") => {
+                Err(io::Error::new(ErrorKind::NotFound, error.to_string()))
+            }
+            download => Ok(Box::new(download?)),
+        }
     }
 
     fn remove_file(&self, path: &str) -> io::Result<()> {

@@ -9,7 +9,6 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use strongroom_backup::audit_archive::{AuditArchive, LogId, LogState, Placement, Upload};
-use strongroom_base::UnixMillis;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::log::content::StoredSegment;
@@ -31,7 +30,7 @@ use tokio::time::Instant;
 
 use super::disk::is_short;
 use super::files::Space;
-use super::listing::{Listing, is_followed};
+use super::listing::{Listing, Time};
 use super::running;
 use crate::server::Server;
 
@@ -78,7 +77,7 @@ struct Round {
     folder: PathBuf,
     /// The first segment of this server's log.
     own_first: u64,
-    now: UnixMillis,
+    time: Time,
     is_full: bool,
     may_upload: bool,
     may_destroy: bool,
@@ -93,6 +92,8 @@ struct Found {
     continuity: Option<Continuity>,
     /// The number of evicted segments of former logs that it lacks.
     missing: usize,
+    /// The former logs of which it now has all that this server has.
+    sent: Vec<LogId>,
     reached: HashMap<LogId, LogState>,
 }
 
@@ -110,12 +111,12 @@ impl Adopter {
     /// Returns the round that is due, if any.
     fn plan(&self, server: &Server, kms: &Kms, interval: Duration) -> Option<Round> {
         // The upkeep of the copies reports a list that cannot be read.
-        let (registry, now) = (Registry::read(kms).ok()?, server.env.clock.now());
+        let (registry, time) = (Registry::read(kms).ok()?, Time::of(kms));
         let own = kms.audit.id();
         // The time is the present one if its record is damaged.
         let restore = kms
             .restore_time()
-            .filter(|time| !(now..=server.env.clock.now()).contains(time));
+            .filter(|restore| !(time.now..=server.env.clock.now()).contains(restore));
         let detached = registry
             .logs
             .iter()
@@ -133,7 +134,7 @@ impl Adopter {
         };
         let standbys = kms.other_standbys().unwrap_or_default();
         let is_following = standbys.iter().any(|it| it.until.is_none())
-            || detached.clone().any(|log| is_followed(log, now));
+            || detached.clone().any(|log| time.follows(log));
         let is_full = self
             .last_full
             .as_ref()
@@ -151,7 +152,7 @@ impl Adopter {
             present,
             folder: kms.audit.folder().to_owned(),
             own_first: 0,
-            now,
+            time,
             is_full,
             may_upload: is_leading && server.backups.may_archive_audit_log(kms),
             may_destroy: is_leading && kms.may(Activity::Destroy),
@@ -167,6 +168,7 @@ impl Adopter {
     ) -> io::Result<()> {
         let (situation, is_full, started) =
             (round.situation.clone(), round.is_full, Instant::now());
+        let time = round.time;
         self.last_round = started;
         let found = archive.run(move |archive| round.run(archive)).await?;
         let Some(kms) = server.kms().filter(|kms| kms.audit.id() == situation.own) else {
@@ -178,12 +180,16 @@ impl Adopter {
         let listing = Listing {
             kms: &kms,
             standbys: &standbys,
-            is_restored: found.continuity.is_some(),
+            restore: found.continuity.map(|continuity| continuity.restore),
+            time,
             overtaken,
         };
         let list = |registry: &mut Registry| {
             for (id, state) in &found.logs {
-                listing.enter(registry, *id, state);
+                listing.enter(registry, *id, state, found.reached.get(id) == Some(state));
+            }
+            for id in found.sent.iter().filter(|_| situation.restore.is_none()) {
+                registry.set_unarchived(*id, false);
             }
             if found.continuity.is_some() {
                 // A node whose copy still lags says so again.
@@ -253,16 +259,22 @@ impl Round {
             None => false,
         };
         let restore = restore.filter(|_| !is_replacement_due);
-        let mut states = Vec::from_iter(own_upload.and_then(|it| Some((own, it.state()?.clone()))));
+        // A promoted standby's log has none of the main site's calls.
+        let was_standby = self
+            .registry
+            .get(own)
+            .is_some_and(|log| log.standby.is_some());
+        let own_state = own_upload
+            .filter(|_| !was_standby)
+            .and_then(|it| it.state().cloned());
+        let mut states = Vec::from_iter(own_state.map(|state| (own, state)));
         found.reached.clone_from(&self.reached);
         for id in archive.logs()?.into_iter().filter(|id| *id != own) {
             let listed = self.registry.get(id);
             let is_wanted = match listed {
                 Some(log) if log.first == EXPIRED => false,
                 Some(log) => {
-                    restore.is_some()
-                        || self.is_full && log.is_detached()
-                        || is_followed(log, self.now)
+                    restore.is_some() || self.is_full && log.is_detached() || self.time.follows(log)
                 }
                 None => self.is_full || self.lacks_standby(),
             };
@@ -311,7 +323,10 @@ impl Round {
             {
                 // A target that is full or read-only must not keep its logs from being read.
                 match self.keep_up(archive, log) {
-                    Ok(missing) => found.missing += missing,
+                    Ok(missing) => {
+                        found.missing += missing;
+                        found.sent.extend(self.may_upload.then_some(log.id));
+                    }
                     Err(error) => {
                         tracing::warn!(%error, "cannot update a former audit log in the backup target");
                     }
@@ -339,8 +354,7 @@ impl Round {
         if reached.is_none_or(|reached| reached.end != state.end) {
             let first = state.first.max(listed.map_or(0, |log| log.first));
             let first = first.max(reached.map_or(0, |reached| reached.end.segment));
-            let closed =
-                listed.filter(|log| log.copied_until.is_some() && !is_followed(log, self.now));
+            let closed = listed.filter(|log| log.copied_until.is_some() && !self.time.follows(log));
             let last = closed.map_or(u64::MAX, |log| log.end.segment).min(
                 state
                     .copied_segment
@@ -355,7 +369,7 @@ impl Round {
         let is_own_standby =
             state.standby.is_some() && listed.is_none_or(|log| log.standby == state.standby);
         if is_complete && is_own_standby {
-            archived::note_receipt(&folder, state.time.into(), self.now)?;
+            archived::note_receipt(&folder, state.time.into(), self.time.now)?;
         }
         Ok(is_complete)
     }
@@ -417,7 +431,10 @@ impl Round {
             return Ok(upload.missing().len());
         }
         let name = Some(log.name.clone()).filter(|name| name != SINGLE_NAME);
-        let time = log.copied_until.or(log.ended).unwrap_or(self.now.into());
+        let time = log
+            .copied_until
+            .or(log.ended)
+            .unwrap_or(self.time.now.into());
         upload.write_state(&folder, (name, log.standby), log.first, (end, time))?;
         Ok(upload.missing().len())
     }

@@ -6,26 +6,42 @@ use strongroom_backup::audit_archive::{LogId, LogState};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::records::standbys::ServingStandby;
 use strongroom_service_cloudtrail::copies::registry::{Coverage, Log, Registry, SINGLE_NAME};
 
-/// A superseded server can still copy its last records for this long. Anything later comes from a
-/// server that runs beside this one, and must not reach this one's deliveries.
+/// A superseded server can still copy its last records for this long. Unless this server is on hold,
+/// anything later comes from one that runs beside it, and must not reach its deliveries.
 const FOLLOWING_TIME: Duration = Duration::from_secs(2 * 60);
+
+/// Decides which former logs may still grow.
+#[derive(Clone, Copy)]
+pub(super) struct Time {
+    pub(super) now: UnixMillis,
+    /// A server on hold has not yet replaced its original.
+    is_on_hold: bool,
+}
 
 /// What decides the entry of a log.
 pub(super) struct Listing<'l> {
     pub(super) kms: &'l Kms,
     pub(super) standbys: &'l [ServingStandby],
-    /// Whether the logs were looked for because of a restore.
-    pub(super) is_restored: bool,
+    /// The time of the restore, if the logs were looked for because of one.
+    pub(super) restore: Option<Millis>,
+    pub(super) time: Time,
     /// The log that this server has replaced only because the archive had more of it.
     pub(super) overtaken: Option<LogId>,
 }
 
 impl Listing<'_> {
-    /// Lists the log `id` as `state` describes it.
-    pub(super) fn enter(&self, registry: &mut Registry, id: LogId, state: &LogState) {
+    /// Lists the log `id` as `state` describes it. `is_reached` says whether the copy has all of that.
+    pub(super) fn enter(
+        &self,
+        registry: &mut Registry,
+        id: LogId,
+        state: &LogState,
+        is_reached: bool,
+    ) {
         let is_new = registry.get(id).is_none();
         if is_new {
             let start = state.standby.map(|_| LogPosition::default());
@@ -46,42 +62,56 @@ impl Listing<'_> {
         let is_serving = |it: &ServingStandby| Some(it.id) == state.standby && it.until.is_none();
         if log.is_of_standby() && self.standbys.iter().any(is_serving) {
             (log.ended, log.copied_until) = (None, None);
+            if is_reached && log.standby != state.standby {
+                let former = std::mem::replace(&mut log.standby, state.standby);
+                let known = log.former_standbys.get_or_insert_default();
+                known.extend(former.filter(|former| !known.contains(former)));
+            }
             return;
         }
-        let now = self.kms.env.clock.now();
         // The log of a node that was removed, or one that was replaced for lost records, keeps its gap.
         let is_lost = match log.copied_until {
-            Some(_) => is_followed(log, now),
+            Some(_) => self.time.follows(log),
             None => {
                 is_new
                     || log.is_of_standby()
                     || self.overtaken == Some(id)
-                    || self.is_restored && self.is_of_former_cluster(log)
+                    || self.is_lost_with_cluster(log)
             }
         };
         if is_lost {
-            if log.copied_until.is_none() {
+            if log.copied_until.is_none() || self.time.is_on_hold {
                 // The clock of a new machine can be far behind, which would make the log expire.
-                log.ended = Some(log.ended.unwrap_or(now.into()).max(state.time));
+                log.ended = Some(log.ended.unwrap_or(self.time.now.into()).max(state.time));
             }
             (log.coverage, log.copied_until) = (Coverage::Copied, Some(state.time));
             log.end = log.end.max(state.end);
         }
     }
 
-    fn is_of_former_cluster(&self, log: &Log) -> bool {
-        log.history != [0; 16]
-            && self
-                .kms
-                .nodes()
-                .is_none_or(|nodes| log.node_in(nodes).is_none())
+    fn is_lost_with_cluster(&self, log: &Log) -> bool {
+        let has_lasted = |restore| log.ended.is_none_or(|ended| ended >= restore);
+        let nodes = self.kms.nodes();
+        self.restore.is_some_and(has_lasted)
+            && log.history != [0; 16]
+            && nodes.is_none_or(|nodes| log.node_in(nodes).is_none())
     }
 }
 
-/// Returns whether the writer of `log` may still be copying it.
-pub(super) fn is_followed(log: &Log, now: UnixMillis) -> bool {
-    match log.ended {
-        Some(ended) => now.since(ended.into()) < FOLLOWING_TIME,
-        None => log.is_of_standby(),
+impl Time {
+    pub(super) fn of(kms: &Kms) -> Self {
+        Self {
+            now: kms.env.clock.now(),
+            is_on_hold: matches!(kms.hold_start(), Ok(Some(_))),
+        }
+    }
+
+    /// Returns whether the writer of `log` may still be copying it.
+    pub(super) fn follows(self, log: &Log) -> bool {
+        match log.ended {
+            Some(_) if self.is_on_hold && log.copied_until.is_some() => true,
+            Some(ended) => self.now.since(ended.into()) < FOLLOWING_TIME,
+            None => log.is_of_standby(),
+        }
     }
 }

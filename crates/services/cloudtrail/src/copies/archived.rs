@@ -64,7 +64,12 @@ pub fn lacks_standby(
             .iter()
             .find(|it| it.standby == Some(standby.id))
         else {
-            return false;
+            // It was moved, unless it still runs beside the copy that continues its log.
+            let former = registry
+                .logs
+                .iter()
+                .filter_map(|it| it.former_standbys.as_ref());
+            return standby.until.is_some() && former.flatten().any(|id| *id == standby.id);
         };
         standby.until.is_some()
             || read_receipt(&copy_folder(log, &own.id))

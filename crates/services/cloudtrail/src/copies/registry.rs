@@ -115,6 +115,9 @@ pub struct Log {
     /// How far this site has shown it to the subscriptions of webhooks.
     #[n(15)]
     pub notified: Option<LogPosition>,
+    /// The IDs that its standby had before its data folder was moved.
+    #[n(16)]
+    pub former_standbys: Option<Vec<[u8; 16]>>,
 }
 
 /// Whether copies follow a log.
