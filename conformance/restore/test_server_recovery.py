@@ -9,6 +9,7 @@ import pytest
 from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait, wait_for_copy
 from nodes import Node
 from recovering import agree_on_terminal
+from snapshots import add_unjournaled_key
 from standbys import create_standby
 
 SECRET = ("--secret-file", "../secret")
@@ -105,6 +106,7 @@ def test_histories_that_ran_side_by_side_need_a_choice(site: Site) -> None:
     main.stop()
     recover(site.single("b"))
     known, node = site.files(), site.single("c")
+    add_unjournaled_key(main)
     main.start()
     new_key(main)
     main.kill()

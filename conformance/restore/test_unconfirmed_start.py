@@ -235,9 +235,10 @@ def test_a_second_revert_does_not_forget_an_unconfirmed_start(site: Site) -> Non
     start_unconfirmed(site, main)
 
     revert(main)
-    main.start()
-    main.reports("deletion_held", "lacked the end of the journal")
-    assert "is missing" in main.command("resume", "--yes", status=1)
+    main.spawn()
+    command = remedy(main, "store_behind")
+    for attempt in (["resume"], command):
+        assert "is missing" in main.command(*attempt, "--yes", status=1)
 
     revert(main)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
