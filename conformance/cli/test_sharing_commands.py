@@ -78,6 +78,31 @@ def test_an_ownership_ends_only_with_a_choice_about_its_shares(me: Workstation, 
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
 
 
+def test_a_share_in_an_edited_policy_keeps_its_ownership_from_ending(me: Workstation) -> None:
+    me.run("allow lead --secret billing/* --read --share")
+    me.run("allow dave --secret billing/db", **settings(me, "lead"))
+    iam, policy = me.client("iam"), {"UserName": "dave", "PolicyName": "strongroom-access"}
+    document = iam.get_user_policy(**policy)["PolicyDocument"]
+    document["Statement"].append({"Effect": "Allow", "Action": "kms:ListAliases", "Resource": "*"})
+    iam.put_user_policy(**policy, PolicyDocument=json.dumps(document))
+    assert "of user/dave has a share" in me.refused("user remove lead --yes --revoke-shared")
+    iam.delete_user_policy(**policy)
+    me.run("user remove lead --yes")
+
+
+def test_the_share_of_a_deleted_owner_is_revoked_by_its_id(me: Workstation) -> None:
+    iam = me.client("iam")
+    me.run("allow lead --secret billing/* --read --share")
+    me.run("allow dave --secret billing/db", **settings(me, "lead"))
+    owner = iam.get_user(UserName="lead")["User"]["UserId"]
+    iam.delete_user_policy(UserName="lead", PolicyName="strongroom-access")
+    iam.delete_access_key(UserName="lead", AccessKeyId=settings(me, "lead")["AWS_ACCESS_KEY_ID"])
+    iam.delete_user(UserName="lead")
+    assert owner in "".join(me.json("access --unused 1d")["Warnings"])
+    me.run(f"revoke dave --secret billing/db --shared-by {owner}")
+    assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
+
+
 def test_access_names_the_shares_that_a_call_of_iam_has_left(me: Workstation) -> None:
     me.run("allow lead --secret billing/* --read --share")
     me.run("allow dave --secret billing/db", **settings(me, "lead"))

@@ -183,7 +183,6 @@ def test_a_clean_environment_has_none_of_our_settings(me: Workstation) -> None:
     ca = str(Path(__file__).parents[1] / "support/attestation-root.pem")
     ours = {"AWS_ENDPOINT_URL_STS": me.endpoint, "AWS_CA_BUNDLE": ca, "NODE_EXTRA_CA_CERTS": ca}
     ours |= {"BAO_TOKEN": "session", "VAULT_TOKEN": "session", "AWS_ACCESS_KEY": "a", "AWS_SECRET_KEY": "b"}
-    ours |= {"AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://127.0.0.1:1", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "c"}
     _, output, notes = me.attempt("run -s aws -- env", AWS_BUCKET="b", AWS_ROLE_SESSION_NAME="me", **ours)
     kept = {name: me.environment[name] for name in ["HOME", "PATH"]} | {
         "AWS_BUCKET": "b",

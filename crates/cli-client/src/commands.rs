@@ -100,7 +100,7 @@ pub enum Command {
     ///
     /// The program replaces this command, so signals and the exit status are its own. If a secret is
     /// missing or refused, the program does not start, and the exit status is 125. The program gets
-    /// none of your credentials, unless you pass --pass-credentials.
+    /// none of your credentials for this server, unless you pass --pass-credentials.
     #[command(after_help = help::examples(&[
         "strongroom run --secret shop/env -- ./server --port 8080",
         "strongroom run --secret PGPASSWORD=shop/db#password -- psql",

@@ -13,6 +13,7 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::threads::aside::aside;
+use strongroom_service_iam::ACCESS_POLICY;
 
 use super::assets::note_pattern;
 use super::given::Given;
@@ -159,7 +160,7 @@ impl<'s> Succession<'s> {
         for kind in HolderType::ALL {
             for holder in Holder::all(call, *kind).await? {
                 aside().await;
-                let Some(policy) = plan.policy_of(&holder) else {
+                let Some(policy) = plan.policy_of(&holder)? else {
                     continue;
                 };
                 let mut shares = Vec::new();
@@ -269,20 +270,35 @@ impl<'s> Succession<'s> {
     }
 
     /// Returns the policy that `holder` will have, unless that cannot contain a share.
-    fn policy_of(&self, holder: &Holder) -> Option<AccessPolicy> {
+    fn policy_of(&self, holder: &Holder) -> Result<Option<AccessPolicy>, Failure> {
         match self.loss {
             Loss::Permissions {
                 holder: own, kept, ..
-            } if is_same(own, holder) => Some(kept.clone()),
-            Loss::Policy(own) | Loss::Principal(own) if is_same(own, holder) => None,
-            // Parsing is slow.
-            _ => {
-                let text = holder
-                    .access_document()
-                    .filter(|text| text.contains(SHARED_BY))?;
-                AccessPolicy::parse(text)
-            }
+            } if is_same(own, holder) => return Ok(Some(kept.clone())),
+            Loss::Policy(own) | Loss::Principal(own) if is_same(own, holder) => return Ok(None),
+            _ => {}
         }
+        // Parsing is slow.
+        let has_share = |text: &&str| {
+            let mut givers = text.split(SHARED_BY).skip(1);
+            givers.any(|rest| {
+                self.owners
+                    .iter()
+                    .any(|it| rest.starts_with(it.entity().id.as_str()))
+            })
+        };
+        let Some(text) = holder.access_document().filter(has_share) else {
+            return Ok(None);
+        };
+        AccessPolicy::parse(text).map(Some).ok_or_else(|| {
+            let message = format!(
+                "The inline policy {ACCESS_POLICY} of {} has a share of this owner, but was edited by \
+                 hand, so nothing was changed. Save the statements that you need under another name, \
+                 and delete that policy.",
+                holder.label()
+            );
+            refuse_with(KmsException::Conflict, message)
+        })
     }
 
     /// Returns the permissions that the user or role with the unique ID `id` will have.
