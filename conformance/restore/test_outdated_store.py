@@ -154,7 +154,7 @@ def test_an_original_serves_nothing_even_before_the_first_change_of_its_successo
     with pytest.raises(ClientError, match="journal"):
         assert_decrypts(main, ciphertext)
     assert "--keep" in main.command("resume", "--yes", status=1)
-    assert "is running" in main.command(*command, "--yes", status=1)
+    assert "is running" in main.command("resume", "--keep", "store", "--yes", status=1)
     assert live_journals(successor) == [journal(successor)["name"]]
     stop_successor()
     main.command(*command, "--yes")
@@ -162,17 +162,56 @@ def test_an_original_serves_nothing_even_before_the_first_change_of_its_successo
     assert live_journals(main) == [journal(main)["name"]]
 
 
+def test_keeping_the_journal_of_an_unchanged_successor_discards_the_changes_of_the_store(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    ciphertext = encrypt(main, new_key(main))
+    wait_for_digest_key(main)
+    wait_for_copy(main)
+    point = journal(main)["file"]
+    main.connect("iam").create_user(UserName="mistake")
+    main.stop()
+    successor = site.restored("b", str(point))
+    successor.command("resume", "--yes")
+    successor.stop()
+    main.spawn()
+    main.command(*remedy(main, "store_behind"), "--yes")
+    assert main.connect("iam").list_users()["Users"] == []
+    assert_decrypts(main, ciphertext)
+    assert live_journals(main) == [journal(main)["name"]]
+
+
+def test_a_test_copy_does_not_stop_its_original_if_the_live_record_is_damaged(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    ciphertext = encrypt(main, key := new_key(main))
+    wait_for_digest_key(main)
+    recovery(staging := site.single("b"))
+    staging.start()
+    staging.connect("kms").disable_key(KeyId=key)
+    staging.stop()
+    main.connect("iam").create_user(UserName="later")
+    main.stop()
+    for file in site.target.glob("live-*/*"):
+        file.write_bytes(b"damaged")
+    main.start()
+    main.reports("history_forked")
+    assert_decrypts(main, ciphertext)
+
+
 @pytest.mark.parametrize("is_reverted", [False, True])
 def test_a_read_without_the_target_does_not_keep_an_outdated_store_serving(site: Site, is_reverted: bool) -> None:
     main = site.begin(site.single("a"))
     ciphertext = encrypt(main, key := new_key(main))
     main.connect("secretsmanager").create_secret(Name="db", SecretString="value")
+    # It is no value of the store's own once the journal has deleted it.
+    main.connect("ssm").put_parameter(Name="deleted", Value="value", Type="String")
     if is_reverted:
         take_snapshot(main)
+        main.connect("ssm").delete_parameter(Name="deleted")
         main.connect("kms").schedule_key_deletion(KeyId=key)
         revert(main)
     else:
         successor, stop_successor = recovery_elsewhere(site, main)
+        successor.connect("ssm").delete_parameter(Name="deleted")
         successor.connect("kms").schedule_key_deletion(KeyId=key)
         stop_successor()
     with site.outage():

@@ -45,7 +45,7 @@ use crate::journal::replayed::apply_intents;
 use crate::journal::store_progress;
 use copy::JournalCopy;
 use decision::{Facts, Outcome, Rival, Role, Rows, Standing};
-use evidence::{Evidence, History};
+use evidence::{Evidence, History, Tip};
 
 /// The result of a comparison.
 pub(crate) enum Verdict {
@@ -234,7 +234,8 @@ impl Backups {
             copies = self.examine(store, &histories, &mut facts).await;
         }
         if facts.is_outdated.is_none() {
-            let (mut is_outdated, written) = (false, self.own_part(store, &evidence.own).await);
+            let mut is_outdated = false;
+            let written = Box::pin(self.own_part(store, &evidence.own)).await;
             // It counts before its first change, or the store would serve through the later ones.
             let mut unchanged = None;
             if let Some(history) = successor
@@ -244,9 +245,19 @@ impl Backups {
             {
                 unchanged = Box::pin(self.copy_journal(history)).await.ok();
             }
+            // Without the record, a later history may be that of a test copy. Losing the record does
+            // not make a store serve again.
+            let is_confirmed = successor.is_some()
+                || store.is_held_behind()
+                || Box::pin(self.is_known_replaced(store, &evidence.others)).await;
             for copy in copies.values().chain(&unchanged) {
-                is_outdated |=
-                    replaces(&copy.archive) && self.outdates(copy, store, &written).await;
+                if !replaces(&copy.archive) {
+                    continue;
+                }
+                is_outdated |= match copy.archive.id() == own || is_confirmed {
+                    true => self.outdates(copy, store, &written).await,
+                    false => self.has_all_changes(copy, store, &written).await,
+                };
             }
             facts.is_outdated = Some(is_outdated);
         }
@@ -264,48 +275,72 @@ impl Backups {
         verdict.unwrap_or(Verdict::GiveWay(Step::Hold(HoldCause::Forked)))
     }
 
-    /// Returns `journal` without the files that other servers have written on hold after those of `store`.
+    /// Returns `journal` up to the last file that `store` has, or all of it if that file is not found.
     async fn own_part(&self, store: &Subject, journal: &History) -> History {
-        let mut part = journal.clone();
-        if !store.is_continued_on_hold(journal) {
-            return part;
-        }
-        // Each writer of a folder has all of its earlier files, so those that the store has come first.
-        let held = store.continued(journal);
-        let mut numbers = 1..held.listed.saturating_add(1);
-        while !numbers.is_empty() {
-            let middle = numbers.start.midpoint(numbers.end);
-            let reading = Box::pin(self.read_file(&held.archive, middle));
-            match held.archive.unless_stalled(WAIT_MAX, reading).await {
-                Ok(Some(tip)) if store.knows(tip.point.span) => {
-                    (part.archive, part.tip) = (held.archive.clone(), Some(tip));
-                    numbers.start = middle + 1;
-                }
-                _ => numbers.end = middle,
+        let held = Some(store.continued(journal)).filter(|_| store.is_continued_on_hold(journal));
+        for folder in held.into_iter().chain([journal]) {
+            if let Some(tip) = self.find_last_shared_file(store, folder).await {
+                let mut part = folder.clone();
+                part.tip = Some(tip);
+                return part;
             }
         }
-        part
+        journal.clone()
     }
 
-    /// Returns whether `store`, whose journal is `own`, must stop serving in favour of `copy`. Only
-    /// keys of its own prevent that, because reads and the server's upkeep also change records.
+    /// Each writer of a folder has its earlier files, so those that `store` has come first.
+    async fn find_last_shared_file(&self, store: &Subject, folder: &History) -> Option<Tip> {
+        let (archive, last) = (&folder.archive, folder.tip.as_ref()?);
+        if store.has_file(last) {
+            return Some(last.clone());
+        }
+        let listing = archive.run(|archive| archive.numbers(1));
+        let mut numbers = archive.unless_stalled(WAIT_MAX, listing).await.ok()?;
+        numbers.retain(|number| *number < last.file.link.number);
+        let (mut range, mut found) = (0..numbers.len(), None);
+        while !range.is_empty() {
+            let middle = range.start.midpoint(range.end);
+            let reading = Box::pin(self.read_file(archive, *numbers.get(middle)?));
+            match archive.unless_stalled(WAIT_MAX, reading).await {
+                Ok(Some(tip)) if store.has_file(&tip) => {
+                    found = Some(tip);
+                    range.start = middle + 1;
+                }
+                _ => range.end = middle,
+            }
+        }
+        found
+    }
+
+    /// Returns whether `store`, whose part of the journal is `own`, must stop serving in favour of `copy`.
+    /// Only keys of its own prevent that, because reads and the server's upkeep also change records.
     async fn outdates(&self, copy: &JournalCopy, store: &Subject, own: &History) -> bool {
-        if copy.archive.id() == store.archive.id() && copy.archive.base.is_none() {
-            // It catches up if it can, and the intents of a call that was cut short stop no server.
-            return copy.has_all_keys()
-                && !store.is_ancestor_of(copy)
-                && !store.has(copy.tip.snapshot());
+        let is_own = copy.archive.id() == store.archive.id() && copy.archive.base.is_none();
+        // It catches up if it can, and the intents of a call that was cut short stop no server.
+        if is_own && (store.is_ancestor_of(copy) || store.has(copy.tip.snapshot())) {
+            return false;
         }
         if copy.has_all_keys() || store.is_ancestor_of(copy) {
             return true;
         }
-        // A successor that began with all keys of the store has deleted the others.
+        // A journal that once had all keys of the store has deleted the others.
         let tip = own.tip.as_ref();
         tip.is_some_and(|tip| copy.lineage.has(tip.change()))
             && self
                 .copy_journal(own)
                 .await
                 .is_ok_and(|own| own.has_all_keys())
+    }
+
+    /// Returns whether `copy` has every change of `store`, and of its part of the journal, `own`.
+    async fn has_all_changes(&self, copy: &JournalCopy, store: &Subject, own: &History) -> bool {
+        let Some(tip) = &own.tip else {
+            return store.is_ancestor_of(copy);
+        };
+        // A server that was killed has stored bookkeeping after its last file.
+        copy.lineage.has(tip.change())
+            && (store.is_ancestor_of(copy)
+                || self.copy_journal(own).await.is_ok_and(|own| !own.differs()))
     }
 
     /// Restores the rivals in `facts`, and returns those that differ from the store by their index.

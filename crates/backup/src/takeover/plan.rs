@@ -194,8 +194,7 @@ impl Backups {
                     .unless_stalled(WAIT_MAX, self.is_passed_over(&store))
                     .await?);
         comparison.needs_settling |= comparison.has_other_history;
-        plan.has_successor = store.is_held
-            && store.cause == Some(HoldCause::Behind)
+        plan.has_successor = store.is_held_behind()
             && evidence
                 .all()
                 .any(|it| it.archive.id() > archive.id() || store.is_continued_on_hold(it));
@@ -220,6 +219,22 @@ impl Backups {
                 }
             }
             undecided.extend(self.weigh(&store, history, keep, comparison).await);
+        }
+        // A successor without a change of its own may still lack some of the store's.
+        if plan.has_successor
+            && undecided.is_empty()
+            && keep != Some(Side::Store)
+            && let Some(history) = store.newest_later(&evidence.others)
+        {
+            match Box::pin(self.copy_journal(history)).await {
+                Ok(copy) if copy.differs() => undecided.push(copy),
+                Ok(_) => {}
+                Err(fault) => {
+                    let name = &history.archive.name;
+                    comparison.refusal =
+                        Some(format!("{name} cannot be read: {fault}\n  {UNREADABLE}"));
+                }
+            }
         }
         if store.is_held {
             comparison

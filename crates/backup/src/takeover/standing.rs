@@ -236,8 +236,14 @@ impl Backups {
         Ok(record.is_some_and(|record| record.live > id && standing_in(&record, id).is_none()))
     }
 
-    /// Returns the newest of `others` if [`Self::is_replaced`] holds for a store that is not on hold,
-    /// and not a copy.
+    /// Returns whether the record can be read, and [`Self::is_replaced`] holds.
+    pub(super) async fn is_known_replaced(&self, store: &Subject, others: &[History]) -> bool {
+        let own = &store.archive;
+        let reading = own.unless_stalled(WAIT_MAX, self.is_replaced(own, others));
+        matches!(reading.await, Ok(true))
+    }
+
+    /// Returns the newest of `others` if it has replaced a store that is not on hold, and not a copy.
     pub(super) async fn find_successor<'h>(
         &self,
         store: &Subject,
@@ -246,11 +252,10 @@ impl Backups {
         if store.is_held || store.copy_of().is_some() {
             return None;
         }
-        let newest = others.iter().rfind(|other| other.tip.is_some())?;
-        let (own, id) = (&store.archive, newest.archive.id());
-        let reading = own.unless_stalled(WAIT_MAX, self.is_replaced(own, others));
-        (id > own.id() && !store.is_settled(id) && matches!(reading.await, Ok(true)))
-            .then(|| store.continued(newest))
+        let newest = store.newest_later(others)?;
+        self.is_known_replaced(store, others)
+            .await
+            .then_some(newest)
     }
 
     /// Returns whether a recovery would not take the history of `store`.

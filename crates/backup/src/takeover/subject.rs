@@ -330,6 +330,17 @@ impl Subject {
         })
     }
 
+    /// Returns the end of the newest of `others`, if that is later than its own history, and not settled.
+    pub(super) fn newest_later<'h>(&self, others: &'h [History]) -> Option<&'h History> {
+        let newest = others.iter().rfind(|other| other.tip.is_some())?;
+        let id = newest.archive.id();
+        (id > self.archive.id() && !self.is_settled(id)).then(|| self.continued(newest))
+    }
+
+    pub(super) fn is_held_behind(&self) -> bool {
+        self.is_held && self.cause == Some(HoldCause::Behind)
+    }
+
     pub(super) fn is_settled(&self, id: [u8; 8]) -> bool {
         self.lineage
             .as_ref()

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::json;
 use strongroom_backup::journal::Until;
@@ -136,9 +137,6 @@ impl World {
     }
 
     pub(super) fn fork_recovered_copy(&mut self) {
-        // The copy keeps serving only because it has a value that the journal lacks.
-        let parameter = json!({"Name": "deleted", "Value": "value", "Type": "SecureString"});
-        self.send("ssm", "PutParameter", &parameter).unwrap();
         self.copy();
         let data = self.restore_unattended();
         let mut copy = self.setup.start(&data, None);
@@ -146,10 +144,15 @@ impl World {
         copy.call(&self.signer, "DisableKey", &json!({"KeyId": self.keys[0]}))
             .unwrap();
         self.set_target(TargetState::Working);
-        self.send("ssm", "DeleteParameter", &json!({"Name": "deleted"}))
-            .unwrap();
         assert!(self.create_key());
         self.recover_lost();
+        // A comparison finds this only if it cannot restore the last file that the copy has.
+        let kms = copy.server.kms().unwrap();
+        copy.run(kms.begin_hold(HoldCause::Forked, put_hold))
+            .unwrap();
+        drop(kms);
+        // A forked server looks at the target this often.
+        self.clock.run(Duration::from_secs(5 * 60));
         copy.copy();
         copy.copy();
         assert!(copy.reports(Condition::StoreForked));
