@@ -268,6 +268,45 @@ def test_a_moved_standby_continues_its_log_at_the_main_site(site: Site) -> None:
     assert_history(main, key, requests)
 
 
+def test_a_search_of_a_past_period_knows_that_a_standby_was_cut_off(site: Site) -> None:
+    main = site.single("a")
+    clock = own_clock(main)
+    site.begin(main)
+    key, standby = new_key(main), serving(site)
+    assert_history(main, key, call(standby, key))
+    main.stop()
+    call(standby, key)
+    time.sleep(LAG_SECONDS["folder"])
+    with site.outage():
+        period = {"StartTime": time.time(), "EndTime": time.time() + 20}
+        call(standby, key)
+        standby.kill()
+    receipt = next(main.data.glob("audit/copies/*/received"))
+    earlier = receipt.read_bytes()
+    clock.set_ahead(90)
+    main.start()
+    wait(main, lambda: receipt.read_bytes() != earlier)
+    clock.set_ahead(285)
+    page = AccessApi(main.endpoint, site.root).search_events(**period)
+    assert "A standby at another site" in str(page["IncompleteReasons"])
+
+
+def test_a_promoted_standby_keeps_its_history_through_a_later_hold(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key, standby = new_key(main), serving(site)
+    assert_history(main, key, requests := call(main, key) | call(standby, key))
+    main.stop()
+    promote(standby)
+    assert_history(standby, key, requests)
+    start = history_start(standby)
+    standby.stop()
+    (standby.data / "restore-hold").touch()
+    standby.start()
+    standby.command("resume", "--yes")
+    # The start follows the clock, because it is 90 days ago.
+    wait(standby, lambda: history_start(standby) < start + 60 * 60)
+
+
 def test_the_target_mends_a_shortened_segment(site: Site) -> None:
     main = site.begin(site.single("a"))
     requests = call(main, key := new_key(main), count=200)

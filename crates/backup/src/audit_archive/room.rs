@@ -56,7 +56,9 @@ impl AuditArchive {
             self.env.random.fill(&mut content);
             self.files()?
                 .put_file(&self.path(&filler_path(number)), content)
-                .inspect_err(|_| *locked(&self.refused) = Some(now))?;
+                .inspect_err(|error| {
+                    *locked(&self.refused) = (!self.target.is_transient(error)).then_some(now);
+                })?;
         }
         Ok(())
     }

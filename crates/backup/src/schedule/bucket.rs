@@ -230,6 +230,10 @@ impl Target for BucketTarget {
         Some(self)
     }
 
+    fn is_transient(&self, error: &io::Error) -> bool {
+        retry::is_transient(error)
+    }
+
     fn remedy(&self, error: &io::Error) -> &'static str {
         if error.kind() == ErrorKind::FileTooLarge {
             return "back up to a folder instead";

@@ -66,6 +66,11 @@ pub trait Target: Display + Send + Sync {
         None
     }
 
+    /// Returns whether an error of the other methods may end by itself.
+    fn is_transient(&self, _error: &io::Error) -> bool {
+        false
+    }
+
     /// Returns what an operator can do about an error of the other methods.
     fn remedy(&self, error: &io::Error) -> &'static str;
 }

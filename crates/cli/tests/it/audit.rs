@@ -1,14 +1,12 @@
 //! Every answered call leaves exactly one audit record, whatever ends the server; strangers leave none.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::BufReader;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use strongroom_audit::{Frame, LogReader, Record};
+use strongroom_audit::{Frame, Record};
 use strongroom_core::audit::audit_folder;
-use strongroom_core::audit::log::segments;
+use strongroom_core::audit::log::{content, segments};
 use strongroom_testkit::{Client, Server};
 
 use crate::{program, scratch};
@@ -152,7 +150,7 @@ fn by_token(token: &str) -> String {
 fn records(data: &Path) -> Vec<Record> {
     let segments = segments(&audit_folder(data)).unwrap().into_iter();
     segments
-        .flat_map(|(_, path)| LogReader::new(BufReader::new(File::open(path).unwrap())))
+        .flat_map(|(_, path)| content::frames(&path).unwrap())
         .map_while(Result::ok)
         .filter(Frame::is_record)
         .map(|frame| Record::decode(&frame.payload).unwrap())

@@ -110,6 +110,8 @@ fn wrapped_shares_unseal_from_every_source() {
         text.as_bytes(),
         &["--secret-file", "-"],
     ));
+    // Otherwise the seal would outlast the restart.
+    made.unseal(&text).succeeded();
     drop(server);
 
     let config = made.path("c.toml");

@@ -99,7 +99,7 @@ impl Store {
     }
 }
 
-fn is_transient(error: &io::Error) -> bool {
+pub(super) fn is_transient(error: &io::Error) -> bool {
     error
         .get_ref()
         .is_some_and(|cause| match cause.downcast_ref() {

@@ -2,14 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
-use std::fs::File;
-use std::io::BufReader;
 use std::path::Path;
 
 use serde_json::Value;
-use strongroom_audit::{Header, LogReader, Record};
+use strongroom_audit::{Header, Record};
 use strongroom_core::audit::audit_folder;
-use strongroom_core::audit::log::segments;
+use strongroom_core::audit::log::{content, segments};
 use strongroom_testkit::Reply;
 
 use super::finding::Finding;
@@ -183,7 +181,7 @@ enum Item {
 /// Every header and every record of the log, in order.
 fn read(data: &Path, tell: &mut impl FnMut(Item)) {
     for (_, path) in segments(&audit_folder(data)).unwrap() {
-        let reader = LogReader::new(BufReader::new(File::open(path).unwrap()));
+        let reader = content::frames(&path).unwrap();
         for frame in reader.map_while(Result::ok) {
             if frame.is_record() {
                 tell(Item::Record(Box::new(

@@ -2,8 +2,7 @@
 //! log intact that `strongroom audit verify` would not.
 
 use std::collections::HashMap;
-use std::fs::{self, File};
-use std::io::BufReader;
+use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -13,6 +12,7 @@ use strongroom_audit::{Begins, CheckpointKeyId, Fault, Record, Stop, Verifier};
 use strongroom_base::Env;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
+use strongroom_core::audit::log::content::StoredSegment;
 use strongroom_core::audit::log::segments;
 use strongroom_core::domain::SEAL_FILE;
 use strongroom_crypto::digest::sha256;
@@ -170,7 +170,8 @@ pub(super) fn read_log(folder: &Path) -> Result<Log, String> {
         false => Vec::new(),
     };
     for (number, path) in found {
-        let source = BufReader::new(File::open(path).map_err(|error| error.to_string())?);
+        let source = StoredSegment::open(&path).and_then(StoredSegment::reader);
+        let source = source.map_err(|error| error.to_string())?;
         let verified = verifier.segment(number, source, &mut |item| {
             if let Item::Record { payload, .. } = item
                 && let Ok(record) = Record::decode(payload)

@@ -259,14 +259,14 @@ impl Round {
             None => false,
         };
         let restore = restore.filter(|_| !is_replacement_due);
-        // A promoted standby's log has none of the main site's calls.
-        let was_standby = self
-            .registry
-            .get(own)
-            .is_some_and(|log| log.standby.is_some());
-        let own_state = own_upload
-            .filter(|_| !was_standby)
-            .and_then(|it| it.state().cloned());
+        // A standby's log has none of the calls before its promotion, which is its first restore.
+        let is_promotion = |state: &LogState| {
+            let (listed, earlier) = (self.registry.get(own), self.registry.continuity);
+            listed.is_some_and(|log| log.standby.is_some())
+                && earlier.is_none_or(|earlier| state.since > earlier.restore)
+        };
+        let own_state = own_upload.and_then(|it| it.state().cloned());
+        let own_state = own_state.filter(|state| !is_promotion(state));
         let mut states = Vec::from_iter(own_state.map(|state| (own, state)));
         found.reached.clone_from(&self.reached);
         for id in archive.logs()?.into_iter().filter(|id| *id != own) {
@@ -276,7 +276,7 @@ impl Round {
                 Some(log) => {
                     restore.is_some() || self.is_full && log.is_detached() || self.time.follows(log)
                 }
-                None => self.is_full || self.lacks_standby(),
+                None => self.is_full || self.time.is_on_hold || self.lacks_standby(),
             };
             // A node of this cluster sends its log itself.
             let state = match (is_wanted && !self.present.contains(&id)).then(|| archive.state(id))
@@ -290,6 +290,7 @@ impl Round {
             // Any other unknown log belongs to a copy of this server.
             let is_known = |state: &LogState| {
                 listed.is_some()
+                    || self.time.is_on_hold
                     || restore.is_some_and(|restore| self.precedes(id, state, restore))
                     || self.has_standby(state)
             };

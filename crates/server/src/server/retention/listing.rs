@@ -19,7 +19,7 @@ const FOLLOWING_TIME: Duration = Duration::from_secs(2 * 60);
 pub(super) struct Time {
     pub(super) now: UnixMillis,
     /// A server on hold has not yet replaced its original.
-    is_on_hold: bool,
+    pub(super) is_on_hold: bool,
 }
 
 /// What decides the entry of a log.

@@ -3,11 +3,10 @@
 mod bench;
 
 use std::collections::BTreeMap;
-use std::fs::File;
 
 use serde_json::{Value, json};
-use strongroom_audit::{LogReader, Record};
-use strongroom_core::audit::log::segments;
+use strongroom_audit::Record;
+use strongroom_core::audit::log::{content, segments};
 use strongroom_core::domain::{DomainError, SEAL_FILE};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::timers;
@@ -22,7 +21,7 @@ async fn audited(node: &Node) -> BTreeMap<String, Record> {
     let kms = node.server.kms().unwrap();
     timers::settle(&kms).await.unwrap();
     let files = segments(kms.audit.folder()).unwrap().into_iter();
-    let frames = files.flat_map(|(_, path)| LogReader::new(File::open(path).unwrap()));
+    let frames = files.flat_map(|(_, path)| content::frames(&path).unwrap());
     let records = frames.filter_map(|frame| Record::decode(&frame.ok()?.payload).ok());
     records.map(|it| (it.request_id.clone(), it)).collect()
 }

@@ -20,6 +20,8 @@ const RECEIPT_FILE: &str = "received";
 const RECEIPT_BYTES_MAX: u64 = 64;
 /// A standby writes its state at least once a minute.
 const SILENCE_MAX: Duration = Duration::from_secs(3 * 60);
+/// How far the clock of a standby may be behind. This server can first see a state that is already old.
+const SKEW_MAX: Duration = Duration::from_secs(5 * 60);
 
 impl Log {
     /// Returns a note if calls between `start` and `end` may have followed its last copy.
@@ -72,8 +74,11 @@ pub fn lacks_standby(
             return standby.until.is_some() && former.flatten().any(|id| *id == standby.id);
         };
         standby.until.is_some()
-            || read_receipt(&copy_folder(log, &own.id))
-                .is_some_and(|(_, seen)| end <= seen || now.since(seen) <= SILENCE_MAX)
+            || read_receipt(&copy_folder(log, &own.id)).is_some_and(|(written, seen)| {
+                let is_recent =
+                    now.since(seen) <= SILENCE_MAX && now.since(written) <= SILENCE_MAX + SKEW_MAX;
+                end <= seen.min(written) || is_recent
+            })
     };
     let mut serving = standbys.iter().filter(|it| it.has_served(start, end));
     !serving.all(is_copied)
