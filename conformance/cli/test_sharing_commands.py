@@ -78,15 +78,29 @@ def test_an_ownership_ends_only_with_a_choice_about_its_shares(me: Workstation, 
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
 
 
+def edit_policy(me: Workstation, kind: str, name: str) -> None:
+    iam, policy = me.client("iam"), {f"{kind.title()}Name": name, "PolicyName": "strongroom-access"}
+    document = getattr(iam, f"get_{kind}_policy")(**policy)["PolicyDocument"]
+    document["Statement"].append({"Effect": "Allow", "Action": "kms:ListAliases", "Resource": "*"})
+    getattr(iam, f"put_{kind}_policy")(**policy, PolicyDocument=json.dumps(document))
+
+
+def test_an_ownership_in_an_edited_policy_ends_with_its_shares(me: Workstation) -> None:
+    for step in ("group add leads", "group join leads lead", "allow leads --secret billing/* --read --share"):
+        me.run(step)
+    me.run("allow dave --secret billing/db", **settings(me, "lead"))
+    edit_policy(me, "group", "leads")
+    assert "--revoke-shared" in me.refused("group leave leads lead")
+    me.run("group leave leads lead --revoke-shared")
+    assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
+
+
 def test_a_share_in_an_edited_policy_keeps_its_ownership_from_ending(me: Workstation) -> None:
     me.run("allow lead --secret billing/* --read --share")
     me.run("allow dave --secret billing/db", **settings(me, "lead"))
-    iam, policy = me.client("iam"), {"UserName": "dave", "PolicyName": "strongroom-access"}
-    document = iam.get_user_policy(**policy)["PolicyDocument"]
-    document["Statement"].append({"Effect": "Allow", "Action": "kms:ListAliases", "Resource": "*"})
-    iam.put_user_policy(**policy, PolicyDocument=json.dumps(document))
+    edit_policy(me, "user", "dave")
     assert "of user/dave has a share" in me.refused("user remove lead --yes --revoke-shared")
-    iam.delete_user_policy(**policy)
+    me.client("iam").delete_user_policy(UserName="dave", PolicyName="strongroom-access")
     me.run("user remove lead --yes")
 
 

@@ -152,6 +152,9 @@ impl<'s> Succession<'s> {
             recipients: Vec::new(),
         };
         let patterns = plan.loss.patterns();
+        if patterns.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(plan);
+        }
         let is_meant = |pattern: &str| {
             patterns
                 .as_ref()
@@ -353,7 +356,8 @@ impl Loss<'_> {
             Self::Permissions { patterns, .. } => Some(patterns.to_vec()),
             Self::Principal(Holder::User(_) | Holder::Role(_)) => None,
             _ => {
-                let policy = self.source().access_policy().unwrap_or_default();
+                // A policy that was edited by hand may give any ownership.
+                let policy = self.source().access_policy()?;
                 Some(Vec::from_iter(
                     policy.0.into_keys().map(|held| held.pattern),
                 ))
