@@ -172,9 +172,11 @@ def test_keeping_the_journal_of_an_unchanged_successor_discards_the_changes_of_t
     main.stop()
     successor = site.restored("b", str(point))
     successor.command("resume", "--yes")
-    successor.stop()
     main.spawn()
-    main.command(*remedy(main, "store_behind"), "--yes")
+    command = remedy(main, "store_behind")
+    assert "is running" in main.command(*command, "--yes", status=1)
+    successor.stop()
+    main.command(*command, "--yes")
     assert main.connect("iam").list_users()["Users"] == []
     assert_decrypts(main, ciphertext)
     assert live_journals(main) == [journal(main)["name"]]

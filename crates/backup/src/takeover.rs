@@ -277,7 +277,9 @@ impl Backups {
 
     /// Returns `journal` up to the last file that `store` has, or all of it if that file is not found.
     async fn own_part(&self, store: &Subject, journal: &History) -> History {
-        let held = Some(store.continued(journal)).filter(|_| store.is_continued_on_hold(journal));
+        let held = store
+            .is_continued_on_hold(journal)
+            .then(|| store.continued(journal));
         for folder in held.into_iter().chain([journal]) {
             if let Some(tip) = self.find_last_shared_file(store, folder).await {
                 let mut part = folder.clone();

@@ -188,6 +188,26 @@ impl Backups {
         }
     }
 
+    /// Returns whether the server that has replaced this one is running. A known copy has no successor.
+    pub(super) async fn is_successor_running(&self) -> Result<bool, Fault> {
+        let store = self.describe_open_store().await?;
+        let archive = &store.archive;
+        let asking = async {
+            let record = self.sound_record(archive).await?;
+            let Some(record) =
+                record.filter(|record| record.live > archive.id() && !is_copy_in(record, &store))
+            else {
+                return Ok(false);
+            };
+            let others = self.read_evidence(archive).await?.others;
+            let answer = self
+                .ask_any(&store, &others, [Some(record.live), None])
+                .await?;
+            Ok(answer == Original::Running)
+        };
+        archive.unless_stalled(2 * WAIT_MAX, asking).await
+    }
+
     /// Makes this history live for an operator, unless its original is running.
     pub(super) async fn take_over(&self) -> Result<Standing, Fault> {
         let store = self.describe_open_store().await?;
