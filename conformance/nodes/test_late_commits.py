@@ -2,9 +2,10 @@
 
 import pathlib
 
+from botocore.config import Config
 from clients import refused
 from etcd import Etcd
-from nodes import Node, Nodes, partition, running
+from nodes import Node, Nodes, client, partition, running
 
 
 def set_lease(node: Node, seconds: int) -> None:
@@ -51,5 +52,7 @@ def test_a_late_enrollment_does_not_shorten_the_wait_for_a_node_that_has_restart
             set_lease(other, 20)
             other.start()
         leader.ends("etcd_unavailable")
-        kms.disable_key(KeyId=key)
+        # If the partition has outlasted the leader's own lease, this waits for an election too.
+        patient = Config(retries={"total_max_attempts": 1}, read_timeout=90)
+        client(leader.endpoint, "kms", nodes.root, patient).disable_key(KeyId=key)
         refused(other_kms.encrypt, "ServiceUnavailableException", KeyId=key, Plaintext=b"text")

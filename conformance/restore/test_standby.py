@@ -1,6 +1,5 @@
 """A standby follows the journal, and the drill, the fire and the way back work as the guide prints them."""
 
-import json
 import shutil
 import time
 
@@ -54,8 +53,7 @@ def test_the_fire_and_the_way_back(site: Site) -> None:
     Cluster(standby, zones.id).wait("ACTIVE", 1)
     with zones.remote(standby).session("alice") as session:
         signing.sign(session)
-    events = [json.loads(line) for line in standby.command("audit", "list", "--json").splitlines()]
-    assert [event["eventName"] for event in events].count("PromoteStandby") == 1
+    assert standby.command("audit", "list", "--json").count('"eventName":"PromoteStandby"') == 1
     standby.ends("restore_hold")
 
     main.spawn()

@@ -33,4 +33,4 @@ def test_a_permission_that_is_used_only_at_the_other_site_gets_no_advice(site: S
     main.stop()
     promote(standby)
     # Until the former log has arrived, there is no advice at all.
-    assert until(lambda: review(standby.endpoint), lambda found: found[0])[:2] == (1, 0)
+    assert until(lambda: review(standby.endpoint), lambda found: found[0] > 0)[:2] == (1, 0)

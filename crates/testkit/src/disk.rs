@@ -162,6 +162,11 @@ impl Steps {
             Change::Rename(from, to) => {
                 let length = self.lengths.remove(from).expect("a file that is renamed");
                 self.lengths.insert(to.clone(), length);
+                // Its descriptors stay open, and the trace shows them with the new name.
+                let open = Vec::from_iter(self.places.extract_if(|(_, path), _| path == from));
+                for ((descriptor, _), place) in open {
+                    self.places.insert((descriptor, to.clone()), place);
+                }
             }
             Change::Remove(path) => {
                 self.lengths.remove(path);
