@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 from botocore.exceptions import ClientError
-from cluster import ZONES, Cluster
+from cluster import PASSWORD, ZONES, Cluster
 from cryptoki import CryptokiError, Session, Template, hkdf, mechanism, secret
 from journal_site import Site, assert_decrypts, encrypt
 from key_stores import Store, add_kmsuser, cluster_settings
@@ -98,8 +98,11 @@ def check_hsms_refuse_only_new_token_objects(site: Site, *, is_clustered: bool) 
             assert_decrypts(node, encrypt(node, stored_key))
             session.call("SetAttributeValue", doomed, {Attribute.DECRYPT: False})
             session.call("DestroyObject", doomed)
-            machine.add_user("bob")
-            machine.manage("user delete --username bob --role crypto-user")
+            # Both take effect, and then fail because the journal lacks them.
+            admin = ["env", "CLOUDHSM_ROLE=admin", f"CLOUDHSM_PIN=admin:{PASSWORD}", str(machine.cli), "user"]
+            for command in (["create", "--password", PASSWORD], ["delete"]):
+                printed = machine.run(*admin, *command, "--username", "bob", "--role", "crypto-user", status=1)
+                assert '"error_code": 0' in printed and "could not copy" in printed
             assert "ClusterCsr" not in later.shown()["Certificates"]
         for call in [*calls, *kms_calls]:
             call()
