@@ -144,7 +144,7 @@ def test_an_original_that_returns_after_a_recovery_elsewhere_serves_nothing_unti
 
     main.spawn()
     main.reports("store_behind")
-    assert "is running" in main.command("resume", "--keep", "store", "--yes", status=1)
+    assert "is running" in main.command("resume", "--keep", side, "--yes", status=1)
     destroy(recovered)
     assert "ServiceUnavailable" in error_of(lambda: encrypt(main, key))
     main.command("resume", "--keep", side, "--yes")

@@ -194,16 +194,19 @@ impl Backups {
         let archive = &store.archive;
         let asking = async {
             let record = self.sound_record(archive).await?;
-            let Some(record) =
-                record.filter(|record| record.live > archive.id() && !is_copy_in(record, &store))
-            else {
+            if record
+                .as_ref()
+                .is_some_and(|record| is_copy_in(record, &store))
+            {
                 return Ok(false);
-            };
-            let others = self.read_evidence(archive).await?.others;
-            let answer = self
-                .ask_any(&store, &others, [Some(record.live), None])
-                .await?;
-            Ok(answer == Original::Running)
+            }
+            let evidence = self.read_evidence(archive).await?;
+            let (own, mut histories) = (archive.id(), evidence.others);
+            let later = record.map(|record| record.live).filter(|live| *live > own);
+            // A successor on hold has begun no history.
+            let held = store.is_continued_on_hold(&evidence.own).then_some(own);
+            histories.push(evidence.own);
+            Ok(self.ask_any(&store, &histories, [later, held]).await? == Original::Running)
         };
         archive.unless_stalled(2 * WAIT_MAX, asking).await
     }
