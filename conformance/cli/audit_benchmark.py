@@ -107,5 +107,5 @@ def measure_bytes(folder: Path, load: str, rate: int, seconds: int) -> None:
 
 if __name__ == "__main__":
     measure_bytes(Path(sys.argv[1]) / "low", sys.argv[3], rate=10, seconds=60)
-    measure_bytes(Path(sys.argv[1]) / "high", sys.argv[3], rate=10_000, seconds=5)
+    measure_bytes(Path(sys.argv[1]) / "high", sys.argv[3], rate=2000, seconds=5)
     measure_searches(Path(sys.argv[1]) / "searches", sys.argv[2], int(sys.argv[4]), int(sys.argv[5]))
