@@ -455,9 +455,10 @@ def test_a_filling_disk_is_announced_and_a_full_one_can_be_pruned(folder: pathli
                 server.start()
                 disk.fill()
             server.prune(now())
+            # The reserve must already have its part of the freed space.
+            disk.fill()
             server.call()
             assert "by audit prune" in server.verify()
-            (disk.from_outside / "filler").unlink()
 
 
 @pytest.mark.parametrize("name", ["80dc7dd-dev", "2b3add1-80dc7dd"])

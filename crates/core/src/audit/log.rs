@@ -483,6 +483,12 @@ impl AuditLog {
         self.leave_segment(Reason::Pruning);
     }
 
+    /// Allocates what the reserve lacks, before another program takes the space that was just freed.
+    pub fn retake_reserve(&self) {
+        self.shared.writer().retake_reserve();
+        self.shared.call_keeper();
+    }
+
     fn leave_segment(&self, reason: Reason) {
         self.shared.writer().begin_segment(reason);
         // The keeper looks for room if the reserve is no longer whole.

@@ -325,6 +325,8 @@ impl Pruner {
             self.state(server, &batch, request.reason, fault).await?;
             let (removed, kept) = rest.split_at(batch.segments);
             self.remove(folder, removed, &batch, pruned).await?;
+            // The next pruning on a full disk needs the reserve.
+            server.audit.retake_reserve();
             rest = kept;
         }
         match undelivered {
