@@ -5,6 +5,7 @@
 //! (docs/reference/formats.md, "Audit log segment"). Segments of versions before the chain have no header, and checks
 //! that are the first 8 bytes of SHA-256(payload): those detect accidents only.
 
+mod block;
 mod chain;
 mod checkpoint;
 mod dictionary;
@@ -20,6 +21,7 @@ mod summary;
 mod tail;
 mod verify;
 
+pub use block::Block;
 pub use chain::{Chain, InvalidPayload};
 pub use checkpoint::{Checkpoint, CheckpointKeyId, NotACheckpoint, checkpoint_key_id};
 pub use dictionary::{DICTIONARY_BYTES_MAX, ENTRIES_MAX, ENTRY_BYTES_MAX};

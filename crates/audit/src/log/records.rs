@@ -5,7 +5,7 @@ use strongroom_base::UnixMillis;
 use strongroom_base::fold::fold;
 
 use super::dictionary::Dictionary;
-use super::{Header, PayloadKind, Sieve, take_frame};
+use super::{Block, Header, PayloadKind, Sieve, take_frame};
 use crate::record::split;
 use crate::{Record, RecordError};
 
@@ -19,6 +19,8 @@ pub struct SegmentRecords {
     identities: Vec<u64>,
     /// The latest time so far, in milliseconds. The header's time stands for earlier segments.
     newest: i64,
+    /// The length of the frames that were skipped so far.
+    skipped: u64,
 }
 
 /// A record that has not been decoded.
@@ -26,7 +28,9 @@ pub struct SegmentRecords {
 pub struct Candidate {
     /// Its place among the records of the segment.
     index: usize,
-    offset: usize,
+    /// Where its frame begins among the frames in memory.
+    start: usize,
+    offset: u64,
     time: Option<UnixMillis>,
     /// The latest time of any record before it.
     pub newest_before: UnixMillis,
@@ -35,7 +39,7 @@ pub struct Candidate {
 impl Candidate {
     /// Returns where its frame begins, in bytes from the start of the segment.
     pub fn offset(&self) -> u64 {
-        self.offset as u64
+        self.offset
     }
 }
 
@@ -48,14 +52,15 @@ impl SegmentRecords {
             _ => self.bytes.extend(frames),
         }
         let mut rest = self.bytes.get(start..).unwrap_or_default();
-        let mut offset = start;
+        let mut frame_start = start;
         while let Some(payload) = take_frame(&mut rest) {
             match PayloadKind::of(payload) {
                 Some(PayloadKind::Record) => {
                     let time = Record::time_in(payload);
                     self.records.push(Candidate {
                         index: self.records.len(),
-                        offset,
+                        start: frame_start,
+                        offset: self.skipped.saturating_add(frame_start as u64),
                         time,
                         newest_before: UnixMillis(self.newest),
                     });
@@ -70,8 +75,14 @@ impl SegmentRecords {
                 }
                 Some(PayloadKind::Checkpoint) | None => {}
             }
-            offset = self.bytes.len() - rest.len();
+            frame_start = self.bytes.len() - rest.len();
         }
+    }
+
+    /// Passes over the next frames of the segment, which `block` describes.
+    pub fn skip(&mut self, block: &Block) {
+        self.skipped = self.skipped.saturating_add(block.length as u64);
+        self.newest = self.newest.max(block.newest().0);
     }
 
     /// Returns the bytes of memory that it takes, roughly.
@@ -122,7 +133,7 @@ impl SegmentRecords {
     }
 
     fn payload(&self, record: &Candidate) -> &[u8] {
-        let mut rest = self.bytes.get(record.offset..).unwrap_or_default();
+        let mut rest = self.bytes.get(record.start..).unwrap_or_default();
         take_frame(&mut rest).unwrap_or_default()
     }
 }

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use strongroom_base::UnixMillis;
 use strongroom_base::fold::fold;
 
+use super::Block;
 use super::dictionary::Dictionary;
 use super::summary::name_in;
 use crate::cloudtrail::Filter;
@@ -47,6 +48,12 @@ impl Sieve {
             entries: vec![None; numbers],
             ids: vec![None; ids],
         }
+    }
+
+    /// Returns false only if it passes no record of `block`, and no other record needs that block.
+    pub fn needs(&self, block: &Block) -> bool {
+        let has_any = |names: &[u32]| names.iter().any(|hash| block.may_have(*hash));
+        block.may_overlap(&self.period) && self.names.as_deref().is_none_or(has_any)
     }
 
     pub(super) fn begin_segment(&mut self) {
@@ -113,8 +120,13 @@ impl Sieve {
     }
 }
 
-/// Any text may be the ARN of an object, which a search for its bucket finds.
 fn has_name(names: &[u32], item: Item<'_>) -> bool {
-    let has = |text: &str| hashes(text).any(|hash| names.binary_search(&hash).is_ok());
+    any_hash(item, |hash| names.binary_search(&hash).is_ok())
+}
+
+/// Returns whether `test` accepts one of the hashes by which a search finds `item`. Any text may be
+/// the ARN of an object, which a search for its bucket finds.
+pub(super) fn any_hash(item: Item<'_>, mut test: impl FnMut(u32) -> bool) -> bool {
+    let mut has = |text: &str| hashes(text).any(&mut test);
     name_in(item).is_some_and(|text| has(&text) || text.contains('/') && has(bucket_of(&text)))
 }

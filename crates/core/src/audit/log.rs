@@ -6,6 +6,7 @@ mod compressed;
 pub mod content;
 pub mod continuity;
 mod ending;
+pub mod excerpt;
 mod keeper;
 mod known;
 mod opening;

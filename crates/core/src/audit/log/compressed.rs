@@ -1,5 +1,6 @@
-//! The format of a compressed segment (docs/reference/formats.md): a descriptor in a skippable
-//! Zstandard frame, and then the segment in an ordinary one. `zstd -d` therefore restores it.
+//! The format of a compressed segment (docs/reference/formats.md): a descriptor and a table of
+//! blocks in skippable Zstandard frames, and then each block in an ordinary one. `zstd -d` therefore
+//! restores the segment.
 //!
 //! The descriptor has both ends of the segment, so the chain can be followed from one segment to the
 //! next without decompressing either.
@@ -7,7 +8,7 @@
 use std::io::{self, ErrorKind, Read};
 
 use minicbor::{Decode, Encode};
-use strongroom_audit::log::{FRAME_BYTES_MAX, whole_frames};
+use strongroom_audit::log::{Block, whole_frames};
 use strongroom_audit::{Header, LogReader};
 use strongroom_crypto::digest::sha256;
 use zstd::bulk::Compressor;
@@ -17,6 +18,7 @@ use zstd::bulk::Compressor;
 const MAGIC: [u8; 4] = 0x184d_2a53_u32.to_le_bytes();
 /// The magic number and the length of the skippable frame.
 pub(super) const PREFIX_BYTES: usize = 8;
+/// Another layout, or another hash of the names in a block, takes another byte.
 const FORMAT: u8 = 1;
 /// Most bytes of a segment are random, so higher levels gain little.
 const LEVEL: i32 = 1;
@@ -24,7 +26,8 @@ const LEVEL: i32 = 1;
 pub const COMPRESSIBLE_BYTES_MIN: u64 = 16 << 10;
 /// Bounds the memory for a segment, which exceeds its usual limit while the disk is full.
 pub(super) const CONTENT_BYTES_MAX: u64 = 128 << 20;
-const DESCRIPTOR_BYTES_MAX: usize = 3 * FRAME_BYTES_MAX;
+/// It exceeds the table of the largest content, and the three frames that a descriptor can have.
+const SKIPPABLE_BYTES_MAX: usize = 2 << 20;
 /// No frame begins with these bytes and no crash leaves them, so every reader stops there with damage.
 const DAMAGE: [u8; 16] = [0xff; 16];
 
@@ -40,8 +43,18 @@ pub(super) struct Descriptor {
     /// The check value of its last frame.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub(super) check: [u8; 8],
-    /// The length of the Zstandard frame.
+    /// The length of the Zstandard frames that follow it.
     #[n(3)]
+    pub(super) frame_bytes: u64,
+}
+
+/// A row of the table of blocks.
+#[derive(Encode, Decode)]
+pub(super) struct StoredBlock {
+    #[n(0)]
+    pub(super) block: Block,
+    /// The length of its Zstandard frame.
+    #[n(1)]
     pub(super) frame_bytes: u64,
 }
 
@@ -53,30 +66,31 @@ pub struct Content {
     pub is_intact: bool,
 }
 
+/// Returns the length of the skippable frame that begins with `prefix`. A file that begins with one is
+/// compressed.
+pub(super) fn skippable_length(prefix: &[u8]) -> Option<usize> {
+    let length = u32::from_le_bytes(*prefix.strip_prefix(&MAGIC)?.first_chunk()?);
+    let length = usize::try_from(length).ok()?.min(SKIPPABLE_BYTES_MAX);
+    Some(PREFIX_BYTES + length)
+}
+
+/// Decodes the skippable frame at the start of `stored`, unless it is damaged.
+pub(super) fn from_skippable<T: for<'b> Decode<'b, ()>>(stored: &[u8]) -> Option<T> {
+    let frame = stored.get(PREFIX_BYTES..skippable_length(stored)?)?;
+    let (body, hash) = frame.split_last_chunk::<32>()?;
+    let fields = body.strip_prefix(&[FORMAT]);
+    minicbor::decode(fields.filter(|_| sha256(&[body]) == *hash)?).ok()
+}
+
+pub(super) fn to_skippable(value: &impl Encode<()>) -> io::Result<Vec<u8>> {
+    let mut body = vec![FORMAT];
+    body.extend(minicbor::to_vec(value).map_err(|_| ErrorKind::InvalidData)?);
+    body.extend(sha256(&[&body]));
+    let length = u32::try_from(body.len()).map_err(|_| ErrorKind::InvalidData)?;
+    Ok([&MAGIC[..], &length.to_le_bytes(), &body].concat())
+}
+
 impl Descriptor {
-    /// Returns the length of the descriptor's frame, if a file with this `prefix` is compressed.
-    pub(super) fn stored_length(prefix: &[u8]) -> Option<usize> {
-        let length = u32::from_le_bytes(*prefix.strip_prefix(&MAGIC)?.first_chunk()?);
-        let length = usize::try_from(length).ok()?.min(DESCRIPTOR_BYTES_MAX);
-        Some(PREFIX_BYTES + length)
-    }
-
-    /// Reads the descriptor at the start of `stored`, unless it is damaged.
-    pub(super) fn read(stored: &[u8]) -> Option<Self> {
-        let frame = stored.get(PREFIX_BYTES..Self::stored_length(stored)?)?;
-        let (body, hash) = frame.split_last_chunk::<32>()?;
-        let fields = body.strip_prefix(&[FORMAT]);
-        minicbor::decode(fields.filter(|_| sha256(&[body]) == *hash)?).ok()
-    }
-
-    pub(super) fn to_bytes(&self) -> io::Result<Vec<u8>> {
-        let mut body = vec![FORMAT];
-        body.extend(minicbor::to_vec(self).map_err(|_| ErrorKind::InvalidData)?);
-        body.extend(sha256(&[&body]));
-        let length = u32::try_from(body.len()).map_err(|_| ErrorKind::InvalidData)?;
-        Ok([&MAGIC[..], &length.to_le_bytes(), &body].concat())
-    }
-
     /// Returns whether `content` has the described length and ends.
     pub(super) fn describes(&self, content: &[u8]) -> bool {
         content.len() as u64 == self.length
@@ -89,16 +103,17 @@ impl Content {
     /// Returns the content of a file, whether that is compressed or not. If a compressed file is
     /// damaged, the content is its readable frames, followed by damage.
     pub fn of_stored(stored: Vec<u8>) -> Self {
-        let Some(start) = Descriptor::stored_length(&stored) else {
+        let Some(start) = skippable_length(&stored) else {
             return Self {
                 bytes: stored,
                 is_intact: false,
             };
         };
-        let frame = stored.get(start..).unwrap_or_default();
-        if let Some(descriptor) = Descriptor::read(&stored)
+        let frames = stored.get(start..).unwrap_or_default();
+        if let Some(descriptor) = from_skippable::<Descriptor>(&stored)
+            && from_skippable::<Vec<StoredBlock>>(frames).is_some()
             && let Ok(length) = usize::try_from(descriptor.length.min(CONTENT_BYTES_MAX))
-            && let Ok(bytes) = zstd::bulk::decompress(frame, length)
+            && let Ok(bytes) = zstd::bulk::decompress(frames, length)
             && descriptor.describes(&bytes)
         {
             return Self {
@@ -108,7 +123,7 @@ impl Content {
         }
         let mut bytes = Vec::new();
         // The bytes before the error are kept, and the chain shows which of them are right.
-        let _damaged = zstd::Decoder::with_buffer(frame)
+        let _damaged = zstd::Decoder::with_buffer(frames)
             .and_then(|decoder| decoder.take(CONTENT_BYTES_MAX).read_to_end(&mut bytes));
         bytes.truncate(whole_frames(&bytes));
         bytes.extend(DAMAGE);
@@ -138,11 +153,9 @@ pub(super) fn compress(content: &[u8]) -> io::Result<Option<Vec<u8>>> {
     ) else {
         return Ok(None);
     };
-    let mut compressor = Compressor::new(LEVEL)?;
-    compressor.include_checksum(true)?;
-    let frame = compressor.compress(content)?;
+    let frames = compress_blocks(content)?;
     // The result replaces the only copy.
-    if zstd::bulk::decompress(&frame, content.len())? != content {
+    if zstd::bulk::decompress(&frames, content.len())? != content {
         return Err(io::Error::other(
             "the compressed segment differs from the original",
         ));
@@ -151,7 +164,22 @@ pub(super) fn compress(content: &[u8]) -> io::Result<Option<Vec<u8>>> {
         length: content.len() as u64,
         head: head.to_vec(),
         check: *check,
-        frame_bytes: frame.len() as u64,
+        frame_bytes: frames.len() as u64,
     };
-    Ok(Some([descriptor.to_bytes()?, frame].concat()))
+    Ok(Some([to_skippable(&descriptor)?, frames].concat()))
+}
+
+/// Returns the table of the blocks of `content`, followed by their frames.
+fn compress_blocks(mut content: &[u8]) -> io::Result<Vec<u8>> {
+    let mut compressor = Compressor::new(LEVEL)?;
+    compressor.include_checksum(true)?;
+    let (mut table, mut frames) = (Vec::new(), Vec::new());
+    for block in Block::divide(content) {
+        let bytes = content.split_off(..block.length);
+        let frame = compressor.compress(bytes.ok_or(ErrorKind::InvalidData)?)?;
+        let frame_bytes = frame.len() as u64;
+        table.push(StoredBlock { block, frame_bytes });
+        frames.extend(frame);
+    }
+    Ok([to_skippable(&table)?, frames].concat())
 }

@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 use strongroom_audit::{Header, LogError, LogReader};
 
 pub use super::compressed::{COMPRESSIBLE_BYTES_MIN, Content};
-use super::compressed::{CONTENT_BYTES_MAX, Descriptor, PREFIX_BYTES};
+use super::compressed::{
+    CONTENT_BYTES_MAX, Descriptor, PREFIX_BYTES, from_skippable, skippable_length,
+};
 use super::segments::{LogPosition, segment_path, sync};
 use crate::threads::sharded::locked;
 
@@ -99,7 +101,7 @@ pub fn write_at(folder: &Path, position: LogPosition, bytes: &[u8]) -> io::Resul
         .truncate(false)
         .mode(0o600);
     let file = options.open(segment_path(folder, position.segment))?;
-    if Descriptor::stored_length(&read_from(&file, 0, PREFIX_BYTES as u64)?).is_some() {
+    if skippable_length(&read_from(&file, 0, PREFIX_BYTES as u64)?).is_some() {
         return Err(ErrorKind::AlreadyExists.into());
     }
     file.write_all_at(bytes, position.offset)?;
@@ -118,11 +120,11 @@ impl StoredSegment {
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
-        let form = match Descriptor::stored_length(&read_from(&file, 0, PREFIX_BYTES as u64)?) {
+        let form = match skippable_length(&read_from(&file, 0, PREFIX_BYTES as u64)?) {
             None => Form::Plain { length },
             Some(start) => {
                 let start = start as u64;
-                match Descriptor::read(&read_from(&file, 0, start)?) {
+                match from_skippable::<Descriptor>(&read_from(&file, 0, start)?) {
                     Some(descriptor)
                         if [0, descriptor.frame_bytes].contains(&length.wrapping_sub(start)) =>
                     {
@@ -365,7 +367,7 @@ impl Read for ReadAt<'_> {
 }
 
 /// Returns `count` bytes from `offset` on, or fewer at the end of the file.
-fn read_from(file: &File, offset: u64, count: u64) -> io::Result<Vec<u8>> {
+pub(super) fn read_from(file: &File, offset: u64, count: u64) -> io::Result<Vec<u8>> {
     let capacity = usize::try_from(count)
         .ok()
         .filter(|_| count <= CONTENT_BYTES_MAX);

@@ -86,7 +86,7 @@ pub fn evict(log: &Path, segment: &StoredSegment, copy: Vec<u8>) -> io::Result<u
 
 /// Returns the evicted form of a `stored` segment, if that is compressed.
 pub fn evicted_form(stored: &[u8]) -> Option<&[u8]> {
-    stored.get(..compressed::Descriptor::stored_length(stored)?)
+    stored.get(..compressed::skippable_length(stored)?)
 }
 
 /// Excludes backups, pruning and the replacement of the log, which all lock its folder.

@@ -227,7 +227,7 @@ fn read(file: &StoredSegment, sieve: &mut Sieve, may_fetch: bool) -> io::Result<
     if file.is_evicted() && !may_fetch {
         return Ok(unfetched(None));
     }
-    match Segment::read(file) {
+    match Segment::read(file, sieve) {
         Ok(segment) => {
             let candidates = segment.records.candidates(sieve, u64::MAX).collect();
             Ok(Loaded::Candidates(Box::new(segment), candidates))

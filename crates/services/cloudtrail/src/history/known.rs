@@ -3,9 +3,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use strongroom_audit::log::{Mark, SegmentRecords};
+use strongroom_audit::log::{Mark, SegmentRecords, Sieve};
 use strongroom_audit::{LogError, LogReader};
 use strongroom_core::audit::log::content::{Content, StoredSegment};
+use strongroom_core::audit::log::excerpt::Excerpt;
 
 /// The memory of the remembered segments. The last two are kept in any case.
 const MEMORY_BYTES_MAX: usize = 64 << 20;
@@ -20,7 +21,7 @@ pub(super) struct Known {
     is_in_use: bool,
 }
 
-/// The intact records of a segment.
+/// The intact records of a segment, or of those blocks that a search needs.
 #[derive(Default)]
 pub(super) struct Segment {
     pub(super) records: SegmentRecords,
@@ -29,13 +30,15 @@ pub(super) struct Segment {
     /// Whether two reads in a row have found that damage.
     is_damage_confirmed: bool,
     version: Vec<u8>,
+    /// Which blocks were read, unless the file was read whole.
+    selection: Option<Vec<bool>>,
     /// For a plain file, the end of the intact frames and the length of the file.
     end: Option<(Mark, u64)>,
 }
 
 impl Known {
-    /// Returns the present records of `file`. Call [`Self::put`] afterwards.
-    pub(super) fn take(&mut self, file: &StoredSegment) -> io::Result<Segment> {
+    /// Returns the present records of `file` that `sieve` needs. Call [`Self::put`] afterwards.
+    pub(super) fn take(&mut self, file: &StoredSegment, sieve: &Sieve) -> io::Result<Segment> {
         let known = self
             .segments
             .iter()
@@ -43,7 +46,7 @@ impl Known {
         let mut segment = known
             .map(|index| self.segments.remove(index).1)
             .unwrap_or_default();
-        segment.update(file)?;
+        segment.update(file, sieve)?;
         Ok(segment)
     }
 
@@ -77,10 +80,10 @@ impl Known {
 }
 
 impl Segment {
-    /// Reads the records of `file` up to a torn or damaged frame.
-    pub(super) fn read(file: &StoredSegment) -> io::Result<Self> {
+    /// Reads the records of `file` that `sieve` needs, up to a torn or damaged frame.
+    pub(super) fn read(file: &StoredSegment, sieve: &Sieve) -> io::Result<Self> {
         let mut segment = Self::default();
-        segment.update(file)?;
+        segment.update(file, sieve)?;
         Ok(segment)
     }
 
@@ -90,10 +93,21 @@ impl Segment {
         self.damaged.is_some() && (is_closed || self.is_damage_confirmed)
     }
 
-    fn update(&mut self, file: &StoredSegment) -> io::Result<()> {
-        let version = file.version()?;
-        let has_read_all = self.end.is_none_or(|(_, length)| length == file.length());
+    fn update(&mut self, file: &StoredSegment, sieve: &Sieve) -> io::Result<()> {
+        let (version, excerpt) = (file.version()?, Excerpt::select(file, sieve));
+        let selection = excerpt.as_ref().map(Excerpt::selection);
+        let has_read_all = self.end.is_none_or(|(_, length)| length == file.length())
+            && (self.selection.is_none() || self.selection == selection);
         if version == self.version && has_read_all && self.damaged.is_none() {
+            return Ok(());
+        }
+        if let Some(records) = excerpt.as_ref().and_then(Excerpt::read) {
+            *self = Self {
+                records,
+                version,
+                selection,
+                ..Self::default()
+            };
             return Ok(());
         }
         let earlier_damage = self.damaged;

@@ -298,7 +298,7 @@ impl Scan<'_> {
         let file = StoredSegment::open(path)?;
         let Some(began) = beginning(&file)? else {
             // It has no records, or damage hides them all.
-            let segment = self.known.take(&file)?;
+            let segment = self.known.take(&file, &self.sieve)?;
             self.note_damage(number, &segment);
             self.known.put(path, segment);
             self.spend(PASSED_OVER);
@@ -339,7 +339,7 @@ impl Scan<'_> {
         if self.lacks_evicted && file.is_evicted() {
             return Ok(Ahead::More);
         }
-        let segment = match self.known.take(file) {
+        let segment = match self.known.take(file, &self.sieve) {
             // LookupEvents cannot say that a page is incomplete, so it fails.
             Err(error) if Unfetched::of(&error).is_some() && self.query.filter.is_some() => {
                 tracing::warn!(%error, segment = number, "a search lacks a part of the audit log");

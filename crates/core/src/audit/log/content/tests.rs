@@ -4,6 +4,7 @@ use strongroom_audit::Chain;
 use strongroom_base::{Env, hex};
 
 use super::*;
+use crate::audit::log::compressed::to_skippable;
 use crate::audit::log::continuity::breaks;
 use crate::audit::log::segments::segments;
 use crate::audit::log::shrinking::{compress, evict};
@@ -79,12 +80,12 @@ fn the_descriptor_has_fixed_bytes() {
         check: [3; 8],
         frame_bytes: 4,
     };
-    let bytes = descriptor.to_bytes().unwrap();
+    let bytes = to_skippable(&descriptor).unwrap();
     assert_eq!(
         hex::encode(&bytes[..bytes.len() - 32]),
         "532a4d1832000000018419012c42010248030303030303030304"
     );
-    assert_eq!(Descriptor::read(&bytes), Some(descriptor));
+    assert_eq!(from_skippable(&bytes), Some(descriptor));
 }
 
 #[test]
@@ -132,6 +133,7 @@ fn every_change_of_a_compressed_file_is_damage_and_yields_no_false_record() {
     for place in [
         9,
         40,
+        skippable_length(&stored).unwrap() + 40,
         stored.len() / 3,
         stored.len() - 100,
         stored.len() - 1,

@@ -1,8 +1,9 @@
 use strongroom_audit::Resource;
 use strongroom_audit::cloudtrail::{OutcomeFilter, events};
-use strongroom_audit::log::Interner;
+use strongroom_audit::log::{Interner, Sieve};
 use strongroom_base::fold::fold;
 use strongroom_core::audit::log::content::StoredSegment;
+use strongroom_core::audit::log::excerpt::Excerpt;
 use strongroom_core::audit::log::shrinking::{compress, evict};
 
 use super::*;
@@ -136,7 +137,7 @@ fn an_indexed_search_equals_a_plain_scan() {
         let numbers = 0..3 * RECORDS_PER_SEGMENT;
         let records: Vec<_> = numbers.map(|number| random_call(seed, number)).collect();
         let log = log_of(&records);
-        compress(log.path(), &log.segment(2)).unwrap();
+        (2..=3).for_each(|segment| compress(log.path(), &log.segment(segment)).unwrap());
         (1..=3).for_each(|segment| summarize(&log, segment));
         let mut known = Known::default();
         for round in 0..40 {
@@ -178,6 +179,35 @@ fn an_indexed_search_equals_a_plain_scan() {
         }
     }
     assert!(matches > 0);
+}
+
+#[test]
+fn a_search_reads_only_the_blocks_with_its_name_or_period() {
+    let mut records = Vec::from_iter((0..RECORDS_PER_SEGMENT).map(call));
+    records[1400].resources = vec![Resource::new(arn("kms", &format!("key/{KEY}")))];
+    let log = log_of(&records);
+    compress(log.path(), &log.segment(1)).unwrap();
+    let file = StoredSegment::open(&log.segment(1)).unwrap();
+    let filter = Filter {
+        resource: Some(KEY.to_owned()),
+        ..Filter::default()
+    };
+    let read = |filter, period| {
+        let mut sieve = Sieve::new(filter, period);
+        let read = Excerpt::select(&file, &sieve).unwrap().read().unwrap();
+        let found = read.candidates(&mut sieve, u64::MAX);
+        let found = found.map(|it| (it.offset(), it.newest_before, read.decode(&it).unwrap().0));
+        (Vec::from_iter(found), read.count())
+    };
+    let (all, count) = read(None, UnixMillis(0)..=UnixMillis(2000));
+    assert_eq!(count, records.len());
+    for (found, count) in [
+        read(Some(&filter), UnixMillis(0)..=UnixMillis(2000)),
+        read(None, UnixMillis(1400)..=UnixMillis(1400)),
+    ] {
+        assert_eq!(found, [all[1400].clone()]);
+        assert!(count < records.len() / 2, "{count}");
+    }
 }
 
 #[test]
