@@ -13,6 +13,7 @@ from cluster import until
 from journal_site import Site, new_key, wait
 from moved_clock import MovedClock
 from nodes import Node
+from segment_files import is_compressed
 from small_disk import MIB, SmallDisk
 
 DAY = 24 * 60 * 60
@@ -52,8 +53,7 @@ class Server:
     def evicted(self) -> list[pathlib.Path]:
         closed = sorted(self.log.glob("*.log"))[:-1]
         small = [path for path in closed if path.stat().st_size < EVICTED_BYTES_MAX]
-        # A skippable frame of Zstandard.
-        return [path for path in small if path.read_bytes()[1:4] == b"\x2a\x4d\x18"]
+        return [path for path in small if is_compressed(path.read_bytes())]
 
     def assert_complete(self) -> None:
         self.node.command("audit", "list", "--json", "--key", self.key, "--output", "events", "--force")
@@ -120,6 +120,26 @@ def test_a_segment_without_a_copy_is_never_evicted(site: Site, monkeypatch: pyte
         until(lambda: len(list(server.log.glob("index/*.summary"))), lambda count: count >= 2)
         assert not server.evicted()
     wait(server.node, server.evicted)
+    server.assert_complete()
+
+
+def test_evicted_segments_follow_a_change_of_the_target(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    server = Server(site, monkeypatch, disk_mib=128)
+    node, new = server.node, site.folder / "new-target"
+    for _ in range(3):
+        server.pass_day(calls=20, context_bytes=1000)
+    server.disk.fill(left_bytes=40 * MIB)
+    wait(node, server.evicted)
+    node.stop()
+    [archive] = site.target.glob("audit-*")
+    away = archive.rename(site.folder / "unreachable")
+    node.settings["backup"]["folder"] = str(new)
+    node.configure()
+    node.start()
+    node.reports("audit_gap", "lacks segments", f"keep {archive} readable")
+    away.rename(archive)
+    node.ends("audit_gap")
+    archive.rename(away)
     server.assert_complete()
 
 

@@ -4,6 +4,7 @@
 //! another, even of a clone that writes the same log.
 
 mod download;
+mod former;
 mod piece;
 mod room;
 mod upload;
@@ -65,6 +66,8 @@ pub struct AuditArchive {
     fetches: Arc<Semaphore>,
     /// When a bucket last refused the filler.
     refused: Arc<Mutex<Option<Instant>>>,
+    /// The same archive in the former targets that this server can address, the latest first.
+    former: Arc<[AuditArchive]>,
 }
 
 /// What the writer of a log last said about it.
@@ -134,11 +137,11 @@ impl Cipher for StoreCipher {
 
 impl Backups {
     /// Returns the archive in this server's target, if it has a target and a domain. It does not use
-    /// the target.
+    /// the target, but notes a new one in the data folder.
     pub fn audit_archive(&self) -> Option<AuditArchive> {
         let schedule = self.schedule.as_ref()?;
         let [a, b, c, d, ..] = read_domain(&self.site.data).ok()?;
-        Some(AuditArchive {
+        let archive = AuditArchive {
             target: Arc::clone(&schedule.target),
             cipher: Arc::new(StoreCipher(self.site.host.clone())),
             env: self.site.env.clone(),
@@ -147,7 +150,9 @@ impl Backups {
             name: format!("{PREFIX}{}", hex::encode(&[a, b, c, d])),
             fetches: Arc::new(Semaphore::new(FETCHES_MAX)),
             refused: Arc::default(),
-        })
+            former: Arc::new([]),
+        };
+        Some(archive.with_former_targets())
     }
 
     /// Returns whether the server with these records may write to the archive. One that may be a
@@ -336,16 +341,24 @@ impl AuditArchive {
 
 impl SegmentSource for AuditArchive {
     fn fetch(&self, segment: SegmentId) -> Result<Vec<u8>, String> {
-        self.copy_of(segment).map_err(|error| match error.kind() {
+        let copy = self.copy_of(segment).or_else(|error| {
+            let mut copies = self.former.iter().map(|former| former.copy_of(segment));
+            match error.kind() {
+                ErrorKind::NotFound => copies.find_map(Result::ok).ok_or(error),
+                _ => Err(error),
+            }
+        });
+        copy.map_err(|error| match error.kind() {
             ErrorKind::NotConnected => SEALED.to_owned(),
             ErrorKind::TimedOut => format!(
                 "{} does not answer; check the backup target",
                 self.address()
             ),
             ErrorKind::NotFound => format!(
-                "{} lacks segment {}; mount the target, or copy that folder from the former target",
+                "{} lacks segment {}; mount the target, or {}",
                 self.address(),
-                segment.number
+                segment.number,
+                self.remedy_for_evicted()
             ),
             _ => format!("it cannot be read: {error}; {}", self.remedy(&error)),
         })

@@ -54,11 +54,10 @@ impl AuditArchive {
             // A target may compress or deduplicate anything else.
             let mut content = vec![0; FILLER_FILE_BYTES];
             self.env.random.fill(&mut content);
+            // Some stores answer with status 500 when they are full, so every error counts.
             self.files()?
                 .put_file(&self.path(&filler_path(number)), content)
-                .inspect_err(|error| {
-                    *locked(&self.refused) = (!self.target.is_transient(error)).then_some(now);
-                })?;
+                .inspect_err(|_| *locked(&self.refused) = Some(now))?;
         }
         Ok(())
     }

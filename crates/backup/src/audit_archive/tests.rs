@@ -1,5 +1,5 @@
-use std::fs;
 use std::path::Path;
+use std::{fmt, fs};
 
 use strongroom_audit::Chain;
 use strongroom_core::audit::log::content::StoredSegment;
@@ -10,7 +10,8 @@ use strongroom_core::audit::server_events::{encoded, of_server};
 use tempfile::TempDir;
 
 use super::*;
-use crate::schedule::FolderTarget;
+use crate::making::NotMade;
+use crate::schedule::{FolderTarget, Journals, Name, Series, Source};
 
 const LOG: LogId = [7; 16];
 
@@ -27,6 +28,53 @@ impl Cipher for Labelled {
     }
 }
 
+/// A bucket in a folder, each of whose errors may end by itself.
+struct Bucket(FolderTarget);
+
+impl fmt::Display for Bucket {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("the bucket")
+    }
+}
+
+impl Target for Bucket {
+    fn list(&self, series: &Series) -> io::Result<Vec<Name>> {
+        self.0.list(series)
+    }
+
+    fn store(&self, name: &Name, source: &Source) -> Result<(), NotMade> {
+        self.0.store(name, source)
+    }
+
+    fn open(&self, name: &Name) -> io::Result<Box<dyn Read>> {
+        self.0.open(name)
+    }
+
+    fn remove(&self, name: &Name) -> io::Result<()> {
+        self.0.remove(name)
+    }
+
+    fn sweep(&self, series: &Series) {
+        self.0.sweep(series);
+    }
+
+    fn journals(&self) -> &dyn Journals {
+        &self.0
+    }
+
+    fn files(&self) -> Option<&dyn Files> {
+        Some(&self.0)
+    }
+
+    fn is_transient(&self, _error: &io::Error) -> bool {
+        true
+    }
+
+    fn remedy(&self, error: &io::Error) -> &'static str {
+        self.0.remedy(error)
+    }
+}
+
 /// A target that has a backup.
 fn archive() -> (TempDir, AuditArchive) {
     let folder = tempfile::tempdir().unwrap();
@@ -40,6 +88,7 @@ fn archive() -> (TempDir, AuditArchive) {
         name: "audit-0".to_owned(),
         fetches: Arc::new(Semaphore::new(FETCHES_MAX)),
         refused: Arc::default(),
+        former: Arc::new([]),
     };
     (folder, archive)
 }
@@ -246,12 +295,74 @@ fn a_short_disk_gets_evicted_segments_and_pruning_removes_their_copies() {
     );
     let mut upload = Upload::begin(&archive, LOG).unwrap();
     upload.send(small.path(), 1, log.end, &|_| {}).unwrap();
-    assert_eq!(upload.missing(), [1]);
+    assert!(upload.lacks_evicted(small.path(), 1).unwrap());
+    assert!(!upload.lacks_evicted(small.path(), 2).unwrap());
     archive.prune(LOG, u64::MAX).unwrap();
     assert_eq!(
         (archive.logs().unwrap(), archive.pieces(LOG).unwrap()),
         (vec![], vec![])
     );
+}
+
+#[test]
+fn evicted_segments_follow_a_change_of_the_target() {
+    let data = tempfile::tempdir().unwrap();
+    let start = |archive: AuditArchive| {
+        let data = data.path().to_owned();
+        AuditArchive { data, ..archive }.with_former_targets()
+    };
+    let ((former_target, former), mut log) = (archive(), Log::new());
+    let former = start(former);
+    // More than one round sends.
+    for _ in 0..10 {
+        log.append(400);
+        log.begin_segment();
+    }
+    log.send(&mut Upload::begin(&former, LOG).unwrap());
+    let (genuine, small) = (contents(log.path()), tempfile::tempdir().unwrap());
+    former
+        .download(LOG, small.path(), 1..=11, &|| Ok(Placement::Evicted))
+        .unwrap();
+    log.folder = small;
+    let first = StoredSegment::open(&segment_path(log.path(), 1)).unwrap();
+
+    // Neither a target in between nor a restart makes the server forget the first one.
+    let ((_between, between), (_target, new)) = (archive(), archive());
+    start(between);
+    start(new.clone());
+    let new = start(new);
+    assert!(new.fetch(first.id().unwrap()).is_ok());
+
+    let (folder, away) = (
+        former_target.path().join("audit-0"),
+        data.path().join("away"),
+    );
+    fs::rename(&folder, &away).unwrap();
+    let mut upload = Upload::begin(&new, LOG).unwrap();
+    assert!(upload.send(log.path(), 0, log.end, &|_| {}).unwrap());
+    assert!(upload.lacks_evicted(log.path(), 0).unwrap());
+
+    fs::rename(&away, &folder).unwrap();
+    let mut upload = Upload::begin(&new, LOG).unwrap();
+    assert!(!upload.send(log.path(), 0, log.end, &|_| {}).unwrap());
+    assert!(upload.lacks_evicted(log.path(), 0).unwrap());
+    log.send(&mut upload);
+    assert!(!upload.lacks_evicted(log.path(), 0).unwrap());
+    drop(former_target);
+    let recovered = tempfile::tempdir().unwrap();
+    assert!(download(&new, recovered.path()));
+    assert!(contents(recovered.path()) == genuine);
+}
+
+#[test]
+fn any_refusal_of_the_filler_begins_a_pause() {
+    let (folder, mut archive) = archive();
+    let place = folder.path().join("bucket");
+    archive.target = Arc::new(Bucket(FolderTarget::new(place.clone())));
+    assert_eq!(archive.fill().unwrap_err().kind(), ErrorKind::NotFound);
+    fs::create_dir(&place).unwrap();
+    assert_eq!(archive.fill().unwrap_err().kind(), ErrorKind::StorageFull);
+    assert_eq!(fs::read_dir(&place).unwrap().count(), 0);
 }
 
 #[test]

@@ -8,11 +8,12 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use strongroom_audit::{LogError, LogReader};
-use strongroom_core::audit::log::content::StoredSegment;
+use strongroom_core::audit::log::content::{SegmentId, StoredSegment};
 use strongroom_core::audit::log::segments::segment_path;
 use strongroom_core::audit::log::{LogPosition, segments};
 use strongroom_core::storage::records::Millis;
 
+use super::former::FormerCopies;
 use super::piece::{CHECK_BYTES, Piece, check_at};
 use super::room::FILLER_BYTES_MIN;
 use super::{AuditArchive, LogId, LogState};
@@ -28,9 +29,10 @@ pub struct Upload {
     log: LogId,
     pieces: Vec<Piece>,
     state: Option<LogState>,
-    /// The archive has all segments before this one, except for those in `missing`.
+    /// The archive has all segments before this one, except for evicted ones that no former target had.
     next: u64,
-    missing: Vec<u64>,
+    /// Listed when the first evicted segment is missing.
+    former: Option<FormerCopies>,
     has_filler: bool,
 }
 
@@ -57,7 +59,7 @@ impl Upload {
             pieces: archive.pieces(log)?,
             state,
             next: 0,
-            missing: Vec::new(),
+            former: None,
             has_filler: false,
         })
     }
@@ -72,9 +74,22 @@ impl Upload {
         self.state.as_ref()
     }
 
-    /// Returns the evicted segments that the archive lacks, as far as [`Self::send`] has come.
-    pub fn missing(&self) -> &[u64] {
-        &self.missing
+    /// Returns whether the archive lacks a segment from `first` on that `folder` has evicted.
+    pub fn lacks_evicted(&self, folder: &Path, first: u64) -> io::Result<bool> {
+        for (number, path) in segments(folder)? {
+            if number < first || self.of_segment(number).any(Piece::is_whole) {
+                continue;
+            }
+            let segment = match StoredSegment::open(&path) {
+                // It was pruned just now.
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                opened => opened?,
+            };
+            if segment.is_evicted() && segment.id().is_none_or(|id| id.log == self.log) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Compares the log in `folder` with the end of the archive.
@@ -105,7 +120,7 @@ impl Upload {
     }
 
     /// Sends the segments in `folder` from `first` up to `end`, and returns whether it has finished.
-    /// `prepare` can compress a closed segment first.
+    /// `prepare` can compress a closed segment first. Evicted ones come from a former target.
     pub fn send(
         &mut self,
         folder: &Path,
@@ -129,7 +144,6 @@ impl Upload {
             let is_closed = number < end.segment;
             if is_closed {
                 prepare(&path);
-                sent += 1;
             }
             let segment = match StoredSegment::open(&path) {
                 // It was pruned just now.
@@ -143,9 +157,12 @@ impl Upload {
                 continue;
             }
             if segment.is_evicted() {
-                self.missing.push(number);
+                if let Some(id) = segment.id() {
+                    sent += usize::from(self.send_evicted(id)?);
+                }
             } else if is_closed {
                 self.send_closed(number, &segment)?;
+                sent += 1;
             } else {
                 self.send_part(&segment, end)?;
             }
@@ -185,8 +202,19 @@ impl Upload {
 
     /// Removes the segments before `first` from the archive.
     pub fn prune(&mut self, first: u64) -> io::Result<()> {
-        self.missing.retain(|number| *number >= first);
         self.remove_where(|piece| piece.segment < first)
+    }
+
+    /// Returns whether a former target had the segment.
+    fn send_evicted(&mut self, id: SegmentId) -> io::Result<bool> {
+        let former = self
+            .former
+            .get_or_insert_with(|| FormerCopies::of(&self.archive, self.log));
+        let Some(stored) = former.read(id) else {
+            return Ok(false);
+        };
+        self.put(Piece::of_segment(id), &stored)?;
+        Ok(true)
     }
 
     fn send_closed(&mut self, number: u64, segment: &StoredSegment) -> io::Result<()> {

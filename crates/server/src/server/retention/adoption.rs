@@ -5,7 +5,8 @@
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::Weak;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_backup::audit_archive::{AuditArchive, LogId, LogState, Placement, Upload};
@@ -81,6 +82,8 @@ struct Round {
     is_full: bool,
     may_upload: bool,
     may_destroy: bool,
+    /// Whether the archive lacks evicted segments of former logs. Copying them can take hours.
+    lacks_former: Arc<AtomicBool>,
     reached: HashMap<LogId, LogState>,
 }
 
@@ -90,8 +93,6 @@ struct Found {
     /// The logs that were downloaded, with their states.
     logs: Vec<(LogId, LogState)>,
     continuity: Option<Continuity>,
-    /// The number of evicted segments of former logs that it lacks.
-    missing: usize,
     /// The former logs of which it now has all that this server has.
     sent: Vec<LogId>,
     reached: HashMap<LogId, LogState>,
@@ -156,6 +157,7 @@ impl Adopter {
             is_full,
             may_upload: is_leading && server.backups.may_archive_audit_log(kms),
             may_destroy: is_leading && kms.may(Activity::Destroy),
+            lacks_former: Arc::clone(&server.retention.archiving.lacks_former),
             reached: self.reached.clone(),
         })
     }
@@ -200,10 +202,6 @@ impl Adopter {
         mirror::update(&kms).await.map_err(failed)?;
         self.reached = found.reached;
         if is_full {
-            server
-                .retention
-                .archiving
-                .set_missing_of_former(found.missing);
             self.last_full = Some((situation, started));
         }
         Ok(())
@@ -304,18 +302,14 @@ impl Round {
             found.logs.push((id, state));
         }
         found.continuity = restore.and_then(|restore| {
-            let lost = Continuity {
-                restore,
-                lost_before: Some(restore),
-            };
-            match self.continuity(restore, &states) {
-                Some(_) if self.registry.unarchived.is_some() => Some(lost),
-                Some(continuity) => Some(continuity),
-                // It is stored, so that a later restore does not forget it.
-                None => self.situation.is_archive_usable.then_some(lost),
-            }
+            let (archived, is_usable) = (
+                self.continuity(restore, &states),
+                self.situation.is_archive_usable,
+            );
+            self.registry.continuity_after(restore, archived, is_usable)
         });
         if self.is_full {
+            let mut is_lacking = false;
             for log in self
                 .registry
                 .logs
@@ -324,15 +318,17 @@ impl Round {
             {
                 // A target that is full or read-only must not keep its logs from being read.
                 match self.keep_up(archive, log) {
-                    Ok(missing) => {
-                        found.missing += missing;
+                    Ok(lacks_evicted) => {
+                        is_lacking |= lacks_evicted;
                         found.sent.extend(self.may_upload.then_some(log.id));
                     }
                     Err(error) => {
+                        is_lacking |= self.lacks_former.load(Ordering::Relaxed);
                         tracing::warn!(%error, "cannot update a former audit log in the backup target");
                     }
                 }
             }
+            self.lacks_former.store(is_lacking, Ordering::Relaxed);
         }
         Ok(found)
     }
@@ -409,27 +405,31 @@ impl Round {
     }
 
     /// Applies the pruning of a former log to the archive, and sends what only this server has of it.
-    /// Returns the number of its evicted segments that the archive lacks.
-    fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<usize> {
+    /// Returns whether the archive still lacks evicted segments of it.
+    fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<bool> {
         if self.may_destroy {
             archive.prune(log.id, log.first)?;
         }
         let folder = copy_folder(&self.folder, &log.id);
         let last = files::list(&folder)?.pop();
         let Some((segment, path)) = last.filter(|_| self.may_upload && log.first != EXPIRED) else {
-            return Ok(0);
+            return Ok(false);
         };
         let offset = StoredSegment::open(&path)?.length();
         let (end, mut upload) = (
             LogPosition { segment, offset },
             Upload::begin(archive, log.id)?,
         );
+        if upload.lacks_evicted(&folder, log.first)? {
+            self.lacks_former.store(true, Ordering::Relaxed);
+        }
         while !upload.send(&folder, log.first, end, &|_| {})? {}
+        let lacks_evicted = upload.lacks_evicted(&folder, log.first)?;
         if upload
             .state()
             .is_some_and(|state| state.end >= end && state.copied_segment >= segment)
         {
-            return Ok(upload.missing().len());
+            return Ok(lacks_evicted);
         }
         let name = Some(log.name.clone()).filter(|name| name != SINGLE_NAME);
         let time = log
@@ -437,7 +437,7 @@ impl Round {
             .or(log.ended)
             .unwrap_or(self.time.now.into());
         upload.write_state(&folder, (name, log.standby), log.first, (end, time))?;
-        Ok(upload.missing().len())
+        Ok(lacks_evicted)
     }
 }
 

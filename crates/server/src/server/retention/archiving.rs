@@ -3,8 +3,8 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
-use std::sync::{Mutex, Weak};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use strongroom_backup::audit_archive::{AuditArchive, Divergence, LogId, Upload};
@@ -44,6 +44,8 @@ pub(super) struct Archiving {
     /// With the time of its listing. Locked during a round.
     upload: tokio::sync::Mutex<Option<(Upload, Instant)>>,
     status: Mutex<Status>,
+    /// Whether the archive lacks evicted segments of former logs.
+    pub(super) lacks_former: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -52,10 +54,8 @@ struct Status {
     behind_since: Option<Instant>,
     /// The cause and the remedy of the last failure.
     fault: Option<(String, &'static str)>,
-    /// The number of evicted segments that the archive lacks.
-    missing: usize,
-    /// The same for former logs.
-    missing_of_former: usize,
+    /// Whether the archive lacks evicted segments of this log.
+    lacks_evicted: bool,
     /// Whether the archive has had all of this log since the start.
     has_copied: bool,
     /// The space that eviction can use.
@@ -81,8 +81,8 @@ struct Round {
 }
 
 enum Outcome {
-    Complete,
-    Backlog,
+    Complete { lacks_evicted: bool },
+    Backlog { lacks_evicted: bool },
     Diverged(LogPosition),
 }
 
@@ -113,10 +113,6 @@ impl Archiving {
         locked(&self.status).has_copied
     }
 
-    pub(super) fn set_missing_of_former(&self, segments: usize) {
-        locked(&self.status).missing_of_former = segments;
-    }
-
     /// Returns whether the archive is too far behind. That is unknown while a start catches up.
     pub(super) fn is_lagging(&self, now: Instant) -> Option<bool> {
         let status = locked(&self.status);
@@ -140,10 +136,10 @@ impl Archiving {
             let cause = format!("the copy of the audit log in {address} is behind: {cause}");
             findings.push(Condition::AuditCopyLagging.found(cause, remedy));
         }
-        if status.missing + status.missing_of_former > 0 {
+        if status.lacks_evicted || self.lacks_former.load(Ordering::Relaxed) {
             findings.push(Condition::AuditGap.found(
-                format!("{address} lacks segments of the audit log that were moved there"),
-                "copy that folder from the former backup target or from a copy of it",
+                format!("{address} lacks segments of the audit log that were moved off this server's disk"),
+                archive.remedy_for_evicted(),
             ));
         }
         findings
@@ -188,21 +184,21 @@ impl Server {
         let (upload, listed) = cached
             .take()
             .filter(|(upload, listed)| upload.log() == log && now.since(*listed) < LISTING_INTERVAL)
-            .filter(|(upload, _)| upload.missing().is_empty())
             .unzip();
         locked(&archiving.status).behind_since.get_or_insert(now);
         let result = archive.run(move |archive| round.run(archive, upload)).await;
         let mut status = locked(&archiving.status);
         (status.fault, status.spare_bytes) = (None, 0);
         match result {
-            Ok((upload, Outcome::Complete, spare_bytes)) => {
+            Ok((upload, Outcome::Complete { lacks_evicted }, spare_bytes)) => {
                 (status.behind_since, status.spare_bytes) = (None, spare_bytes);
-                (status.missing, status.has_copied) = (upload.missing().len(), true);
-                *cached = Some((upload, listed.unwrap_or(now)));
+                (status.lacks_evicted, status.has_copied) = (lacks_evicted, true);
+                // The next round looks for the missing segments again.
+                *cached = (!lacks_evicted).then_some((upload, listed.unwrap_or(now)));
                 return Next::After(archive.interval());
             }
-            Ok((upload, Outcome::Backlog, spare_bytes)) => {
-                status.spare_bytes = spare_bytes;
+            Ok((upload, Outcome::Backlog { lacks_evicted }, spare_bytes)) => {
+                (status.lacks_evicted, status.spare_bytes) = (lacks_evicted, spare_bytes);
                 *cached = Some((upload, listed.unwrap_or(now)));
                 return Next::After(Duration::ZERO);
             }
@@ -315,12 +311,11 @@ impl Round {
         // Even after a failure, because the target may be full.
         upload.prune(first)?;
         let is_complete = sent?;
-        stated.map(|()| {
-            if is_complete {
-                Outcome::Complete
-            } else {
-                Outcome::Backlog
-            }
+        stated?;
+        let lacks_evicted = upload.lacks_evicted(&self.folder, first)?;
+        Ok(match is_complete {
+            true => Outcome::Complete { lacks_evicted },
+            false => Outcome::Backlog { lacks_evicted },
         })
     }
 }

@@ -320,6 +320,26 @@ impl Registry {
         }
     }
 
+    /// Returns the effect of `restore`, unless that is still unknown. `archived` is its effect according
+    /// to the logs in the backup target. Their absence counts only if the target `is_usable`.
+    pub fn continuity_after(
+        &self,
+        restore: Millis,
+        archived: Option<Continuity>,
+        is_usable: bool,
+    ) -> Option<Continuity> {
+        let lost = Continuity {
+            restore,
+            lost_before: Some(restore),
+        };
+        match archived {
+            Some(_) if self.unarchived.is_some() => Some(lost),
+            Some(continuity) => Some(continuity),
+            // It is stored, so that a later restore does not forget it.
+            None => is_usable.then_some(lost),
+        }
+    }
+
     /// Returns whether the backup target has not been receiving the log `id`.
     pub fn is_unarchived(&self, id: LogId) -> bool {
         self.unarchived.iter().flatten().any(|other| *other == id)

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::ending::{self, Ending, SIGN_OFF, SIGN_ON};
 use super::files::{self, Copies, Extent, Next, Tail};
-use super::registry::{Coverage, Log, Registry};
+use super::registry::{Continuity, Coverage, Log, Registry};
 use crate::workbench::Bench;
 
 fn at(segment: u64, offset: u64) -> LogPosition {
@@ -223,6 +223,33 @@ fn an_acceptance_covers_no_later_loss() {
     ] {
         assert!(!log.accepts(Some(worse)), "{worse:?}");
     }
+}
+
+#[test]
+fn a_restore_breaks_the_history_if_any_copy_was_behind() {
+    let restore = Millis(50);
+    let archived = Continuity {
+        restore,
+        lost_before: None,
+    };
+    let mut registry = Registry::default();
+    for (log, is_behind, lost_before) in [
+        (1, false, None),
+        (1, true, Some(restore)),
+        (2, true, Some(restore)),
+        (1, false, Some(restore)),
+        (2, false, None),
+    ] {
+        registry.set_unarchived([log; 16], is_behind);
+        let mut restored = Registry::from_bytes(&registry.to_bytes()).unwrap();
+        assert_eq!(restored.is_unarchived([log; 16]), is_behind);
+        restored.continuity = restored.continuity_after(restore, Some(archived), true);
+        let found = restored.lost_before(Some(restore.into()));
+        assert_eq!(found.map(Millis::from), lost_before, "{log} {is_behind}");
+    }
+    assert_eq!(registry.continuity_after(restore, None, false), None);
+    let without_logs = registry.continuity_after(restore, None, true).unwrap();
+    assert_eq!(without_logs.lost_before, Some(restore));
 }
 
 #[test]

@@ -1,0 +1,115 @@
+//! Remembers the former targets of a server, which have the only copies of the segments that it
+//! evicted before its target changed. It never writes to them.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+
+use strongroom_core::audit::log::content::SegmentId;
+use strongroom_store::{read_file, replace_file};
+use tokio::sync::Semaphore;
+
+use super::piece::Piece;
+use super::{AuditArchive, FETCHES_MAX, LogId};
+use crate::schedule::{FolderTarget, Target};
+
+/// In the data folder: the addresses of the server's targets, the present one first.
+const TARGETS_FILE: &str = "audit-targets";
+const TARGETS_FILE_BYTES_MAX: u64 = 1 << 20;
+const TARGETS_MAX: usize = 8;
+
+/// The former archives that answer, each with its pieces of one log.
+pub(super) struct FormerCopies(Vec<(AuditArchive, Vec<Piece>)>);
+
+impl AuditArchive {
+    /// Notes its target in the data folder, and learns the former ones from there.
+    pub(super) fn with_former_targets(mut self) -> Self {
+        let stored = read_file(&self.data.join(TARGETS_FILE), TARGETS_FILE_BYTES_MAX);
+        let known: Vec<String> = stored
+            .ok()
+            .flatten()
+            .and_then(|bytes| minicbor::decode(&bytes).ok())
+            .unwrap_or_default();
+        let present = self.target.to_string();
+        let former = known.iter().filter(|address| **address != present);
+        let former = Vec::from_iter(former.take(TARGETS_MAX - 1).cloned());
+        if known.first() != Some(&present) {
+            let noted = minicbor::to_vec([&[present], former.as_slice()].concat())
+                .map_err(|_| io::Error::from(ErrorKind::InvalidData))
+                .and_then(|bytes| replace_file(&self.data, TARGETS_FILE, &bytes));
+            if let Err(error) = noted {
+                tracing::warn!(%error, "cannot note the backup target in the data folder");
+            }
+        }
+        self.former = former.iter().filter_map(|it| self.at(it)).collect();
+        self
+    }
+
+    /// Returns what an operator can do while it lacks evicted segments.
+    pub fn remedy_for_evicted(&self) -> String {
+        let by_hand = format!(
+            "copy the contents of the folder {} from the former target, or from a copy of it, into {}",
+            self.name,
+            self.address()
+        );
+        match self.former.first() {
+            Some(former) => format!(
+                "keep {} readable until the server has copied its segments; if you cannot, {by_hand}",
+                former.address()
+            ),
+            None => by_hand,
+        }
+    }
+
+    /// Returns the same archive in the target `address`, unless that needs other credentials.
+    fn at(&self, address: &str) -> Option<Self> {
+        let target: Arc<dyn Target> = match Path::new(address).is_absolute() {
+            true => Arc::new(FolderTarget::new(address.into())),
+            false => self.target.in_same_store(address)?,
+        };
+        Some(Self {
+            target,
+            // A former target that hangs must not take the turns of the present one.
+            fetches: Arc::new(Semaphore::new(FETCHES_MAX)),
+            ..self.clone()
+        })
+    }
+}
+
+impl FormerCopies {
+    /// Lists `log` in the former targets of `archive`. It blocks for a limited time.
+    pub(super) fn of(archive: &AuditArchive, log: LogId) -> Self {
+        let list = |former: &AuditArchive| {
+            let pieces = former.in_time(move |former| former.pieces(log));
+            let pieces = pieces.inspect_err(|error| note_failure(former, error));
+            Some((former.clone(), pieces.ok()?))
+        };
+        Self(archive.former.iter().filter_map(list).collect())
+    }
+
+    /// Returns an intact copy of `segment`. It blocks for a limited time.
+    pub(super) fn read(&mut self, segment: SegmentId) -> Option<Vec<u8>> {
+        let piece = Piece::of_segment(segment);
+        for (former, pieces) in &mut self.0 {
+            if pieces.binary_search(&piece).is_err() {
+                continue;
+            }
+            match former.copy_of(segment) {
+                Ok(stored) => return Some(stored),
+                Err(error) => {
+                    note_failure(former, &error);
+                    // Waiting for each segment would delay the newest records.
+                    if error.kind() == ErrorKind::TimedOut || former.target.is_transient(&error) {
+                        pieces.clear();
+                    }
+                }
+            }
+        }
+        None
+    }
+}
+
+/// The segment stays missing, which has a condition.
+fn note_failure(former: &AuditArchive, error: &io::Error) {
+    tracing::debug!(%error, archive = %former.address(), "cannot read a former backup target");
+}
