@@ -36,6 +36,8 @@ pub(super) struct Compaction {
     server: Weak<Server>,
     /// The segments that need no more work, each with the change times of its file and its summary.
     finished: HashMap<PathBuf, Stamp>,
+    /// Whether those could be compressed.
+    may_compress: bool,
     released: tokio::time::Instant,
 }
 
@@ -52,11 +54,23 @@ struct Round {
     remaining: usize,
 }
 
+/// The result of an attempt to evict a segment.
+enum Eviction {
+    Done,
+    /// It is not compressed, is evicted already, or has just got a new copy.
+    Skipped,
+    /// The backup target lacks it.
+    Uncopied,
+    /// The backup target cannot be read.
+    Unreadable,
+}
+
 impl Compaction {
     pub(super) fn new(server: Weak<Server>) -> Self {
         Self {
             server,
             finished: HashMap::new(),
+            may_compress: false,
             released: tokio::time::Instant::now(),
         }
     }
@@ -77,6 +91,9 @@ impl Worker for Compaction {
         }
         let mut round = Round::of(&kms, server.retention.archive().cloned());
         drop((server, kms));
+        if std::mem::replace(&mut self.may_compress, round.may_compress) != round.may_compress {
+            self.finished.clear();
+        }
         let mut finished = std::mem::take(&mut self.finished);
         let done = blocking(move || {
             let result = round.evict().and(round.finish_segments(&mut finished));
@@ -134,15 +151,14 @@ impl Round {
             result = result.and(index::remove_orphans(folder));
             for path in closed_segments(folder)?.into_iter().rev() {
                 let found = stamp(&path);
-                if earlier.remove(&path) == Some(found) && self.may_compress {
+                if earlier.remove(&path) == Some(found) {
                     finished.insert(path, found);
                 } else if self.remaining > 0 && self.has_room {
                     match self.finish(&path) {
                         Ok(()) => {
                             let now = stamp(&path);
                             self.remaining -= usize::from(now != found);
-                            // Until the upgrade is finalized, each round looks at the segment again.
-                            finished.extend(self.may_compress.then_some((path, now)));
+                            finished.insert(path, now);
                         }
                         Err(error) if is_transient(&error) => {}
                         Err(error) => result = Err(error),
@@ -177,13 +193,11 @@ impl Round {
                     return result;
                 }
                 match evict(&self.log, &path, archive) {
-                    Ok(freed) => self.remaining -= usize::from(freed > 0),
-                    Err(error)
-                        if error.kind() == ErrorKind::NotFound && uncopied < UNCOPIED_MAX =>
-                    {
-                        uncopied += 1;
-                    }
+                    Ok(Eviction::Done) => self.remaining -= 1,
+                    Ok(Eviction::Skipped) => {}
+                    Ok(Eviction::Uncopied) if uncopied < UNCOPIED_MAX => uncopied += 1,
                     // The copy is behind or cannot be read, which has a condition of its own.
+                    Ok(Eviction::Uncopied | Eviction::Unreadable) => break,
                     Err(error) if is_transient(&error) => break,
                     Err(error) => result = Err(error),
                 }
@@ -193,26 +207,28 @@ impl Round {
     }
 }
 
-/// Returns the bytes that it has freed.
-fn evict(log: &Path, path: &Path, archive: &AuditArchive) -> io::Result<u64> {
+fn evict(log: &Path, path: &Path, archive: &AuditArchive) -> io::Result<Eviction> {
     let segment = StoredSegment::open(path)?;
     let Some(id) = segment.id().filter(|_| !segment.is_evicted()) else {
-        return Ok(0);
+        return Ok(Eviction::Skipped);
     };
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
     match archive.copy_of(id) {
-        Ok(copy) => shrinking::evict(log, &segment, copy).map_err(named),
-        Err(error) if error.kind() == ErrorKind::NotFound => Err(error),
+        Ok(copy) => match shrinking::evict(log, &segment, copy).map_err(named)? {
+            0 => Ok(Eviction::Skipped),
+            _ => Ok(Eviction::Done),
+        },
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Eviction::Uncopied),
         // The next round reads the new copy.
         Err(error) if error.kind() == ErrorKind::InvalidData => {
             tracing::warn!(%error, "replacing a copy of the audit log in the backup target");
             archive
                 .mend(id, segment.stored()?)
-                .map(|()| 0)
+                .map(|()| Eviction::Skipped)
                 .map_err(named)
         }
-        Err(error) => Err(io::Error::other(Unfetched(error.to_string()))),
+        Err(_) => Ok(Eviction::Unreadable),
     }
 }
 
