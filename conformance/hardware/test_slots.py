@@ -9,6 +9,7 @@ import pytest
 from audit_failures import expect_failure
 from cluster import ZONES, Cluster, until
 from seal_file import box, sized
+from segment_files import read_plain
 from slot_kills import interrupt_each_step
 from slot_migration import Migration
 from slot_releases import check_release
@@ -197,7 +198,7 @@ def test_changes_and_refusals_are_audited_without_secrets(server: Server) -> Non
     expect_failure(server.node.data, "AuthorizeSlotChange", "SecretWrong")
     written = [server.node.folder / "server.log", *server.node.data.glob("audit/*.log")]
     for share in server.parts("initial") + server.parts("audited"):
-        assert not any(form in path.read_bytes() for path in written for form in (share, share.hex().encode()))
+        assert not any(form in read_plain(path) for path in written for form in (share, share.hex().encode()))
 
 
 def test_invalid_requests_name_their_cause_and_change_nothing(server: Server) -> None:

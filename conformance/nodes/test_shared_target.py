@@ -86,7 +86,9 @@ def test_the_shared_folder_is_not_recovered_after_a_leader_has_left_it(site: Sit
 
 def test_a_folder_with_another_file_of_the_same_number_is_not_shared(site: Site) -> None:
     first = site.begin(site.node("a"))
-    second = site.node("b", folder=str(shutil.copytree(site.target, own := site.folder / "own")))
+    # The running server keeps replacing the files of its audit archive.
+    own = shutil.copytree(site.target, site.folder / "own", ignore=shutil.ignore_patterns("audit-*"))
+    second = site.node("b", folder=str(own))
     last = max(own.glob("journal-*/*.journal"))
     for number in range(int(last.stem) + 1, 1000):
         last.with_stem(f"{number:012}").hardlink_to(last)

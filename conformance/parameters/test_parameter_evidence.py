@@ -18,6 +18,7 @@ from key_report import auditor, render, report
 from named_events import search
 from parameter_clients import DENIED, Json, arn_of, below, client, history, put, resource, tag_list, value
 from secret_server import SecretServer, encodings
+from segment_files import read_plain
 
 MARKER = "Zq8wXv3KpL0tRn5YbH7m"
 
@@ -78,7 +79,7 @@ def test_no_parameter_value_is_stored_or_reported_in_plaintext(production: Secre
     assert all("PutParameter" in text for text in reports.values())
     production.operate("backup", "backup")
     production.stop()
-    files = {path: path.read_bytes() for path in production.folder.rglob("*") if path.is_file()}
+    files = {path: read_plain(path) for path in production.folder.rglob("*") if path.is_file()}
     assert {"store.db", "server.log", "backup"} <= {path.name for path in files}
     for place, content in [*files.items(), *((name, text.encode()) for name, text in reports.items())]:
         assert not any(encoded in content for encoded in encodings(MARKER)), place

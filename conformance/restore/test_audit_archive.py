@@ -93,6 +93,10 @@ def archived(site: Site) -> list[pathlib.Path]:
     return sorted(path for path in site.target.glob("audit-*/*/*") if path.suffix in {".part", ".segment"})
 
 
+def states(site: Site) -> set[bytes]:
+    return {path.read_bytes() for path in site.target.glob("audit-*/logs/*") if not path.suffix}
+
+
 def wait_for_archive(site: Site, node: Node) -> None:
     """Waits until the folder has all that the node has written so far."""
     last = max(node.data.glob("audit/*.log"))
@@ -221,7 +225,6 @@ def test_a_recovery_knows_that_the_copy_was_behind(site: Site) -> None:
     wait_for_archive(site, main)
     with unwritable(archived(site)[0].parent), unwritable(*site.target.glob("audit-*/logs")):
         call(main, key)
-        time.sleep(60)
         main.reports("audit_copy_lagging")
         time.sleep(1)
         new_key(main)
@@ -275,8 +278,9 @@ def test_a_search_of_a_past_period_knows_that_a_standby_was_cut_off(site: Site) 
     key, standby = new_key(main), serving(site)
     assert_history(main, key, call(standby, key))
     main.stop()
+    received = states(site)
     call(standby, key)
-    time.sleep(LAG_SECONDS["folder"])
+    wait(standby, lambda: states(site) != received)
     with site.outage():
         period = {"StartTime": time.time(), "EndTime": time.time() + 20}
         call(standby, key)

@@ -17,6 +17,7 @@ from dev_server import Client
 from rotation_runner import replacing_value, webhook
 from secret_clients import allow, await_rotation, client, labels, token, value
 from secret_server import SecretServer, Vault, encodings
+from segment_files import read_plain
 
 MARKER = "Zq8wXv3KpL0tRn5YbH7m"
 
@@ -84,7 +85,7 @@ def test_no_value_is_stored_or_reported_in_plaintext(server: SecretServer) -> No
     reports["history"] = str(server.client_of("cloudtrail").lookup_events())
     assert all("PutSecretValue" in reports[name] for name in ["audit", "metrics", "history"])
     server.operate("backup", "backup")
-    files = {str(path): path.read_bytes() for path in server.folder.rglob("*") if path.is_file()}
+    files = {str(path): read_plain(path) for path in server.folder.rglob("*") if path.is_file()}
     assert {"store.db", "server.log"} <= {pathlib.Path(name).name for name in files}
     for place, content in (files | {name: text.encode() for name, text in reports.items()}).items():
         for secret in [MARKER, password, function.events[0]["RotationToken"], vault.token]:

@@ -17,6 +17,7 @@ from access_api import AccessApi
 from botocore.config import Config
 from cluster import until
 from nodes import REGION, Node, Nodes, client, running
+from segment_files import read_plain
 from trails import delivered
 
 # Nodes deliver only when they start, so their later events reach the trail from a copy or not at all.
@@ -51,7 +52,7 @@ def segments(log: pathlib.Path) -> dict[str, bytes]:
     found = {}
     for path in log.glob("*.log"):
         with contextlib.suppress(FileNotFoundError):
-            found[path.name] = path.read_bytes()
+            found[path.name] = read_plain(path)
     return found
 
 

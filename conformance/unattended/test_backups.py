@@ -329,7 +329,7 @@ def test_a_bucket_is_pruned_and_restores_as_the_guide_says(server: Node, clock: 
         second = wait_for_backup(server, 2)["name"]
         until(
             lambda: [found["Key"] for found in s3.list_objects_v2(Bucket="backups")["Contents"]],
-            lambda keys: keys == [f"kms/{first}.keep", f"kms/{second}"],
+            lambda keys: [it for it in keys if "/audit-" not in it] == [f"kms/{first}.keep", f"kms/{second}"],
         )
         s3.delete_object(Bucket="backups", Key=f"kms/{first}.keep")
 

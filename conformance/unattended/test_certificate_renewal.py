@@ -11,6 +11,7 @@ from authorities import Authority, csr, days, events, new_key, pem
 from cryptography.hazmat.primitives.asymmetric import ec
 from managed import PASSPHRASE, Managed, permit_renewal, private_pem
 from moved_clock import MovedClock
+from segment_files import read_plain
 from watched import DevServer
 
 DAY = 86400
@@ -99,4 +100,4 @@ def test_an_imported_certificate_is_announced_and_no_key_is_on_disk(server: DevS
     assert [secret for secret in secrets if secret in recorded] == []
     files = [path for path in pathlib.Path(server.folder).rglob("*") if path.is_file()]
     assert {"store.db", "server.log"} <= {path.name for path in files}
-    assert [path for path in files if any(secret in path.read_bytes() for secret in secrets)] == []
+    assert [path for path in files if any(secret in read_plain(path) for secret in secrets)] == []

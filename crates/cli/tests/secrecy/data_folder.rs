@@ -5,6 +5,7 @@ use std::process::Command;
 
 use rustix::process::Signal;
 use strongroom_base::hex;
+use strongroom_core::audit::log::content::StoredSegment;
 
 use crate::client::{Connection, Http};
 use crate::memory::sweep_file;
@@ -38,6 +39,13 @@ fn assert_absent(when: &str, files: &[PathBuf], needles: &Needles) {
         let sweep = sweep_file(file, &search);
         bytes += sweep.bytes;
         hits.extend(sweep.hits);
+        // Compression would hide a needle in a closed segment of the audit log.
+        if file.extension().is_some_and(|it| it == "log") {
+            let content = StoredSegment::open(file).unwrap().content().unwrap();
+            let plain = tempfile::NamedTempFile::with_suffix(file.file_name().unwrap()).unwrap();
+            std::fs::write(plain.path(), content.bytes).unwrap();
+            hits.extend(sweep_file(plain.path(), &search).hits);
+        }
     }
     println!(
         "{when}: {} needles, {} files, {bytes} bytes, {} found",
