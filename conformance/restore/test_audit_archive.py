@@ -226,7 +226,8 @@ def test_a_recovery_knows_that_the_copy_was_behind(site: Site) -> None:
     with unwritable(archived(site)[0].parent), unwritable(*site.target.glob("audit-*/logs")):
         call(main, key)
         main.reports("audit_copy_lagging")
-        time.sleep(1)
+        # The lag is the first entry in the list of logs, which this file mirrors.
+        wait(main, (main.data / "audit/copies/logs").exists)
         new_key(main)
         wait_for_copy(main)
         destroy(main)
