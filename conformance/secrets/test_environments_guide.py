@@ -149,6 +149,32 @@ def test_a_job_s_log_shows_no_access_key_and_a_short_value_gets_no_mask(job: Job
     assert "prod" in printed and "::add-mask" not in printed
 
 
+def test_a_job_s_log_shows_no_short_plaintext_and_a_long_one_gets_a_warning(job: Job) -> None:
+    settings = {"AWS_ENDPOINT_URL": os.environ["AWS_ENDPOINT_URL"], "AWS_ACCESS_KEY_ID": "700000000136"}
+    settings |= {"AWS_SECRET_ACCESS_KEY": "test"}
+    job.run("strongroom key create --alias masked", **settings)
+    through = "strongroom encrypt - --key alias/masked {} | strongroom decrypt - {}".format
+    for form in ["", "--unsigned"]:
+        shown = log(job.run(f"echo first-line | {through(form, '')}", **settings))
+        assert "***" in shown and "first-line" not in shown
+    assert "first-line" in log(job.run(f"echo first-line | {through('', '--no-mask')}", **settings))
+    noted = job.run(f"seq 100000 > long; < long {through('--unsigned', '')} > out; cmp long out", **settings)
+    assert "not masked" in noted and "add-mask" not in noted
+
+
+def test_a_job_s_log_shows_no_secret_of_a_new_server_or_account(job: Job, server: NewServer) -> None:
+    (job.shell.folder / "new.toml").write_text('data = "new"\n')
+    with NewServer() as other:
+        for command in [
+            f"strongroom account create --config {server.config}",
+            shlex.join(["strongroom", "init", "--config", "new.toml", *SHARES]),
+            shlex.join(other.command(*SHARES)),
+        ]:
+            shown = log(job.run(command, AWS_ENDPOINT_URL=""))
+            keys = [line for line in shown.splitlines() if "AWS_SECRET_ACCESS_KEY=" in line]
+            assert "***" in shown and "srshare1-" not in shown and all(key.endswith("***") for key in keys), command
+
+
 def test_only_the_runner_gets_the_masks(job: Job) -> None:
     job.run("strongroom secret export shop/env --json > out")
     assert json.loads((job.shell.folder / "out").read_text()) == VALUES

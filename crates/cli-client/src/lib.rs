@@ -23,6 +23,7 @@ mod sign_in;
 pub mod uncopied;
 mod vault;
 
+pub use secrets::masks::Masking;
 use strongroom_cli_common::{Failed, input, output, terminal};
 pub use strongroom_cli_common::{documents, shell, table};
 pub use strongroom_credentials::apply_proxy_variables;

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use strongroom_base::Secret;
+use strongroom_cli_client::Masking;
 use strongroom_hsm::share::UnsealShare;
 
 use crate::Failed;
@@ -15,6 +16,15 @@ pub(crate) fn share_text(share: &Secret<Vec<u8>>) -> Result<Secret<String>, Fail
     Ok(share
         .map_err(|_| "the key process returned an invalid share")?
         .to_text())
+}
+
+/// Hides new shares in the log of a job.
+pub(crate) fn hide_shares(masking: &Masking, shares: &[Secret<Vec<u8>>]) -> Result<(), Failed> {
+    if shares.is_empty() {
+        return Ok(());
+    }
+    let texts: Vec<_> = shares.iter().map(share_text).collect::<Result<_, _>>()?;
+    masking.hide(texts.iter().map(|text| text.expose().as_str()))
 }
 
 /// Returns new shares under their heading, or an empty text if there are none.

@@ -9,17 +9,18 @@ use strongroom_base::{Env, Secret};
 use strongroom_envelope::{Context, Message, OpenError, Suite};
 
 use super::encrypt::ENDING;
-use crate::Failed;
 use crate::customer::Api;
 use crate::envelope::{Done, Pair, context, key_arns, listed, of_people, pair};
-use crate::files::{Files, Readers};
-use crate::input;
-use crate::platform;
+use crate::files::{Files, Output, Readers};
 use crate::progress::Progress;
+use crate::secrets::masks::Masking;
 use crate::table::printable;
+use crate::{Failed, input, output, platform};
 
 /// The longest plaintext that is held back until its signature is checked, in bytes.
 const HELD_BYTES_MAX: usize = 64 << 20;
+/// The longest plaintext that is masked in a job's log: that of a secret. Each line becomes a mask.
+const MASKED_BYTES_MAX: usize = 64 << 10;
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -37,6 +38,8 @@ pub struct Arguments {
     /// and undo anything done with it.
     #[arg(long)]
     danger_before_signature: bool,
+    #[command(flatten)]
+    masking: Masking,
     #[command(flatten)]
     api: Api,
 }
@@ -62,7 +65,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         .chain(&named)
         .find(|key| key.starts_with("arn:"));
     let mut customer = arguments.api.open_for(arn.map_or("", String::as_str))?;
-    let mut output = files.make(target.as_deref(), Readers::Owner, customer.runtime())?;
+    let is_masked = target.is_none() && arguments.masking.is_needed();
+    let mut output = Masked {
+        waiting: is_masked.then(|| Secret::new(Vec::with_capacity(MASKED_BYTES_MAX))),
+        output: files.make(target.as_deref(), Readers::Owner, customer.runtime())?,
+    };
     let opened = customer.decrypt_data_key(message.data_keys(), &arguments.key, &bound_to)?;
     let bytes = if is_held {
         let mut held = Held::with_room(length);
@@ -72,7 +79,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     } else {
         message.open(&opened.data_key, &mut output).map_err(fault)?
     };
-    output.finish()?;
+    output.finish(&arguments.masking)?;
     files.tell(&Done {
         target: target.as_deref(),
         bytes,
@@ -129,6 +136,48 @@ const TOO_LONG_TO_HOLD: &str = "a signed file is held in memory until its signat
      write it to a file: --output FILE\n  \
      to change its key: strongroom reencrypt FILE --key KEY\n  \
      or encrypt it without a signature: --unsigned";
+
+const NOT_MASKED: &str = "strongroom: warning: the plaintext is not masked in the job's log, \
+     because it is not text or exceeds 64 KiB; write it to a file, or pass --no-mask";
+
+/// An output that can hold a short plaintext back until the runner of a job knows its masks.
+struct Masked {
+    /// The plaintext so far, or `None` if it passes without masks.
+    waiting: Option<Secret<Vec<u8>>>,
+    output: Output,
+}
+
+impl Masked {
+    fn finish(mut self, masking: &Masking) -> Result<(), Failed> {
+        if let Some(waiting) = &self.waiting {
+            match str::from_utf8(waiting.expose()) {
+                Ok(text) => masking.hide([text].into_iter())?,
+                Err(_) => output::note(NOT_MASKED),
+            }
+            self.output.write_all(waiting.expose())?;
+        }
+        self.output.finish()
+    }
+}
+
+impl Write for Masked {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if let Some(waiting) = &mut self.waiting {
+            if waiting.expose().len() + bytes.len() <= MASKED_BYTES_MAX {
+                waiting.expose_mut().extend(bytes);
+                return Ok(bytes.len());
+            }
+            output::note(NOT_MASKED);
+            self.output.write_all(waiting.expose())?;
+            self.waiting = None;
+        }
+        self.output.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.output.flush()
+    }
+}
 
 /// A plaintext that waits for its signature.
 struct Held(Secret<Vec<u8>>);

@@ -19,7 +19,7 @@ const MASK_CHARS_MIN: usize = 6;
 
 /// The option that turns masks off.
 #[derive(Clone, clap::Args)]
-pub(crate) struct Masking {
+pub struct Masking {
     /// In GitHub Actions, do not hide the values in the job's log
     #[arg(long)]
     no_mask: bool,
@@ -39,13 +39,18 @@ impl Masking {
         self.hide(quoted.iter().map(|quoted| quoted.expose().as_str()))
     }
 
+    /// Returns whether this process is a step of a job, and masks are not turned off.
+    pub(crate) fn is_needed(&self) -> bool {
+        // A service container also has GITHUB_ACTIONS, but the runner does not filter its log.
+        !self.no_mask
+            && variable("GITHUB_ACTIONS").is_some_and(|text| text == "true")
+            && variable(STEP_VARIABLE).is_some()
+    }
+
     /// Hides `values` from now on, if this process is a step of a job. Standard output may be data,
     /// and the runner reads standard error too.
-    pub(crate) fn hide<'v>(&self, values: impl Iterator<Item = &'v str>) -> Result<(), Failed> {
-        // A service container also has GITHUB_ACTIONS, but the runner does not filter its log.
-        let is_step = variable("GITHUB_ACTIONS").is_some_and(|text| text == "true")
-            && variable(STEP_VARIABLE).is_some();
-        if self.no_mask || !is_step {
+    pub fn hide<'v>(&self, values: impl Iterator<Item = &'v str>) -> Result<(), Failed> {
+        if !self.is_needed() {
             return Ok(());
         }
         if !platform::is_error_output_for_outsider(STEP_VARIABLE) {

@@ -3,12 +3,13 @@
 mod guardrail_file;
 mod recovery;
 
-use std::io::{self, Write};
+use std::io::Write;
 
 use serde_json::json;
 use strongroom_admin::socket::reply::{Account, AccountAnswer, Accounts};
 use strongroom_admin::socket::{Refusal, request};
 use strongroom_base::input;
+use strongroom_cli_client::Masking;
 use strongroom_server::accounts::parse_user_name;
 
 use crate::operator::Server;
@@ -33,6 +34,8 @@ enum Action {
         /// Give the credentials to a new IAM user with AdministratorAccess, not to the root
         #[arg(long, value_name = "NAME", value_parser = parse_user_name)]
         administrator: Option<String>,
+        #[command(flatten)]
+        masking: Masking,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -68,6 +71,8 @@ enum Action {
         account: String,
         #[command(flatten)]
         options: recovery::Options,
+        #[command(flatten)]
+        masking: Masking,
     },
     /// Reset the policy of a key or secret that has locked its owner out, and print the old policy
     ///
@@ -121,8 +126,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             server,
             id,
             administrator,
+            masking,
             json,
-        } => create(server, id.as_deref(), administrator.clone(), *json),
+        } => create(server, id.as_deref(), administrator.clone(), masking, *json),
         Action::List { server, json } => list(server, *json),
         Action::Audit {
             server,
@@ -130,7 +136,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             strict,
         } => audit(server, account, *strict),
         Action::Guardrail { action } => guardrail(action),
-        Action::ResetRoot { account, options } => recovery::reset_root(options, account),
+        Action::ResetRoot {
+            account,
+            options,
+            masking,
+        } => recovery::reset_root(options, account, masking),
         Action::RecoverKey { arn, options } => recovery::recover_policy(options, arn),
     }
 }
@@ -143,6 +153,7 @@ fn create(
     server: &Server,
     id: Option<&str>,
     administrator: Option<String>,
+    masking: &Masking,
     as_json: bool,
 ) -> Result<(), Failed> {
     let holder = match &administrator {
@@ -162,8 +173,15 @@ fn create(
         ));
         error
     };
-    show_credentials(&holder, &id, &access_key_id, &secret_access_key, as_json)
-        .map_err(|error| void(error.into()))?;
+    show_credentials(
+        &holder,
+        &id,
+        &access_key_id,
+        &secret_access_key,
+        masking,
+        as_json,
+    )
+    .map_err(void)?;
     match conversation.try_ask(request::StoreAccount {}) {
         Ok(Ok(())) => Ok(()),
         Ok(Err(Refusal::Refused(reason))) => Err(void(reason.into())),
@@ -180,15 +198,17 @@ fn show_credentials(
     id: &str,
     access_key_id: &str,
     secret_access_key: &str,
+    masking: &Masking,
     as_json: bool,
-) -> io::Result<()> {
+) -> Result<(), Failed> {
+    masking.hide([secret_access_key].into_iter())?;
     if as_json {
         let credentials = json!({ "Account": id, "AccessKeyId": access_key_id, "SecretAccessKey": secret_access_key });
-        return output::show_once(&format!("{credentials:#}\n"));
+        return Ok(output::show_once(&format!("{credentials:#}\n"))?);
     }
-    output::show_once(&format!(
+    Ok(output::show_once(&format!(
         "# {holder} of account {id}\nexport AWS_ACCESS_KEY_ID={access_key_id}\nexport AWS_SECRET_ACCESS_KEY={secret_access_key}\n"
-    ))
+    ))?)
 }
 
 fn list(server: &Server, as_json: bool) -> Result<(), Failed> {

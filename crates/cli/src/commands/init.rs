@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use strongroom_admin::bootstrap::{self, Draft, NotStored};
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret, input};
+use strongroom_cli_client::Masking;
 use strongroom_core::domain::{self, NewSeal};
 use strongroom_core::key_process::Program;
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
@@ -20,11 +21,8 @@ use super::recover;
 use crate::cluster::Destination;
 use crate::config::Config;
 use crate::owner::Owner;
-use crate::share_texts::{share_text, shares_text};
+use crate::share_texts::{hide_shares, share_text, shares_text};
 use crate::{Failed, config, data_folder, operator, output, ownership, package, server, terminal};
-
-/// Formats the secrets of a new server.
-type Render = fn(&Draft) -> Result<Secret<String>, Failed>;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -58,6 +56,8 @@ pub(crate) struct Arguments {
     /// Print the shares and credentials as JSON
     #[arg(long, conflicts_with = "unattended")]
     json: bool,
+    #[command(flatten)]
+    masking: Masking,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -115,13 +115,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 .into(),
         );
     }
-    let render = if arguments.json {
-        secrets_json
-    } else {
-        secrets
-    };
     let owner = Owner::of_new(&config.data);
-    owner.run(|| server::block_on(make(&config, &env, &seal, account, render)))?;
+    owner.run(|| server::block_on(make(&config, &env, &seal, account, arguments)))?;
     if let Some(store) = &arguments.store {
         let shared = owner.run(|| server::block_on(share(&config, &env, store)));
         shared.map_err(|error| {
@@ -159,7 +154,7 @@ async fn make(
     env: &Env,
     seal: &NewSeal<'_>,
     account: AccountId,
-    render: Render,
+    arguments: &Arguments,
 ) -> Result<(), Failed> {
     let data = &config.data;
     // What cannot be looked at cannot be opened either, which says why.
@@ -176,7 +171,7 @@ async fn make(
         seal,
         &anchor,
         account,
-        render,
+        arguments,
     )
     .await;
     if made.is_err() {
@@ -197,14 +192,14 @@ async fn fill(
     seal: &NewSeal<'_>,
     anchor: &Path,
     account: AccountId,
-    render: Render,
+    arguments: &Arguments,
 ) -> Result<(), Failed> {
     let data = folder.path().display();
     if domain::exists(folder)? {
         return Err(format!("{data} is already initialized; choose another folder").into());
     }
     let draft = bootstrap::draft(env, program, seal, anchor, account).await?;
-    output::show_once(render(&draft)?.expose()).inspect_err(|_| {
+    show(arguments, &draft).inspect_err(|_| {
         output::note(&format!(
             "strongroom: {data} was not created; any secrets shown are invalid"
         ));
@@ -230,6 +225,18 @@ fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, Failed> {
         ),
     };
     Ok(input::account_id(&text)?)
+}
+
+/// Prints the secrets of a new server.
+fn show(arguments: &Arguments, draft: &Draft) -> Result<(), Failed> {
+    let text = match arguments.json {
+        true => secrets_json(draft)?,
+        false => secrets(draft)?,
+    };
+    hide_shares(&arguments.masking, &draft.shares)?;
+    let secret = draft.account.secret_access_key.expose();
+    arguments.masking.hide([secret.as_str()].into_iter())?;
+    Ok(output::show_once(text.expose())?)
 }
 
 /// What is shown this once.

@@ -84,7 +84,8 @@ fn draft(arguments: &Arguments, plan: &Plan, staging: &mut Staging) -> Result<St
         None => random_account(&env)?,
     };
     let data = staging::draft_of(&layout.data);
-    let create = || server::block_on(store::create(&data, &seal, tpm.as_ref(), id));
+    let masking = &arguments.masking;
+    let create = || server::block_on(store::create(&data, &seal, tpm.as_ref(), id, masking));
     let account = layout.owner.run(create)?;
     let settings = texts::admin_env(plan, &account, has_ca);
     staging.write(ADMIN_FILE, settings.expose(), Access::Caller)?;

@@ -6,6 +6,7 @@ use strongroom_admin::recovery::{Action, Reply, Request, parse_reason};
 use strongroom_admin::socket::request;
 use strongroom_audit::cloudtrail::without_controls;
 use strongroom_base::input;
+use strongroom_cli_client::Masking;
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm::proof::Subject;
 
@@ -30,7 +31,11 @@ pub(super) struct Options {
     json: bool,
 }
 
-pub(super) fn reset_root(options: &Options, account: &str) -> Result<(), Failed> {
+pub(super) fn reset_root(
+    options: &Options,
+    account: &str,
+    masking: &Masking,
+) -> Result<(), Failed> {
     let account = account_id(account)?;
     if output::is_discarded() {
         return Err(
@@ -57,8 +62,7 @@ pub(super) fn reset_root(options: &Options, account: &str) -> Result<(), Failed>
         output::note("strongroom: the root was not reset; any credentials shown are invalid");
         error
     };
-    show_credentials("root", &account, &key.id, &secret, options.json)
-        .map_err(|error| void(error.into()))?;
+    show_credentials("root", &account, &key.id, &secret, masking, options.json).map_err(void)?;
     let reset = options.request(Action::ResetRoot { account, key })?;
     match options.send(&mut prover, &reset).map_err(void)? {
         Recovery::Uncertain(reason) => Err(format!(

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::value_parser;
 use strongroom_base::id::AccountId;
+use strongroom_cli_client::Masking;
 use strongroom_tpm::Pcrs;
 
 use crate::input;
@@ -72,4 +73,6 @@ pub(crate) struct Arguments {
     /// The 12-digit ID of the administrator's account; random by default
     #[arg(long, value_name = "ID", value_parser = strongroom_base::input::account_id)]
     pub(super) account: Option<AccountId>,
+    #[command(flatten)]
+    pub(super) masking: Masking,
 }

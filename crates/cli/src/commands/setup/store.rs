@@ -5,6 +5,7 @@ use std::path::Path;
 use strongroom_admin::bootstrap::{self, NotStored};
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret};
+use strongroom_cli_client::Masking;
 use strongroom_core::domain::NewSeal;
 use strongroom_core::key_process::Program;
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
@@ -18,7 +19,7 @@ use strongroom_store::{Folder, Kind};
 use strongroom_tpm::{Pcrs, Policy};
 
 use crate::secret_source::hardware::{SlotSecret, seal_and_warn};
-use crate::share_texts::shares_text;
+use crate::share_texts::{hide_shares, shares_text};
 use crate::{Failed, output};
 
 pub(super) const ADMINISTRATOR: &str = "admin";
@@ -84,6 +85,7 @@ pub(super) async fn create(
     seal: &Seal,
     tpm: Option<&TpmSlot>,
     id: AccountId,
+    masking: &Masking,
 ) -> Result<Account, Failed> {
     let env = Env::system();
     let folder = Folder::create(path, Kind::Server);
@@ -110,6 +112,7 @@ pub(super) async fn create(
         let stored = draft.store(&env, &folder, &anchor).await;
         stored.map_err(|(NotStored::Nothing(error) | NotStored::NoAccount(error))| error)?;
     }
+    hide_shares(masking, &draft.shares)?;
     output::show_once(shares_text(&draft.shares)?.expose())?;
     Ok(Account {
         id,

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::ArgGroup;
 use strongroom_admin::socket::StatusAnswer;
 use strongroom_base::{Env, Secret, hex};
+use strongroom_cli_client::Masking;
 use strongroom_crypto::exchange::Recipient;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::PURPOSE_SHARE;
@@ -22,7 +23,7 @@ use crate::owner::Owner;
 use crate::proof::Prover;
 use crate::secret_source::hardware::{Hardware, SlotSecret};
 use crate::secret_source::slot_key::SlotKey;
-use crate::share_texts::shares_text;
+use crate::share_texts::{hide_shares, shares_text};
 use crate::unseal_secret::{is_fragile, shares};
 use crate::{Failed, terminal};
 
@@ -61,6 +62,8 @@ pub(super) struct Arguments {
     /// Read the new passphrase or the PIN from this file (- for standard input) instead of prompting
     #[arg(long, value_name = "FILE")]
     new_secret_file: Option<PathBuf>,
+    #[command(flatten)]
+    masking: Masking,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -110,7 +113,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         recipient: recipient.public(),
     };
     let shares = apply(server, &mut prover, &change).inspect_err(discard_key)?;
-    show_shares(&recipient, &shares).inspect_err(|_| {
+    show_shares(&recipient, &shares, &arguments.masking).inspect_err(|_| {
         let remove = server.command(&format!("slot remove {name}"));
         output::note(&format!(
             "strongroom: slot {name} was added, but its shares are lost; run `{remove}`"
@@ -260,12 +263,13 @@ fn new_pin(file: Option<&Path>) -> Result<Secret<String>, Failed> {
     }
 }
 
-fn show_shares(recipient: &Recipient, boxes: &[String]) -> Result<(), Failed> {
+fn show_shares(recipient: &Recipient, boxes: &[String], masking: &Masking) -> Result<(), Failed> {
     if boxes.is_empty() {
         return Ok(());
     }
     let open = |boxed: &String| recipient.open(PURPOSE_SHARE, &hex::decode(boxed)?).ok();
     let shares: Option<Vec<_>> = boxes.iter().map(open).collect();
-    let text = shares_text(&shares.ok_or_else(unexpected)?)?;
-    Ok(output::show_once(text.expose())?)
+    let shares = shares.ok_or_else(unexpected)?;
+    hide_shares(masking, &shares)?;
+    Ok(output::show_once(shares_text(&shares)?.expose())?)
 }
