@@ -196,7 +196,32 @@ def test_revoking_with_a_disabled_key_fails(root: Authority, pca: Client, connec
         first, second = (serial(authority.issue()) for _ in range(2))
         assert "clients still accept" not in shell.run(f"strongroom ca revoke {first}")
         kms.disable_key(KeyId=key_id)
-        assert f"{key_id} is Disabled, so clients still accept" in shell.run(f"! strongroom ca revoke {second}")
+        refusal = shell.run(f"! strongroom ca revoke {second}")
+        assert "so clients still accept" in refusal and f"{key_id} is Disabled" in refusal
+
+
+def test_revoking_fails_if_the_caller_cannot_check_the_crl(
+    root: Authority, crls: str, connect: Connect, shell: Shell
+) -> None:
+    iam, leaves = connect("iam"), [root.issue() for _ in range(3)]
+    iam.create_user(UserName="revoker")
+    key = iam.create_access_key(UserName="revoker")["AccessKey"]
+    shell.environment |= {"AWS_ACCESS_KEY_ID": key["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"]}
+    first, second, third = (f"strongroom ca revoke {root.arn}/certificate/{serial(leaf)}" for leaf in leaves)
+
+    def allow(*operations: str) -> None:
+        statement = {"Action": [f"acm-pca:{operation}" for operation in operations], "Resource": root.arn}
+        iam.put_user_policy(UserName="revoker", PolicyName="p", PolicyDocument=policy(statement))
+
+    allow("RevokeCertificate")
+    refusal = shell.run(f"! {first}")
+    assert "may still accept" in refusal and "acm-pca:DescribeCertificateAuthority" in refusal
+    assert root.revoked(crls) == {leaves[0].serial_number}
+    allow("RevokeCertificate", "DescribeCertificateAuthority")
+    shell.run(second)
+    # The caller has no permission on the key.
+    connect("kms").disable_key(KeyId=root.id)
+    assert "so clients still accept" in shell.run(f"! {third}")
 
 
 def test_a_new_authority_has_a_crl_unless_that_is_declined(pca: Client, shell: Shell) -> None:

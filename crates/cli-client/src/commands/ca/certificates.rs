@@ -26,8 +26,6 @@ const PAGE_SIZE: usize = 100;
 const NAMES_SHOWN: usize = 2;
 /// Separates the ARN of a CA from the serial number in the ARN of a certificate.
 const ARN_SEPARATOR: &str = "/certificate/";
-/// The tag that names a CA's adopted key. Any other key has the id of its CA.
-const KEY_TAG: &str = "strongroom:key";
 
 #[derive(clap::Args)]
 pub(super) struct Search {
@@ -147,23 +145,18 @@ pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
     });
     call(&mut customer, "RevokeCertificate", &input)?;
     output::note(&format!("strongroom: revoked {}{others}", printable(&arn)));
-    // The revocation stands even if the caller may not describe the CA.
     let input = json!({ "CertificateAuthorityArn": authority });
-    let described = customer.try_call("DescribeCertificateAuthority", &input);
-    require_published_crl(&described.unwrap_or_default())?;
-    match unusable_key(&mut customer, authority) {
-        Some((key, state)) => Err(format!(
-            "the CA's key {} is {}, so clients still accept the certificate\n  \
-             enable the key to publish a new CRL",
-            printable(&key),
-            printable(&state)
-        )
-        .into()),
-        None => Ok(()),
-    }
+    let described =
+        call(&mut customer, "DescribeCertificateAuthority", &input).map_err(|error| {
+            format!(
+                "cannot check that a CRL lists the certificate, so clients may still accept it: \
+                 {error}\n  the revocation is recorded; look for its serial number in the CA's CRL"
+            )
+        })?;
+    require_published_crl(&described)
 }
 
-/// Fails if the answer of DescribeCertificateAuthority shows that no client can fetch a CRL.
+/// Fails if the answer of DescribeCertificateAuthority shows that no client can fetch a new CRL.
 fn require_published_crl(described: &Value) -> Result<(), Failed> {
     let crl = "/CertificateAuthority/RevocationConfiguration/CrlConfiguration/Enabled";
     let (mut causes, mut remedies) = (Vec::new(), Vec::new());
@@ -183,6 +176,11 @@ fn require_published_crl(described: &Value) -> Result<(), Failed> {
              http://HOST:PORT/crl/CA_ID.crl on the clients",
         );
     }
+    let obstacle = text(described, "/KeyObstacle").ok();
+    if let Some(obstacle) = &obstacle {
+        causes.push("the CA cannot sign a new CRL");
+        remedies.push(obstacle.as_str());
+    }
     if causes.is_empty() {
         return Ok(());
     }
@@ -192,29 +190,6 @@ fn require_published_crl(described: &Value) -> Result<(), Failed> {
         remedies.join("\n  ")
     )
     .into())
-}
-
-/// Returns the ARN and the state of the CA's key, if the caller may see that it is not enabled.
-fn unusable_key(customer: &mut Customer, authority: &str) -> Option<(String, String)> {
-    let input = json!({ "CertificateAuthorityArn": authority });
-    let listed = customer.try_call("ListTags", &input).unwrap_or_default();
-    let mut tags = listed
-        .get("Tags")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let adopted = tags.find(|tag| tag.get("Key").and_then(Value::as_str) == Some(KEY_TAG));
-    let key = match adopted {
-        Some(tag) => tag.get("Value")?.as_str()?,
-        None => authority.rsplit_once('/')?.1,
-    };
-    customer.switch_to(Service::KMS).ok()?;
-    let described = customer
-        .try_call("DescribeKey", &json!({ "KeyId": key }))
-        .ok()?;
-    let arn = text(&described, "/KeyMetadata/Arn").ok()?;
-    let state = text(&described, "/KeyMetadata/KeyState").ok()?;
-    (state != "Enabled").then_some((arn, state))
 }
 
 fn arn_of_serial(customer: &mut Customer, serial: &str) -> Result<String, Failed> {

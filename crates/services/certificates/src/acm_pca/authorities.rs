@@ -12,6 +12,7 @@ use strongroom_aws::acm_pca::{
 };
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::shape::NoOutput;
+use strongroom_aws::strongroom::Text;
 use strongroom_aws::text::acm_pca as text;
 use strongroom_aws::{boolean, structure};
 use strongroom_base::{UnixMillis, hex};
@@ -35,8 +36,9 @@ boolean!(LacksCrlListener);
 structure! {
     Description {
         certificate_authority: CertificateAuthority = "CertificateAuthority", required;
-        // Not in AWS's model, and present only if it is true. `strongroom ca revoke` reads it.
+        // Not in AWS's model, and present only if they apply. `strongroom ca revoke` reads them.
         lacks_crl_listener: LacksCrlListener = "LacksCrlListener";
+        key_obstacle: Text = "KeyObstacle";
     }
 }
 
@@ -55,9 +57,20 @@ impl Operation for DescribeCertificateAuthority {
         let arn = request.input().certificate_authority_arn.as_str();
         let authority = authority::find(request.call(), arn)?;
         let is_lacking = !request.kms().settings.has_crl_listener;
+        let key_obstacle = match keys::usable(request.kms(), &authority.record) {
+            Ok(_) => None,
+            Err(Failure::Refused(refusal)) => {
+                Some(Text::from(refusal.message.as_deref().unwrap_or_default()))
+            }
+            Err(failure) => {
+                tracing::warn!(%failure, "the key of a CA could not be read");
+                Some(Text::from("The CA's key could not be read."))
+            }
+        };
         Ok(Description {
             certificate_authority: describe(request.kms(), &authority.record)?,
             lacks_crl_listener: is_lacking.then_some(LacksCrlListener(true)),
+            key_obstacle,
         })
     }
 }
