@@ -108,6 +108,16 @@ def test_a_move_leaves_a_client_working_in_another_region(dev: Dev) -> None:
             client.create(region)
 
 
+def test_a_namesake_gets_no_objects_of_another_region(dev: Dev, tmp_path: Path) -> None:
+    identity = enroll_with_iam(dev.client("iam"), dev.folder / "abroad", "abroad", None)
+    fingerprint = hashlib.sha256(ssl.PEM_cert_to_DER_cert(identity.certificate.read_text())).hexdigest()
+    path = dev.folder / "data" / kmip_service.SOCKET
+    kmip_service.Client(path, f"Strongroom-Kmip {fingerprint} eu-west-1 127.0.0.1").create("left")
+    subprocess.run([os.environ["STRONGROOM"], "user", "remove", "abroad", "--yes"], env=dev.env, check=True)
+    files = [f"--server-ca={dev.gateway.ca}", f"--output={tmp_path}"]
+    assert "pass --space abroad" in command(dev.env, "enroll", "abroad", *files, status=1)
+
+
 def test_a_kill_during_a_move_loses_no_object(site: Site) -> None:
     node = site.begin(site.single("a"))
     server, env, kms, iam = gateway_of(node), administrator(node), node.connect("kms"), node.connect("iam")

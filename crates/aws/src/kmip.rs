@@ -337,6 +337,8 @@ structure! {
         object_keys: TextList = "ObjectKeyArns", required;
         clients: ClientSummaryList = "Clients", required;
         gateway_regions: TextList = "GatewayRegions", required;
+        // Whether the space has objects in any Region.
+        has_objects: Flag = "HasObjects";
     }
 }
 

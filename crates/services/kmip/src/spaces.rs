@@ -3,7 +3,7 @@
 use strongroom_aws::kmip::KmipException::{IllegalOperation, InvalidField, ItemNotFound};
 use strongroom_aws::kmip::{
     CheckClientRequest, CheckClientResponse, ClientSummary, ClientSummaryList, DEFAULT_KEY,
-    DescribeSpaceRequest, DescribeSpaceResponse, KEY_TAG, KMS_OPERATIONS, ListSpacesRequest,
+    DescribeSpaceRequest, DescribeSpaceResponse, Flag, KEY_TAG, KMS_OPERATIONS, ListSpacesRequest,
     ListSpacesResponse, Text, TextList, UpdateSpaceRequest, UpdateSpaceResponse,
 };
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
@@ -89,7 +89,13 @@ impl Operation for DescribeSpace {
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeSpaceResponse, Failure> {
         let (call, records) = (request.call(), &request.kms().records);
         let space = named(call, request.input().space.as_str())?;
-        let keys = records.view::<KeyIndex>(&()).await?.keys(&space);
+        let (keys, has_objects) = {
+            let index = records.view::<KeyIndex>(&()).await?;
+            let is_namesake =
+                |other: &Space| other.account == space.account && other.name == space.name;
+            let has_objects = index.spaces().any(is_namesake);
+            (index.keys(&space), has_objects)
+        };
         let key = skip_damage(queries::space_key(records, &space))?.flatten();
         let regions = regions::served(call.kms, space.account);
         Ok(DescribeSpaceResponse {
@@ -97,6 +103,7 @@ impl Operation for DescribeSpace {
             object_keys: TextList(keys.into_iter().map(Into::into).collect()),
             clients: ClientSummaryList(clients(call, &space).await?),
             gateway_regions: TextList(regions.iter().map(|name| name.as_str().into()).collect()),
+            has_objects: Some(Flag(has_objects)),
         })
     }
 }

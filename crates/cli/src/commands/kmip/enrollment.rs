@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use strongroom_aws::kmip::{DEFAULT_KEY, KEY_TAG, SPACE_TAG, Text};
+use strongroom_aws::kmip::{DEFAULT_KEY, Flag, KEY_TAG, SPACE_TAG, Text};
 use strongroom_base::Env;
 use strongroom_kmip::Operation;
 
@@ -144,7 +144,9 @@ fn require_unused(Space { name, state }: &Space<'_>) -> Result<(), Failed> {
     let is_taken = clients
         .iter()
         .any(|client| client.user_name.as_str() == *name);
-    if is_taken || clients.is_empty() && state.object_keys.0.is_empty() {
+    // The client's policy covers all Regions. A server of 0.7.0 reports only on that of the call.
+    let has_objects = state.has_objects == Some(Flag(true)) || !state.object_keys.0.is_empty();
+    if is_taken || clients.is_empty() && !has_objects {
         return Ok(());
     }
     Err(format!(
