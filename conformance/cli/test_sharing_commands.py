@@ -95,6 +95,16 @@ def test_an_ownership_in_an_edited_policy_ends_with_its_shares(me: Workstation) 
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
 
 
+def test_the_refusal_for_an_owner_s_edited_policy_says_how_to_end_the_shares(me: Workstation) -> None:
+    me.run("allow lead --secret billing/* --read --share")
+    me.run("allow dave --secret billing/db", **settings(me, "lead"))
+    edit_policy(me, "user", "lead")
+    assert "with --revoke-shared" in me.refused("revoke lead --secret billing/*")
+    me.client("iam").delete_user_policy(UserName="lead", PolicyName="strongroom-access")
+    me.run("revoke lead --secret billing/* --revoke-shared")
+    assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
+
+
 def test_a_share_in_an_edited_policy_keeps_its_ownership_from_ending(me: Workstation) -> None:
     me.run("allow lead --secret billing/* --read --share")
     me.run("allow dave --secret billing/db", **settings(me, "lead"))

@@ -161,9 +161,17 @@ impl<'c> Change<'c> {
             holder.require(&iam, SIMULATE)?;
         }
         let old = holder.access_policy().ok_or_else(|| {
+            // IAM deletes a policy without settling the shares of the owners that it has made.
+            let shares = match goal {
+                Goal::Access => "",
+                Goal::NoAccess => {
+                    " If it gave 'share', then run `strongroom revoke` with --revoke-shared, because \
+                     deleting it does not end what was shared."
+                }
+            };
             let message = format!(
                 "The inline policy {ACCESS_POLICY} of {} was edited by hand, so nothing was changed. \
-                 Save the statements that you need under another name, and delete that policy.",
+                 Save the statements that you need under another name, and delete that policy.{shares}",
                 holder.label()
             );
             refuse_with(KmsException::Conflict, message)

@@ -296,8 +296,9 @@ impl<'s> Succession<'s> {
         AccessPolicy::parse(text).map(Some).ok_or_else(|| {
             let message = format!(
                 "The inline policy {ACCESS_POLICY} of {} has a share of this owner, but was edited by \
-                 hand, so nothing was changed. Save the statements that you need under another name, \
-                 and delete that policy.",
+                 hand, so nothing was changed, and --revoke-shared cannot end that share. Save the \
+                 statements that you need under another name, except those with {SHARED_BY} in their \
+                 Sid. Then delete that policy, and run the command again.",
                 holder.label()
             );
             refuse_with(KmsException::Conflict, message)
