@@ -391,12 +391,17 @@ def test_no_slot_that_it_may_need_is_removed_unasked(site: Site) -> None:
     main = site.begin(site.single("a"))
     standby, secret = serving(site), ("--secret-file", "../secret")
     printed = main.command("slot", "add", "second", "--shares", "2", "--threshold", "2", *secret)
+    shares = "\n".join(re.findall(r"srshare1-\S+", printed))
+    (site.folder / "new").write_text(shares)
+    main.command("slot", "test", "second", "--secret-file", "../new")
+    remove = ("slot", "remove", "initial", *secret)
+    assert "or pass --allow-sealed-start" in main.command(*remove, "--allow-sealed-standby", status=1)
     # The [seal] of both sites names this file.
-    site.set_secret("\n".join(re.findall(r"srshare1-\S+", printed)))
-    main.command("slot", "test", "second", *secret)
-    refusal = main.command("slot", "remove", "initial", *secret, status=1)
-    assert "seals at once" in refusal and "each standby, and then pass --allow-sealed-start" in refusal
-    main.command("slot", "remove", "initial", "--allow-sealed-start", *secret)
+    site.set_secret(shares)
+    for options in [(), ("--allow-sealed-start",)]:
+        refusal = main.command(*remove, *options, status=1)
+        assert "seals at once" in refusal and "each standby, and then pass --allow-sealed-standby" in refusal
+    main.command(*remove, "--allow-sealed-standby")
     ciphertext = encrypt(main, new_key(main))
     # It seals for a moment, and then opens the new slot.
     wait(standby, lambda: not error_of(lambda: assert_decrypts(standby, ciphertext)))

@@ -66,9 +66,12 @@ struct Removal {
     /// prompting
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// Remove it even if auto-unseal may need it, so that a standby seals or the next start stays sealed
+    /// Remove it even if auto-unseal needs it, so that the next start stays sealed
     #[arg(long)]
     allow_sealed_start: bool,
+    /// Remove it although a serving standby seals if its [seal] opens no other slot
+    #[arg(long)]
+    allow_sealed_standby: bool,
 }
 
 /// A failure after which the change may still take effect.
@@ -167,9 +170,7 @@ fn remove(removal: &Removal) -> Result<(), Failed> {
     let (status, slots) = open_server(server)?;
     let (slot, data) = (&find(&slots, name)?.info, server.data()?);
     let source = server.unseal_sources()?.secret;
-    if !removal.allow_sealed_start {
-        refuse_if_needed(server, &slots, slot)?;
-    }
+    refuse_if_needed(removal, &slots, slot)?;
     let mut prover = Prover::ask(server, &slots, removal.secret_file.as_deref())?;
     apply(server, &mut prover, &SlotChange::Remove(name.to_owned()))?;
     if let Some((key, _)) = SlotKey::split(&slot.hardware) {
@@ -209,12 +210,13 @@ fn remove(removal: &Removal) -> Result<(), Failed> {
 }
 
 /// Fails if the auto-unseal of any node needs `removed`, or that of a serving standby may need it.
+/// Each of the two risks has its own option, so that accepting one does not hide the other.
 fn refuse_if_needed(
-    server: &Server,
+    removal: &Removal,
     slots: &[SlotStatus],
     removed: &SlotInfo,
 ) -> Result<(), Failed> {
-    let name = removed.name.as_str();
+    let (server, name) = (&removal.server, removed.name.as_str());
     let is_other_recovery = |slot: &SlotStatus| {
         slot.info.name != name && slot.is_tested && !slot.info.kind.is_hardware()
     };
@@ -222,31 +224,38 @@ fn refuse_if_needed(
     if !slots.iter().any(is_other_recovery) {
         return Ok(());
     }
-    let request = request::ListSlotDependents {
-        name: name.to_owned(),
-    };
-    let mut causes = server.ask(request)?.causes;
-    let mut last_step = "or pass";
-    // Another site has neither this machine's TPM nor a slot's key file.
-    if removed.kind != SealKind::Tpm && SlotKey::split(&removed.hardware).is_none() {
-        let listed = standbys::listed_in(&server.data()?)?;
-        for standby in listed.iter().filter(|standby| standby.until.is_none()) {
-            causes.push(format!(
-                "the standby {} seals at once if its [seal] opens only this slot, which cannot be \
-                 checked from here",
-                standby.name
-            ));
-            last_step = "do the same on each standby, and then pass";
+    if !removal.allow_sealed_start {
+        let request = request::ListSlotDependents {
+            name: name.to_owned(),
+        };
+        let causes = server.ask(request)?.causes;
+        if !causes.is_empty() {
+            return Err(format!(
+                "slot {name} was not removed, because the next start could stay sealed: {}\n  \
+                 give [seal] the secret or device of another slot first, which needs no restart \
+                 unless it is a systemd credential, or pass --allow-sealed-start",
+                causes.join("; ")
+            )
+            .into());
         }
     }
-    if causes.is_empty() {
+    // Another site has neither this machine's TPM nor a slot's key file.
+    let is_local = removed.kind == SealKind::Tpm || SlotKey::split(&removed.hardware).is_some();
+    if is_local || removal.allow_sealed_standby {
+        return Ok(());
+    }
+    let listed = standbys::listed_in(&server.data()?)?;
+    let serving = listed.iter().filter(|standby| standby.until.is_none());
+    let names: Vec<_> = serving.map(|standby| standby.name.as_str()).collect();
+    if names.is_empty() {
         return Ok(());
     }
     Err(format!(
-        "slot {name} was not removed, because the next start could stay sealed: {}\n  \
-         give [seal] the secret or device of another slot first, which needs no restart unless it \
-         is a systemd credential, {last_step} --allow-sealed-start",
-        causes.join("; ")
+        "slot {name} was not removed, because a standby seals at once if its [seal] opens only \
+         this slot, which cannot be checked from here: {}\n  \
+         give [seal] the secret or device of another slot on each standby, and then pass \
+         --allow-sealed-standby",
+        names.join(", ")
     )
     .into())
 }
