@@ -15,6 +15,7 @@ mod standing;
 mod subject;
 
 use std::collections::BTreeMap;
+use std::io;
 
 use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
@@ -46,6 +47,10 @@ use crate::journal::store_progress;
 use copy::JournalCopy;
 use decision::{Facts, Outcome, Rival, Role, Rows, Standing};
 use evidence::{Evidence, History, Tip};
+use standing::{is_replaced_in, recorded_standing};
+
+/// The faults of one comparison, each with the ID of the history that it concerns.
+type Faults = Vec<([u8; 8], Fault)>;
 
 /// The result of a comparison.
 pub(crate) enum Verdict {
@@ -164,18 +169,18 @@ impl Backups {
             self.report().has_found_promotion = true;
             return Ok(None);
         }
-        let others = archive
-            .unless_stalled(WAIT_MAX, self.read_others(&archive, &[]))
-            .await;
-        let evidence = Evidence {
-            own,
-            others: others.unwrap_or_default(),
+        let reading = Box::pin(self.read_others(&archive, &[]));
+        // Its own journal alone can show that the store is behind.
+        let (others, unread) = match archive.unless_stalled(WAIT_MAX, reading).await {
+            Ok(others) => (others, None),
+            Err(fault) => (Vec::new(), Some(fault)),
         };
+        let evidence = Evidence { own, others };
         if may_be_superseded && store.promotion(&evidence.others).is_some() {
             self.report().has_found_promotion = true;
             return Ok(None);
         }
-        let step = match Box::pin(self.judge(&store, &evidence, Role::Newcomer)).await {
+        let step = match Box::pin(self.judge(&store, &evidence, Role::Newcomer)).await? {
             Verdict::GiveWay(step) => step,
             Verdict::CommitIntents(intents) => {
                 apply_intents(&*self.site.engine, intents).await?;
@@ -183,6 +188,11 @@ impl Backups {
             }
             Verdict::Current | Verdict::Retake(_) => return Ok(None),
         };
+        if let (Step::Hold(HoldCause::Forked) | Step::CatchUp(_, HoldCause::Forked), Some(fault)) =
+            (&step, unread)
+        {
+            return Err(fault);
+        }
         // The store lacks no change, but the log lacks the calls that made none.
         if let (Step::Hold(HoldCause::CaughtUp), Some(tip)) =
             (&step, &store.continued(&evidence.own).tip)
@@ -196,27 +206,42 @@ impl Backups {
     }
 
     /// Gathers the facts for [`decision::compare`], and attaches what its outcome needs.
-    pub(crate) async fn judge(&self, store: &Subject, evidence: &Evidence, role: Role) -> Verdict {
+    ///
+    /// # Errors
+    /// If a read has failed that could have shown the store to be behind.
+    pub(crate) async fn judge(
+        &self,
+        store: &Subject,
+        evidence: &Evidence,
+        role: Role,
+    ) -> Result<Verdict, Fault> {
         let ends = evidence.all().map(|journal| store.continued(journal));
         let mut histories = Vec::from_iter(ends.filter(|history| store.must_answer_for(history)));
-        let (own, mut standing) = (store.archive.id(), None);
-        if !histories.is_empty() {
-            standing = self.recorded_standing(store).await;
+        let (own, mut record) = (store.archive.id(), None);
+        let has_later = evidence.others.iter().any(|other| other.archive.id() > own);
+        if has_later || !histories.is_empty() {
+            let reading = self.sound_record(&store.archive);
+            record = store.archive.unless_stalled(WAIT_MAX, reading).await?;
         }
+        let standing = recorded_standing(record.as_ref(), store);
         // A known copy is expected to lack the later changes of its original.
         if standing == Some(Standing::Copy) {
             histories.retain(|history| history.archive.id() == own);
         }
         // A server that contests has run beside the other, and reports that.
-        let replaces =
-            |other: &Archive| other.id() == own || (other.id() > own && standing.is_none());
-        let successor = match role {
-            Role::Newcomer => Box::pin(self.find_successor(store, &evidence.others)).await,
-            Role::Writer => None,
-        };
+        let replaces = |id: [u8; 8]| id == own || (id > own && standing.is_none());
+        let is_known_replaced = role == Role::Newcomer
+            && has_later
+            && record.is_some_and(|record| is_replaced_in(&record, own));
+        let successor = store
+            .newest_later(&evidence.others)
+            .filter(|_| is_known_replaced && !store.is_held && store.copy_of().is_none());
         let is_replaced = successor.is_some()
-            || (role == Role::Newcomer
-                && histories.iter().any(|history| replaces(&history.archive)));
+            || (role == Role::Newcomer && histories.iter().any(|it| replaces(it.archive.id())));
+        let mut faults = match is_known_replaced {
+            true => unread_ends(store, &evidence.others),
+            false => Faults::new(),
+        };
         let rivals = histories.iter().map(|history| Rival {
             kin: store.kin(&history.archive, history.tip.as_ref()),
             rows: Rows::Unexamined,
@@ -231,11 +256,12 @@ impl Backups {
         };
         let mut copies = BTreeMap::new();
         if decision::compare(&facts) == Outcome::Examine {
-            copies = self.examine(store, &histories, &mut facts).await;
+            copies = self
+                .examine(store, &histories, &mut facts, &mut faults)
+                .await;
         }
         if facts.is_outdated.is_none() {
             let mut is_outdated = false;
-            let written = Box::pin(self.own_part(store, &evidence.own)).await;
             // It counts before its first change, or the store would serve through the later ones.
             let mut unchanged = None;
             if let Some(history) = successor
@@ -243,26 +269,38 @@ impl Backups {
                     .values()
                     .any(|copy| copy.archive.name == history.archive.name)
             {
-                unchanged = Box::pin(self.copy_journal(history)).await.ok();
+                match Box::pin(self.copy_journal(history)).await {
+                    Ok(copy) => unchanged = Some(copy),
+                    Err(fault) => faults.push((history.archive.id(), fault)),
+                }
             }
             // Without the record, a later history may be that of a test copy. Losing the record does
             // not make a store serve again.
-            let is_confirmed = successor.is_some()
-                || store.is_held_behind()
-                || Box::pin(self.is_known_replaced(store, &evidence.others)).await;
+            let is_confirmed = is_known_replaced || store.is_held_behind();
             for copy in copies.values().chain(&unchanged) {
-                if !replaces(&copy.archive) {
+                let id = copy.archive.id();
+                if !replaces(id) {
                     continue;
                 }
-                is_outdated |= match copy.archive.id() == own || is_confirmed {
-                    true => self.outdates(copy, store, &written).await,
-                    false => self.has_all_changes(copy, store, &written).await,
+                let found = match id == own || is_confirmed {
+                    true => Box::pin(self.outdates(copy, store, &evidence.own)).await,
+                    false => Box::pin(self.has_all_changes(copy, store, &evidence.own)).await,
                 };
+                match found {
+                    Ok(outdates) => is_outdated |= outdates,
+                    Err(fault) => faults.push((id, fault)),
+                }
             }
             facts.is_outdated = Some(is_outdated);
         }
+        let outcome = decision::compare(&facts);
+        // Damage lasts, so waiting would not help.
+        faults.retain(|(id, fault)| replaces(*id) && !fault.is_damage());
+        if let Some((_, fault)) = faults.pop().filter(|_| outcome.needs_all_facts()) {
+            return Err(fault);
+        }
         let tip = store.continued(&evidence.own).tip.as_ref();
-        let verdict = match decision::compare(&facts) {
+        let verdict = match outcome {
             Outcome::Current => Some(Verdict::Current),
             Outcome::Retake => tip.map(|tip| Verdict::Retake(tip.point.span)),
             Outcome::CommitIntents => tip.map(|tip| Verdict::CommitIntents(tip.intents.clone())),
@@ -272,77 +310,87 @@ impl Backups {
                 .map(|copy| Verdict::GiveWay(Step::CatchUp(Box::new(copy), cause))),
             Outcome::Examine => None,
         };
-        verdict.unwrap_or(Verdict::GiveWay(Step::Hold(HoldCause::Forked)))
+        Ok(verdict.unwrap_or(Verdict::GiveWay(Step::Hold(HoldCause::Forked))))
     }
 
     /// Returns `journal` up to the last file that `store` has, or all of it if that file is not found.
-    async fn own_part(&self, store: &Subject, journal: &History) -> History {
+    async fn own_part(&self, store: &Subject, journal: &History) -> Result<History, Fault> {
         let held = store
             .is_continued_on_hold(journal)
             .then(|| store.continued(journal));
         for folder in held.into_iter().chain([journal]) {
-            if let Some(tip) = self.find_last_shared_file(store, folder).await {
+            if let Some(tip) = self.find_last_shared_file(store, folder).await? {
                 let mut part = folder.clone();
                 part.tip = Some(tip);
-                return part;
+                return Ok(part);
             }
         }
-        journal.clone()
+        Ok(journal.clone())
     }
 
     /// Each writer of a folder has its earlier files, so those that `store` has come first.
-    async fn find_last_shared_file(&self, store: &Subject, folder: &History) -> Option<Tip> {
-        let (archive, last) = (&folder.archive, folder.tip.as_ref()?);
+    async fn find_last_shared_file(
+        &self,
+        store: &Subject,
+        folder: &History,
+    ) -> Result<Option<Tip>, Fault> {
+        let (archive, Some(last)) = (&folder.archive, &folder.tip) else {
+            return Ok(None);
+        };
         if store.has_file(last) {
-            return Some(last.clone());
+            return Ok(Some(last.clone()));
         }
         let listing = archive.run(|archive| archive.numbers(1));
-        let mut numbers = archive.unless_stalled(WAIT_MAX, listing).await.ok()?;
+        let mut numbers = archive.unless_stalled(WAIT_MAX, listing).await?;
         numbers.retain(|number| *number < last.file.link.number);
-        let (mut range, mut found) = (0..numbers.len(), None);
-        while !range.is_empty() {
-            let middle = range.start.midpoint(range.end);
-            let reading = Box::pin(self.read_file(archive, *numbers.get(middle)?));
-            match archive.unless_stalled(WAIT_MAX, reading).await {
-                Ok(Some(tip)) if store.has_file(&tip) => {
-                    found = Some(tip);
-                    range.start = middle + 1;
-                }
-                _ => range.end = middle,
+        let (mut rest, mut found) = (numbers.as_slice(), None);
+        while let (earlier, [middle, later @ ..]) = rest.split_at(rest.len() / 2) {
+            let reading = Box::pin(self.read_file(archive, *middle));
+            match archive.unless_stalled(WAIT_MAX, reading).await? {
+                Some(tip) if store.has_file(&tip) => (rest, found) = (later, Some(tip)),
+                _ => rest = earlier,
             }
         }
-        found
+        Ok(found)
     }
 
-    /// Returns whether `store`, whose part of the journal is `own`, must stop serving in favour of `copy`.
-    /// Only keys of its own prevent that, because reads and the server's upkeep also change records.
-    async fn outdates(&self, copy: &JournalCopy, store: &Subject, own: &History) -> bool {
+    /// Returns whether `store`, which wrote `journal`, must stop serving in favour of `copy`. Only keys
+    /// of its own prevent that, because reads and the server's upkeep also change records.
+    async fn outdates(
+        &self,
+        copy: &JournalCopy,
+        store: &Subject,
+        journal: &History,
+    ) -> Result<bool, Fault> {
         let is_own = copy.archive.id() == store.archive.id() && copy.archive.base.is_none();
         // It catches up if it can, and the intents of a call that was cut short stop no server.
         if is_own && (store.is_ancestor_of(copy) || store.has(copy.tip.snapshot())) {
-            return false;
+            return Ok(false);
         }
         if copy.has_all_keys() || store.is_ancestor_of(copy) {
-            return true;
+            return Ok(true);
         }
         // A journal that once had all keys of the store has deleted the others.
+        let own = self.own_part(store, journal).await?;
         let tip = own.tip.as_ref();
-        tip.is_some_and(|tip| copy.lineage.has(tip.change()))
-            && self
-                .copy_journal(own)
-                .await
-                .is_ok_and(|own| own.has_all_keys())
+        Ok(tip.is_some_and(|tip| copy.lineage.has(tip.change()))
+            && self.copy_journal(&own).await?.has_all_keys())
     }
 
-    /// Returns whether `copy` has every change of `store`, and of its part of the journal, `own`.
-    async fn has_all_changes(&self, copy: &JournalCopy, store: &Subject, own: &History) -> bool {
+    /// Returns whether `copy` has every change of `store`, and of its part of `journal`.
+    async fn has_all_changes(
+        &self,
+        copy: &JournalCopy,
+        store: &Subject,
+        journal: &History,
+    ) -> Result<bool, Fault> {
+        let own = self.own_part(store, journal).await?;
         let Some(tip) = &own.tip else {
-            return store.is_ancestor_of(copy);
+            return Ok(store.is_ancestor_of(copy));
         };
         // A server that was killed has stored bookkeeping after its last file.
-        copy.lineage.has(tip.change())
-            && (store.is_ancestor_of(copy)
-                || self.copy_journal(own).await.is_ok_and(|own| !own.differs()))
+        Ok(copy.lineage.has(tip.change())
+            && (store.is_ancestor_of(copy) || !self.copy_journal(&own).await?.differs()))
     }
 
     /// Restores the rivals in `facts`, and returns those that differ from the store by their index.
@@ -351,6 +399,7 @@ impl Backups {
         store: &Subject,
         histories: &[&History],
         facts: &mut Facts,
+        faults: &mut Faults,
     ) -> BTreeMap<usize, JournalCopy> {
         let (mut differing, mut copies) = (Vec::new(), Vec::new());
         for (index, (rival, history)) in facts.rivals.iter_mut().zip(histories).enumerate() {
@@ -366,6 +415,7 @@ impl Backups {
                 Err(fault) => {
                     tracing::error!(%fault, journal = history.archive.name, "cannot read the changes that the store lacks");
                     rival.rows = Rows::Unreadable;
+                    faults.push((history.archive.id(), fault));
                 }
             }
         }
@@ -425,6 +475,15 @@ impl Backups {
         hold::mark_as(&self.site.data, cause)
             .map_err(|error| Cause::File(hold::MARKER_FILE, error.kind()).into())
     }
+}
+
+/// Returns why the ends of those `others` could not be read that `store` has not settled.
+fn unread_ends(store: &Subject, others: &[History]) -> Faults {
+    let unread = others.iter().filter_map(|other| {
+        let (id, cause) = (other.archive.id(), store.continued(other).failure.clone()?);
+        (!store.is_settled(id)).then(|| (id, Fault::Target(io::Error::other(cause))))
+    });
+    unread.collect()
 }
 
 /// Stops the server for good, because the file `end` shows that a standby was promoted.

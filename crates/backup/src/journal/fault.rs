@@ -82,6 +82,11 @@ impl Fault {
         matches!(self, Self::File(_, flaw) if *flaw != Flaw::Newer)
     }
 
+    /// Returns whether the target has answered, and a file is missing or wrong.
+    pub(crate) fn is_damage(&self) -> bool {
+        self.is_of_one_file() && !matches!(self, Self::File(_, Flaw::Unreadable(_)))
+    }
+
     pub(crate) fn remedy(&self, target: &dyn Target) -> &'static str {
         match self {
             Self::Target(error) => target.remedy(error),

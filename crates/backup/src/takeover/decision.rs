@@ -94,6 +94,18 @@ pub(super) enum Outcome {
     CatchUp(usize, HoldCause),
 }
 
+impl Outcome {
+    /// Returns whether it lets the store serve without the changes of a journal that was not read.
+    pub(super) fn needs_all_facts(self) -> bool {
+        !matches!(
+            self,
+            Self::CommitIntents
+                | Self::Hold(HoldCause::Behind)
+                | Self::CatchUp(_, HoldCause::Behind | HoldCause::CaughtUp)
+        )
+    }
+}
+
 impl Role {
     /// No other history stops a running writer.
     pub(super) fn is_concerned_by(self, kin: Kin) -> bool {

@@ -88,7 +88,7 @@ impl Backups {
         if find_ahead(&store, evidence).is_none() {
             return Ok(false);
         }
-        let step = match Box::pin(self.judge(&store, evidence, Role::Newcomer)).await {
+        let step = match Box::pin(self.judge(&store, evidence, Role::Newcomer)).await? {
             // The other server is running, so catching up would not last.
             Verdict::GiveWay(Step::CatchUp(_, HoldCause::CaughtUp)) => {
                 Step::Hold(HoldCause::Behind)

@@ -191,24 +191,38 @@ impl Backups {
     /// Returns whether the server that has replaced this one is running. A known copy has no successor.
     pub(super) async fn is_successor_running(&self) -> Result<bool, Fault> {
         let store = self.describe_open_store().await?;
-        let archive = &store.archive;
         let asking = async {
-            let record = self.sound_record(archive).await?;
-            if record
-                .as_ref()
-                .is_some_and(|record| is_copy_in(record, &store))
-            {
-                return Ok(false);
-            }
-            let evidence = self.read_evidence(archive).await?;
-            let (own, mut histories) = (archive.id(), evidence.others);
-            let later = record.map(|record| record.live).filter(|live| *live > own);
-            // A successor on hold has begun no history.
-            let held = store.is_continued_on_hold(&evidence.own).then_some(own);
-            histories.push(evidence.own);
-            Ok(self.ask_any(&store, &histories, [later, held]).await? == Original::Running)
+            let record = self.record_for(&store).await?;
+            Ok(!is_copy_in(&record, &store) && self.displaced(&store, &record).await?.is_none())
         };
-        archive.unless_stalled(2 * WAIT_MAX, asking).await
+        store.archive.unless_stalled(2 * WAIT_MAX, asking).await
+    }
+
+    /// Returns the authentic record, or else the one that `store` implies.
+    async fn record_for(&self, store: &Subject) -> Result<LiveRecord, Fault> {
+        let record = self.sound_record(&store.archive).await?;
+        Ok(record.unwrap_or(LiveRecord {
+            live: store.copy_of().unwrap_or(store.archive.id()),
+            ..LiveRecord::default()
+        }))
+    }
+
+    /// Returns the histories that `store` displaces if it becomes live, or `None` if the server of one
+    /// that goes before it is running.
+    async fn displaced(
+        &self,
+        store: &Subject,
+        record: &LiveRecord,
+    ) -> Result<Option<Vec<History>>, Fault> {
+        let evidence = self.read_evidence(&store.archive).await?;
+        let mut others = evidence.others;
+        // A server on hold does not write its own journal, so another may.
+        others.extend(store.is_held.then_some(evidence.own));
+        // A store on hold has not run beside the live history, which may be its own successor.
+        let original = (store.is_held || is_copy_in(record, store)).then_some(record.live);
+        let seniors = [original, record.contested_by];
+        let answer = self.ask_any(store, &others, seniors).await?;
+        Ok((answer != Original::Running).then_some(others))
     }
 
     /// Makes this history live for an operator, unless its original is running.
@@ -216,20 +230,10 @@ impl Backups {
         let store = self.describe_open_store().await?;
         let (archive, own) = (&store.archive, store.archive.id());
         let taking = async {
-            let evidence = self.read_evidence(archive).await?;
-            let mut others = evidence.others;
-            // A server on hold does not write its own journal, so another may.
-            others.extend(store.is_held.then_some(evidence.own));
-            let mut record = self.sound_record(archive).await?.unwrap_or(LiveRecord {
-                live: store.copy_of().unwrap_or(own),
-                ..LiveRecord::default()
-            });
-            // A store on hold has not run beside the live history, which may be its own successor.
-            let original = (store.is_held || is_copy_in(&record, &store)).then_some(record.live);
-            let seniors = [original, record.contested_by];
-            if self.ask_any(&store, &others, seniors).await? == Original::Running {
+            let mut record = self.record_for(&store).await?;
+            let Some(others) = self.displaced(&store, &record).await? else {
                 return Ok(Standing::Copy);
-            }
+            };
             // The loser of a contest must not begin it again. This server's own past cannot.
             let contest = record.contested_by.map(|id| [record.live, id]);
             let discarded = others.iter().filter_map(|other| {
@@ -256,29 +260,7 @@ impl Backups {
             return Ok(false);
         }
         let record = self.sound_record(own).await?;
-        Ok(record.is_some_and(|record| record.live > id && standing_in(&record, id).is_none()))
-    }
-
-    /// Returns whether the record can be read, and [`Self::is_replaced`] holds.
-    pub(super) async fn is_known_replaced(&self, store: &Subject, others: &[History]) -> bool {
-        let own = &store.archive;
-        let reading = own.unless_stalled(WAIT_MAX, self.is_replaced(own, others));
-        matches!(reading.await, Ok(true))
-    }
-
-    /// Returns the newest of `others` if it has replaced a store that is not on hold, and not a copy.
-    pub(super) async fn find_successor<'h>(
-        &self,
-        store: &Subject,
-        others: &'h [History],
-    ) -> Option<&'h History> {
-        if store.is_held || store.copy_of().is_some() {
-            return None;
-        }
-        let newest = store.newest_later(others)?;
-        self.is_known_replaced(store, others)
-            .await
-            .then_some(newest)
+        Ok(record.is_some_and(|record| is_replaced_in(&record, id)))
     }
 
     /// Returns whether a recovery would not take the history of `store`.
@@ -288,16 +270,6 @@ impl Backups {
             || record.is_some_and(|record| {
                 standing_in(&record, own).map_or(record.live > own, |found| found != Standing::Live)
             }))
-    }
-
-    /// Returns what the record says of `store`, which is also a copy if it is about to be entered as one.
-    pub(super) async fn recorded_standing(&self, store: &Subject) -> Option<Standing> {
-        let reading = self.sound_record(&store.archive);
-        match store.archive.unless_stalled(WAIT_MAX, reading).await {
-            Ok(Some(record)) if is_copy_in(&record, store) => Some(Standing::Copy),
-            Ok(Some(record)) => standing_in(&record, store.archive.id()),
-            _ => store.copy_of().map(|_| Standing::Copy),
-        }
     }
 
     /// Keeps that in the store, so that a copy remains one in a target without the record.
@@ -362,6 +334,20 @@ async fn remember_fork(kms: &Kms) -> Result<(), Failure> {
     kms.records
         .commit_with_journal_record(changes, |lineage| lineage.fork_found = Some(now.into()))
         .await
+}
+
+/// Returns what `record` says of `store`, which is also a copy if it is about to be entered as one.
+pub(super) fn recorded_standing(record: Option<&LiveRecord>, store: &Subject) -> Option<Standing> {
+    match record {
+        Some(record) if is_copy_in(record, store) => Some(Standing::Copy),
+        Some(record) => standing_in(record, store.archive.id()),
+        None => store.copy_of().map(|_| Standing::Copy),
+    }
+}
+
+/// Returns whether a history has become live after `own`, which has not contested that.
+pub(super) fn is_replaced_in(record: &LiveRecord, own: [u8; 8]) -> bool {
+    record.live > own && standing_in(record, own).is_none()
 }
 
 fn is_copy_in(record: &LiveRecord, store: &Subject) -> bool {

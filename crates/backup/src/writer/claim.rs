@@ -104,7 +104,7 @@ impl Backups {
             false => self.role_after(&archive, interrupted).await?,
         };
         self.snapshots.set_refused(true);
-        let retaken_from = match Box::pin(self.judge(&store, &evidence, role)).await {
+        let retaken_from = match Box::pin(self.judge(&store, &evidence, role)).await? {
             Verdict::Current => None,
             Verdict::Retake(span) => Some(span),
             Verdict::CommitIntents(intents) => {

@@ -80,8 +80,10 @@ pub enum Step {
     /// The recovered server takes keys and revocations on hold, and its disk is lost too.
     LoseDiskOnHold,
     /// The server is paused while another is recovered, resumed and revokes. Only scripts have this
-    /// step, and the next five.
+    /// step, and the next six.
     Pause,
+    /// A replaced server returns, and one request of its comparison fails.
+    FailOneRead,
     /// A server is killed on hold, and returns after another has gone on.
     KillOnHold,
     /// A server on hold goes back to a snapshot that includes its memory.

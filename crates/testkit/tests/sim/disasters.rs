@@ -381,6 +381,14 @@ fn an_original_that_was_paused_is_behind_its_resumed_successor() {
 }
 
 #[test]
+fn one_failed_read_does_not_keep_a_replaced_server_serving() {
+    check(&History {
+        seed: 0,
+        steps: vec![(0, FailOneRead)],
+    });
+}
+
+#[test]
 fn a_server_that_was_killed_on_hold_is_behind_its_successor() {
     check_script(&[KillOnHold], &[]);
 }

@@ -71,6 +71,50 @@ impl World {
         }
     }
 
+    /// Only the original's own journal shows that a value which the successor lacks was deleted.
+    pub(super) fn fail_one_read(&mut self) {
+        for has_deleted in [false, true] {
+            let name = format!("deleted-{has_deleted}");
+            let secret = json!({"Name": name, "SecretString": "value", "ClientRequestToken": "0".repeat(32)});
+            self.send("secretsmanager", "CreateSecret", &secret)
+                .unwrap();
+            let parameter = json!({"Name": name, "Value": "value", "Type": "String"});
+            self.send("ssm", "PutParameter", &parameter).unwrap();
+            self.copy();
+            let main = self.main.take().unwrap();
+            let former = main.data();
+            main.stop();
+            let stopped = self.duplicate(&former);
+            fs::remove_dir_all(former).unwrap();
+            let data = self.restore(Until::End, false).unwrap();
+            self.start(&data);
+            self.main().ask(KEEP_STORE).unwrap();
+            self.copy();
+            if has_deleted {
+                self.send("ssm", "DeleteParameter", &json!({"Name": name}))
+                    .unwrap();
+            }
+            // Each restore of a journal makes more than three requests.
+            for count in (0..).step_by(3) {
+                self.set_target(TargetState::Down);
+                let data = self.duplicate(&stopped);
+                let mut original = self.setup.start(&data, None);
+                self.read_secret(&mut original, &name);
+                self.set_target(TargetState::FailsAfter(count));
+                original.copy();
+                let has_failed = self.target() == TargetState::Working;
+                self.set_target(TargetState::Working);
+                original.copy();
+                assert_behind(&original);
+                if !has_failed {
+                    break;
+                }
+            }
+            self.look_around();
+            assert!(self.is_healthy(), "the original contests its successor");
+        }
+    }
+
     /// The successor first continues the folder of the hold, and then begins a history.
     pub(super) fn kill_on_hold(&mut self) {
         for is_resumed in [false, true] {

@@ -26,6 +26,8 @@ pub enum TargetState {
     LosesReplies,
     /// Reading a journal file takes long.
     Slow,
+    /// After this many requests, one fails, and then it works.
+    FailsAfter(usize),
 }
 
 pub(super) struct SimTarget {
@@ -43,9 +45,16 @@ impl SimTarget {
     }
 
     fn readable(&self) -> io::Result<&FolderTarget> {
-        match self.state() {
-            TargetState::Down => Err(ErrorKind::HostUnreachable.into()),
-            _ => Ok(&self.folder),
+        let mut state = self.state.lock().unwrap();
+        let (next, fails) = match *state {
+            TargetState::FailsAfter(0) => (TargetState::Working, true),
+            TargetState::FailsAfter(count) => (TargetState::FailsAfter(count - 1), false),
+            other => (other, other == TargetState::Down),
+        };
+        *state = next;
+        match fails {
+            true => Err(ErrorKind::HostUnreachable.into()),
+            false => Ok(&self.folder),
         }
     }
 

@@ -160,6 +160,7 @@ impl World {
             Step::RecoverUnattended => self.recover_unattended(),
             Step::LoseDiskOnHold => self.lose_disk_on_hold(),
             Step::Pause => self.pause(),
+            Step::FailOneRead => self.fail_one_read(),
             Step::KillOnHold => self.kill_on_hold(),
             Step::RevertMemoryOnHold => self.revert_memory_on_hold(),
             Step::KeepStoreBesideHold => self.keep_store_beside_hold(),
