@@ -92,6 +92,16 @@ def test_a_restart_does_not_hide_an_uncopied_revocation(site: Site) -> None:
         assert "revocation" not in main.reports("journal_failing")["cause"]
 
 
+def test_an_uncopied_revocation_fails_a_drill_on_every_node(site: Site) -> None:
+    first = site.begin(site.node("a"))
+    site.admit(site.node("b"))
+    key = new_key(first)
+    with unwritable(site.files()[-1].parent):
+        first.connect("kms").disable_key(KeyId=key)
+        for node in site:
+            assert "revocations" in recovery(node, "--drill", status=1)["error"]
+
+
 def test_the_journal_of_another_server_in_the_target_passes_no_check(site: Site) -> None:
     (stopped := site.begin(site.single("a"))).stop()
     other = site.single("b")

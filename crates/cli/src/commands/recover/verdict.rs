@@ -144,6 +144,19 @@ fn recorded_revocations(config: &Config) -> Option<String> {
     })
 }
 
+/// Only the leader counts uncopied revocations, and it reports `journal_failing` while it has any.
+fn failure_of_leader(server: &Server) -> Option<String> {
+    let conditions = server.ask(request::ListNodeConditions {}).ok()?.conditions;
+    let failure = conditions
+        .into_iter()
+        .find(|found| found.name == Condition::JournalFailing.name())?;
+    Some(format!(
+        "the journal may lack revocations, because another node reports: {}; follow `strongroom \
+         status --all`",
+        failure.cause
+    ))
+}
+
 fn uncopied_changes(server: &Server, config: Option<&Config>) -> Option<String> {
     let mut status = server.ask(request::Status {}).ok();
     let journal = status.as_mut().and_then(|status| status.journal.take());
@@ -167,6 +180,10 @@ fn uncopied_changes(server: &Server, config: Option<&Config>) -> Option<String> 
         let doubt = "the running server cannot continue its journal, which may lack revocations \
                      from before its start; follow `strongroom status`";
         return Some(doubt.to_owned());
+    }
+    let is_follower = status.node.is_some() && journal.lag_seconds.is_none();
+    if keys + revocations == 0 && is_follower {
+        return failure_of_leader(server);
     }
     (keys + revocations > 0).then(|| {
         format!(
