@@ -194,6 +194,7 @@ impl Writer {
                 self.withdraw_reports();
             }
             self.journal.set_confirmation(None);
+            self.journal.set_passed_over(false);
             self.backups.snapshots.set_refused(false);
             self.backups.report().comparison = None;
         }

@@ -16,8 +16,8 @@ use super::subject::{Subject, continues_all};
 use crate::Backups;
 use crate::history::own_history;
 use crate::identity::Provenance;
-use crate::journal::doubt;
 use crate::journal::fault::Fault;
+use crate::journal::{doubt, numbering};
 use crate::link::Link;
 
 const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom \
@@ -101,16 +101,23 @@ impl Backups {
             return Ok(plan);
         }
         let had_journal = lineage.target.is_some() || lineage.branch.is_some();
+        // Whether the folder is a clone or an earlier state of the one that writes the journal.
+        let mut may_be_clone = false;
         // If its journal cannot be read now, a writer compares it later.
         if is_held && let Ok(history) = own_history(kms.records.journal_keys()) {
+            let history = history.map_or([0; 8], |id| id.0);
+            may_be_clone = numbering::last_stored(&self.site.data, history) > 0;
             plan.settled.push(Settled {
-                history: history.map_or([0; 8], |id| id.0),
+                history,
                 change: None,
             });
         }
         drop(kms);
         // Turning the journal off stops its writing, but its files remain evidence.
-        let is_compared = match self.compare(&mut plan, keep).await {
+        let compared = self.compare(&mut plan, keep).await;
+        // Its history would replace that of an original which cannot reach the target either.
+        let may_displace = may_be_clone && compared.is_err();
+        let is_compared = match compared {
             Ok(is_compared) => is_compared,
             Err(_) if self.journal.is_none() && !had_journal => false,
             Err(fault) => {
@@ -128,7 +135,8 @@ impl Backups {
             matches!(
                 cause,
                 Some(HoldCause::Behind | HoldCause::CaughtUp | HoldCause::Forked)
-            ) || (plan.comparison.needs_settling && !plan.comparison.is_moved),
+            ) || may_displace
+                || (plan.comparison.needs_settling && !plan.comparison.is_moved),
             |side| side == Side::Journal,
         );
         if !is_compared && needs_journal {

@@ -31,6 +31,7 @@ impl Backups {
         let is_copy = store.copy_of().is_some();
         let record = match store.archive.run(read).await {
             Ok(None) if own == [0; 8] && others.is_empty() && !is_copy => {
+                self.set_passed_over(false);
                 return Ok(Standing::Live);
             }
             Err(fault) if fault.is_of_one_file() => None,
@@ -59,6 +60,11 @@ impl Backups {
             let seniors = [Some(record.live), record.contested_by];
             original = self.ask_any(store, others, seniors).await?;
         };
+        self.set_passed_over(match standing {
+            Standing::Live => false,
+            Standing::Copy => true,
+            Standing::Contested => record.live != own,
+        });
         let copy_of = (standing == Standing::Copy).then_some(record.live);
         if copy_of != store.copy_of() {
             self.set_copy_of(copy_of).await?;
@@ -88,6 +94,12 @@ impl Backups {
             "recorded this history in the target"
         );
         Ok(standing)
+    }
+
+    fn set_passed_over(&self, is_passed_over: bool) {
+        if let Some(journal) = &self.journal {
+            journal.set_passed_over(is_passed_over);
+        }
     }
 
     /// Writes the record that has awaited the first file of `archive`. After a failure, the next
@@ -244,6 +256,7 @@ impl Backups {
             });
             make_live(&mut record, own, discarded);
             self.write_record(archive, record).await?;
+            self.set_passed_over(false);
             Ok(Standing::Live)
         };
         archive.unless_stalled(2 * WAIT_MAX, taking).await

@@ -160,6 +160,8 @@ struct State {
     /// Whether the writer has tried to learn if a standby was promoted.
     is_checked: bool,
     confirmation: Option<Confirmation>,
+    /// Whether another history is the live one, so that a recovery omits these files.
+    is_passed_over: bool,
     /// The revocations that were acknowledged without a copy, and how many of them a file has by now.
     late_revocations: u64,
     copied_revocations: u64,
@@ -367,6 +369,18 @@ impl Journal {
 
     pub(super) fn confirmation(&self) -> Option<Confirmation> {
         self.state.borrow().confirmation
+    }
+
+    /// Records whether a recovery takes another history than that of this journal.
+    pub fn set_passed_over(&self, is_passed_over: bool) {
+        self.state.send_if_modified(|state| {
+            state.is_passed_over = is_passed_over;
+            false
+        });
+    }
+
+    pub(super) fn is_passed_over(&self) -> bool {
+        self.state.borrow().is_passed_over
     }
 
     /// Returns whether a commit has asked for a file.

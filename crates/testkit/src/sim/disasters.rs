@@ -94,6 +94,11 @@ pub enum Step {
     ForkRecoveredCopy,
     /// The server becomes a cluster, which goes on hold.
     HoldCluster,
+    /// An original with a key of its own revokes beside its successor, and again after it was chosen.
+    /// Only scripts have this step, and the next.
+    Contest,
+    /// A clone is resumed while the target is down.
+    ResumeCloneBlindly,
     /// A healthy server is lost, and the steps of `strongroom recover` need no choice.
     RecoverLost,
     /// The server restarts with another backup folder.

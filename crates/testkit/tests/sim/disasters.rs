@@ -404,6 +404,16 @@ fn an_original_cannot_displace_a_running_server_on_hold() {
 }
 
 #[test]
+fn a_forked_original_reports_its_revocations_as_uncopied_until_it_is_chosen() {
+    check_script(&[Contest], &[]);
+}
+
+#[test]
+fn a_clone_is_not_resumed_without_its_target_unless_the_operator_chooses() {
+    check_script(&[ResumeCloneBlindly], &[]);
+}
+
+#[test]
 fn a_recovered_copy_never_contests_the_live_history() {
     check_script(&[ForkRecoveredCopy], &["restored"]);
 }

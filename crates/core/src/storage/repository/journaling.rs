@@ -163,14 +163,18 @@ impl Repository {
     /// locks, before the reply, if [`scope::take_revocation`] says so.
     ///
     /// # Errors
-    /// If a standby has taken over without it. A target that fails is no error, but is told to
-    /// [`uncopied::watch`].
+    /// If a standby has taken over without it. A target that fails, or in which another history is
+    /// live, is no error, but is told to [`uncopied::watch`].
     pub async fn copy_revocation(&self) -> Result<(), Failure> {
         let Some(journal) = self.journal.get() else {
             return Ok(());
         };
         // Boxed, so that it does not enlarge the future of every call.
         if self.copies_changes() && Box::pin(flush(journal)).await {
+            // No later file would end a count of these. `resume` lists them instead.
+            if journal.is_passed_over() {
+                uncopied::note();
+            }
             return Ok(());
         }
         if self.is(Restriction::Superseded) {

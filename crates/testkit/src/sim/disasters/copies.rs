@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use strongroom_admin::socket::request;
+use strongroom_aws::strongroom::UNCOPIED_HEADER;
 use strongroom_backup::journal::Until;
 use strongroom_backup::takeover::Side;
 use strongroom_core::restriction::Activity;
@@ -12,6 +13,7 @@ use strongroom_core::state::hold;
 use strongroom_health::Condition;
 
 use super::server::Running;
+use super::target::TargetState;
 use super::world::World;
 
 pub(super) const KEEP_STORE: request::ResumeKeeping = request::ResumeKeeping {
@@ -124,6 +126,45 @@ impl World {
         assert_eq!(self.live_journal(), Ok(journal));
         assert_eq!(self.broken(), []);
         self.outcomes.push("staged");
+    }
+
+    pub(super) fn contest(&mut self) {
+        self.copy();
+        let data = self.restore(Until::End, false).unwrap();
+        let [first, second] = [(); 2].map(|()| self.new_key().unwrap());
+        self.copy();
+        let original = self.main.take();
+        self.start(&data);
+        self.main().ask(KEEP_STORE).unwrap();
+        self.copy();
+        self.main = original;
+        self.look_around();
+        assert!(self.main().reports(Condition::HistoryForked));
+        assert!(!self.disables_with_copy(&first));
+        self.main().ask(KEEP_STORE).unwrap();
+        assert!(self.disables_with_copy(&second));
+    }
+
+    pub(super) fn resume_clone_blindly(&mut self) {
+        self.copy();
+        let data = self.duplicate_main();
+        hold::mark(&data).unwrap();
+        self.set_target(TargetState::Down);
+        let mut clone = self.setup.start(&data, None);
+        let refusal = clone.ask(request::Resume {}).err().unwrap_or_default();
+        assert!(refusal.contains("--keep store"), "{refusal}");
+        clone.ask(KEEP_STORE).unwrap();
+    }
+
+    /// Disables `key`, and returns false if the response says that the copy is missing.
+    fn disables_with_copy(&mut self, key: &str) -> bool {
+        let (main, input) = (self.main.as_mut().unwrap(), json!({"KeyId": key}));
+        let reply = main.send(&self.signer, "kms", "DisableKey", &input);
+        assert!(reply.status.is_success());
+        reply
+            .headers
+            .iter()
+            .all(|(name, _)| *name != UNCOPIED_HEADER)
     }
 
     pub(super) fn recover_lost(&mut self) {

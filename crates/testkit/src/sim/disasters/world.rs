@@ -166,6 +166,8 @@ impl World {
             Step::KeepStoreBesideHold => self.keep_store_beside_hold(),
             Step::ForkRecoveredCopy => self.fork_recovered_copy(),
             Step::HoldCluster => self.hold_cluster(),
+            Step::Contest => self.contest(),
+            Step::ResumeCloneBlindly => self.resume_clone_blindly(),
             Step::Move => self.move_machine(),
             Step::MoveFolder => self.move_folder(),
             Step::RevertMove => self.revert_move(number),
