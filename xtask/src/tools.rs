@@ -65,6 +65,7 @@ pub(crate) const BASIC: &[Tool] = &[
     UNSHARE,
     IP,
     tool(&["git", "--version"], "git", "Git"),
+    tool(&["zstd", "--version"], "zstd", "zstd"),
     tool(
         &["pgrep", "--version"],
         "procps",
