@@ -39,7 +39,6 @@ pub(crate) use subject::{Subject, settled_changes};
 
 use crate::Backups;
 use crate::identity::{self, Provenance};
-use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
 use crate::journal::file::JournalFile;
 use crate::journal::replayed::apply_intents;
