@@ -93,6 +93,7 @@ def test_a_restart_does_not_hide_an_uncopied_revocation(site: Site) -> None:
 
 
 def test_an_uncopied_revocation_fails_a_drill_on_every_node(site: Site) -> None:
+    site.etcd.start()
     first = site.begin(site.node("a"))
     site.admit(site.node("b"))
     key = new_key(first)
