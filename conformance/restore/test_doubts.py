@@ -1,6 +1,7 @@
 """A check of the backups fails if keys or revocations may be missing, and a recovery ends with each reason."""
 
 import shutil
+import subprocess
 
 from journal_site import Site, new_key, recovery, unwritable, wait, wait_for_copy
 from moved_clock import MovedClock
@@ -19,6 +20,11 @@ def assert_noted(node: Node, doubt: str, *options: str) -> None:
     for command in ["recover", "--drill", "--secret-file=../secret"], ["backup", "verify"]:
         printed = node.command(*command, *options)
         assert doubt in printed and "keys may be missing" not in printed
+
+
+def verifies(node: Node) -> bool:
+    command = [node.program, "backup", "verify", "--config", "server.toml"]
+    return subprocess.run(command, cwd=node.folder, capture_output=True, check=False).returncode == 0
 
 
 def test_age_fails_a_check_only_of_the_live_target(site: Site) -> None:
@@ -97,10 +103,15 @@ def test_an_uncopied_revocation_fails_a_drill_on_every_node(site: Site) -> None:
     first = site.begin(site.node("a"))
     site.admit(site.node("b"))
     key = new_key(first)
+    # That doubt lasts until both nodes have proven that they share the target.
+    wait(first, lambda: verifies(first))
     with unwritable(site.files()[-1].parent):
         first.connect("kms").disable_key(KeyId=key)
         for node in site:
             assert "revocations" in recovery(node, "--drill", status=1)["error"]
+        [follower] = site.followers()
+        with site.leader().paused():
+            assert "revocations" in follower.command("backup", "verify", status=1)
 
 
 def test_the_journal_of_another_server_in_the_target_passes_no_check(site: Site) -> None:

@@ -150,8 +150,14 @@ impl Backups {
             return Ok(None);
         }
         let archive = store.archive.clone();
-        let reading = Box::pin(self.read_own(&archive));
-        let own = archive.unless_stalled(WAIT_MAX, reading).await?;
+        let hint = self.last_stored_in(&archive);
+        let reading = async { Ok(Box::pin(self.read_history(&archive, hint)).await) };
+        let own = match archive.unless_stalled(WAIT_MAX, reading).await? {
+            (own, None) => own,
+            (own, Some(fault)) => {
+                return Box::pin(self.compare_with_part(&store, own, fault)).await;
+            }
+        };
         if let Some(tip) = &store.continued(&own).tip
             && store.may_have_stopped_during(tip)
         {
@@ -204,6 +210,27 @@ impl Backups {
         Ok(Some(step))
     }
 
+    /// Holds a store that is behind the readable part of its `own` journal. It cannot catch up, because
+    /// `fault` may hide the end.
+    async fn compare_with_part(
+        &self,
+        store: &Subject,
+        own: History,
+        fault: Fault,
+    ) -> Result<Option<Step>, Fault> {
+        if own.tip.as_ref().is_none_or(|tip| store.has_file(tip)) {
+            return Err(fault);
+        }
+        let others = Vec::new();
+        match Box::pin(self.judge(store, &Evidence { own, others }, Role::Newcomer)).await? {
+            Verdict::GiveWay(
+                Step::Hold(HoldCause::Behind)
+                | Step::CatchUp(_, HoldCause::Behind | HoldCause::CaughtUp),
+            ) => Ok(Some(Step::Hold(HoldCause::Behind))),
+            _ => Err(fault),
+        }
+    }
+
     /// Gathers the facts for [`decision::compare`], and attaches what its outcome needs.
     ///
     /// # Errors
@@ -216,11 +243,14 @@ impl Backups {
     ) -> Result<Verdict, Fault> {
         let ends = evidence.all().map(|journal| store.continued(journal));
         let mut histories = Vec::from_iter(ends.filter(|history| store.must_answer_for(history)));
-        let (own, mut record) = (store.archive.id(), None);
+        let (own, mut record, mut faults) = (store.archive.id(), None, Faults::new());
         let has_later = evidence.others.iter().any(|other| other.archive.id() > own);
         if has_later || !histories.is_empty() {
             let reading = self.sound_record(&store.archive);
-            record = store.archive.unless_stalled(WAIT_MAX, reading).await?;
+            match store.archive.unless_stalled(WAIT_MAX, reading).await {
+                Ok(read) => record = read,
+                Err(fault) => faults.push((own, fault)),
+            }
         }
         let standing = recorded_standing(record.as_ref(), store);
         // A known copy is expected to lack the later changes of its original.
@@ -237,10 +267,9 @@ impl Backups {
             .filter(|_| is_known_replaced && !store.is_held && store.copy_of().is_none());
         let is_replaced = successor.is_some()
             || (role == Role::Newcomer && histories.iter().any(|it| replaces(it.archive.id())));
-        let mut faults = match is_known_replaced {
-            true => unread_ends(store, &evidence.others),
-            false => Faults::new(),
-        };
+        if is_known_replaced {
+            faults.extend(unread_ends(store, &evidence.others));
+        }
         let rivals = histories.iter().map(|history| Rival {
             kin: store.kin(&history.archive, history.tip.as_ref()),
             rows: Rows::Unexamined,

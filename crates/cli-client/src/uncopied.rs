@@ -9,8 +9,8 @@ use crate::output;
 const CAUSE: &str = "\
 strongroom: the change is in effect, but the server could not copy it to its backup journal, so a \
 standby does not apply it, and a recovery would undo it
-  mend the journal as `strongroom status` on the server advises, which copies the change; if you \
-recover or promote before that, repeat this command afterwards";
+  follow `strongroom status` on the server; if you recover, promote or keep another server's \
+history before the change is copied, repeat this command afterwards";
 
 /// Returns the exit status of a command that has finished all its steps with `status`.
 pub fn conclude(status: ExitCode) -> ExitCode {

@@ -241,7 +241,11 @@ impl Backups {
     }
 
     /// Returns as much of a history as can be read, and the first fault that hides the rest.
-    async fn read_history(&self, archive: &Archive, hint: u64) -> (History, Option<Fault>) {
+    pub(super) async fn read_history(
+        &self,
+        archive: &Archive,
+        hint: u64,
+    ) -> (History, Option<Fault>) {
         let (mut history, fault) = Box::pin(self.read_folder(archive, hint)).await;
         let base = match (&history.tip, &history.end) {
             (None, _) => return (history, fault),

@@ -115,8 +115,11 @@ impl Backups {
         drop(kms);
         // Turning the journal off stops its writing, but its files remain evidence.
         let compared = self.compare(&mut plan, keep).await;
-        // Its history would replace that of an original which cannot reach the target either.
-        let may_displace = may_be_clone && compared.is_err();
+        // Its history would replace that of an original which cannot reach the target either. An
+        // unmounted target can look empty.
+        let target = self.schedule.as_ref().map(|it| it.target.to_string());
+        let may_displace =
+            may_be_clone && target.is_some() && (compared.is_err() || target == lineage.target);
         let is_compared = match compared {
             Ok(is_compared) => is_compared,
             Err(_) if self.journal.is_none() && !had_journal => false,
@@ -202,10 +205,12 @@ impl Backups {
                     .unless_stalled(WAIT_MAX, self.is_passed_over(&store))
                     .await?);
         comparison.needs_settling |= comparison.has_other_history;
-        plan.has_successor = store.is_held_behind()
-            && evidence
-                .all()
-                .any(|it| it.archive.id() > archive.id() || store.is_continued_on_hold(it));
+        let is_later =
+            |it: &History| it.archive.id() > archive.id() || store.is_continued_on_hold(it);
+        let is_continued_elsewhere = (evidence.own.tip.as_ref())
+            .is_some_and(|tip| !store.has_file(tip) && tip.is_from_elsewhere(self.home));
+        plan.has_successor =
+            store.is_held_behind() && (is_continued_elsewhere || evidence.all().any(is_later));
         plan.last_file = match &store.continued(&evidence.own).tip {
             Some(tip) if store.has_file(tip) => OwnEnd::Known(tip.file.link.clone()),
             Some(tip) => OwnEnd::Lacked(tip.file.link.clone()),

@@ -33,7 +33,7 @@ const IS_COPY: &str = "this server is a copy, so a recovery omits its changes; t
                        original, stop that, and run `strongroom resume --keep store`";
 const IS_CONTESTED: &str = "another server still writes the live history; if this one should go on, \
                             stop that, and run `strongroom resume --keep store` again";
-const ORIGINAL_RUNS: &str = "the original server is running; to replace it, stop it, and run \
+const ORIGINAL_RUNS: &str = "the original server is running, or one that has replaced it; stop it, and run \
                              `strongroom resume --keep store`";
 const SUCCESSOR_RUNS: &str = "the server that has replaced this one is running; stop it, and run \
                               `strongroom resume --keep journal` again";

@@ -34,7 +34,7 @@ impl Backups {
                 self.set_passed_over(false);
                 return Ok(Standing::Live);
             }
-            Err(fault) if fault.is_of_one_file() => None,
+            Err(fault) if fault.is_damage() => None,
             read => read?,
         };
         let pending = self.report().pending_record.clone();
@@ -219,8 +219,8 @@ impl Backups {
         }))
     }
 
-    /// Returns the histories that `store` displaces if it becomes live, or `None` if the server of one
-    /// that goes before it is running.
+    /// Returns the histories that `store` displaces if it becomes live, or `None` if the server of the
+    /// live or the contesting one is running.
     async fn displaced(
         &self,
         store: &Subject,
@@ -230,9 +230,8 @@ impl Backups {
         let mut others = evidence.others;
         // A server on hold does not write its own journal, so another may.
         others.extend(store.is_held.then_some(evidence.own));
-        // A store on hold has not run beside the live history, which may be its own successor.
-        let original = (store.is_held || is_copy_in(record, store)).then_some(record.live);
-        let seniors = [original, record.contested_by];
+        // A running server would report its revocations as copied until it learns that it has lost.
+        let seniors = [Some(record.live), record.contested_by];
         let answer = self.ask_any(store, &others, seniors).await?;
         Ok((answer != Original::Running).then_some(others))
     }

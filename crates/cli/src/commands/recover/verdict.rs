@@ -144,16 +144,22 @@ fn recorded_revocations(config: &Config) -> Option<String> {
     })
 }
 
-/// Only the leader counts uncopied revocations, and it reports `journal_failing` while it has any.
+/// Only the leader counts uncopied revocations, and it reports `journal_failing` while it has any. A
+/// node that does not answer may be the leader.
 fn failure_of_leader(server: &Server) -> Option<String> {
-    let conditions = server.ask(request::ListNodeConditions {}).ok()?.conditions;
-    let failure = conditions
-        .into_iter()
-        .find(|found| found.name == Condition::JournalFailing.name())?;
+    let names = [Condition::JournalFailing, Condition::NodeUnreachable].map(Condition::name);
+    let cause = match server.ask(request::ListNodeConditions {}) {
+        Ok(reply) => {
+            let mut conditions = reply.conditions.into_iter();
+            conditions
+                .find(|found| names.contains(&found.name.as_str()))?
+                .cause
+        }
+        Err(error) => error.to_string(),
+    };
     Some(format!(
-        "the journal may lack revocations, because another node reports: {}; follow `strongroom \
-         status --all`",
-        failure.cause
+        "the journal may lack revocations, which only the leader counts ({cause}); follow \
+         `strongroom status --all`, or run this command on the leader"
     ))
 }
 

@@ -1,0 +1,106 @@
+"""A part of the target that cannot be read is no answer, and no choice is made beside a running server."""
+
+import contextlib
+import pathlib
+from collections.abc import Iterator
+
+from journal_site import (
+    Site,
+    copy_of,
+    journal,
+    live_journals,
+    new_key,
+    recovery,
+    wait,
+    wait_for_copy,
+    wait_for_digest_key,
+)
+from snapshots import revert, take_snapshot
+
+
+@contextlib.contextmanager
+def unreadable(site: Site, path: pathlib.Path) -> Iterator[None]:
+    """Puts a loop of links in place of a folder, or a folder in place of a file. Even root can read neither."""
+    aside = path.rename(site.folder / "aside")
+    with contextlib.ExitStack() as stack:
+        stack.callback(aside.rename, path)
+        if aside.is_dir():
+            path.symlink_to(path.name)
+            stack.callback(path.unlink)
+        else:
+            path.mkdir()
+            stack.callback(path.rmdir)
+        yield
+
+
+def records(site: Site) -> pathlib.Path:
+    [folder] = site.target.glob("live-*")
+    return folder
+
+
+def test_an_unreadable_record_does_not_make_a_test_copy_live(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    own, copy = journal(main)["name"], site.restored("copy")
+    copy.command("resume", "--yes")
+    copy.stop()
+    main.stop()
+    with unreadable(site, record := max(records(site).iterdir())):
+        main.start()
+        assert record.name in main.reports("journal_failing")["cause"]
+    wait(main, lambda: not main.status()["restrictions"])
+    assert live_journals(main) == [own]
+
+
+def test_a_reverted_store_serves_nothing_although_the_records_cannot_be_listed(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
+    (main.data / "restore-hold").touch()
+    main.start()
+    main.command("resume", "--yes")
+    key = new_key(main)
+    take_snapshot(main)
+    main.connect("kms").disable_key(KeyId=key)
+    revert(main)
+    with unreadable(site, records(site)):
+        main.spawn()
+        main.reports("store_behind")
+        assert not main.is_ready()
+    main.command("resume", "--yes")
+    assert main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "Disabled"
+
+
+def test_a_clone_is_not_resumed_on_an_empty_mount_point(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
+    clone = copy_of(site, main)
+    (clone.data / "restore-hold").touch()
+    site.target.rename(site.folder / "unmounted")
+    site.target.mkdir()
+    clone.start()
+    assert "--keep store" in clone.command("resume", "--yes", status=1)
+
+
+def test_a_contester_is_not_chosen_beside_the_live_server(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    successor = site.restored("b")
+    new_key(main)
+    main.stop()
+    successor.command("resume", "--keep", "store", "--yes")
+    main.spawn()
+    main.reports("history_forked")
+    assert "is running" in main.command("resume", "--keep", "store", "--yes", status=1)
+    successor.stop()
+    main.command("resume", "--keep", "store", "--yes")
+    assert not recovery(main, "--drill")["may_lack_keys"]
+
+
+def test_a_self_recovered_server_does_not_follow_its_running_original(site: Site) -> None:
+    original, recovered = site.begin(site.single("a")), site.single("b")
+    key = new_key(original)
+    wait_for_digest_key(original)
+    wait_for_copy(original)
+    original.kill()
+    recovered.command("init", "--unattended", "--secret-file", "../secret")
+    recovered.start()
+    original.start()
+    original.connect("kms").disable_key(KeyId=key)
+    recovered.reports("store_behind")
+    assert "is running" in recovered.command("resume", "--keep", "journal", "--yes", status=1)
