@@ -188,6 +188,18 @@ def test_only_the_runner_gets_the_masks(job: Job) -> None:
     assert job.run(command.format("--no-mask")) == job.run(command.format(""), GITHUB_ENV="") == ""
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="changing the user needs root")
+def test_a_reader_that_the_command_cannot_examine_gets_no_mask(job: Job) -> None:
+    settings = {"AWS_ENDPOINT_URL": os.environ["AWS_ENDPOINT_URL"], "AWS_ACCESS_KEY_ID": "700000000137"}
+    settings |= {"AWS_SECRET_ACCESS_KEY": "test"}
+    job.run("echo unshown | strongroom secret put hidden-reader", **settings)
+    # The program's folder can be closed to that user.
+    nobody = "setpriv --reuid=65534 --regid=65534 --clear-groups env -u AWS_CA_BUNDLE HOME=/ /proc/self/fd/3"
+    command = f"{nobody} secret get hidden-reader 3< {shlex.quote(os.environ['STRONGROOM'])} 2>&1 > /dev/null | cat"
+    noted = job.run(command, **settings)
+    assert "not masked" in noted and "unshown" not in noted
+
+
 def test_a_job_that_cannot_sign_in_learns_why(job: Job, github: GitHub, monkeypatch: pytest.MonkeyPatch) -> None:
     for changes, cause in [
         ({"ACTIONS_ID_TOKEN_REQUEST_URL": "", "ACTIONS_ID_TOKEN_REQUEST_TOKEN": ""}, "`id-token: write`"),

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::{env, io, iter};
 
 use rustix::event::{Timespec, poll};
+use rustix::process::geteuid;
 use strongroom_base::durable::Draft;
 
 use crate::terminal::duplicate;
@@ -49,7 +50,10 @@ pub(crate) fn is_error_output_for_outsider(variable: &str) -> bool {
     // A reader of another user, as in `2> >(sudo tee log)`, is hidden, but its pipe is a new one.
     let ancestors = iter::successors(parent(Path::new("/proc/self")), |it| parent(it));
     let first = ancestors.filter(is_insider).last();
+    // A pipe belongs to its creator, whose processes another user cannot examine.
+    let user = geteuid();
     errors.file_type().is_fifo()
+        && (user.is_root() || user.as_raw() == errors.uid())
         && first.is_none_or(|shell| shell.join("fd/2").metadata().is_ok_and(is_same))
         && !is_merged
         // Only Linux shows who reads a pipe.
