@@ -20,7 +20,7 @@ use super::given::Given;
 use super::holder::Holder;
 use super::iam::Iam;
 use super::owner::{self, Owner};
-use super::policy::{AccessPolicy, Giver, Permission};
+use super::policy::{AccessPolicy, EDITED_REMEDY, Giver, Permission};
 use super::relatives::{self, Remarks};
 use super::rights::Right;
 use super::succession::{Loss, Settlement, Succession};
@@ -171,7 +171,7 @@ impl<'c> Change<'c> {
             };
             let message = format!(
                 "The inline policy {ACCESS_POLICY} of {} was edited by hand, so nothing was changed. \
-                 Save the statements that you need under another name, and delete that policy.{shares}",
+                 {EDITED_REMEDY}{shares}",
                 holder.label()
             );
             refuse_with(KmsException::Conflict, message)

@@ -19,7 +19,7 @@ use super::assets::note_pattern;
 use super::given::Given;
 use super::holder::Holder;
 use super::iam::{Iam, with_remark};
-use super::policy::{AccessPolicy, Giver, Permission, SHARED_BY, covers};
+use super::policy::{AccessPolicy, EDITED_REMEDY, Giver, Permission, SHARED_BY, covers};
 use super::{invalid, is_on, orphans};
 
 /// The most permissions that a refusal names.
@@ -296,9 +296,8 @@ impl<'s> Succession<'s> {
         AccessPolicy::parse(text).map(Some).ok_or_else(|| {
             let message = format!(
                 "The inline policy {ACCESS_POLICY} of {} has a share of this owner, but was edited by \
-                 hand, so nothing was changed, and --revoke-shared cannot end that share. Save the \
-                 statements that you need under another name, except those with {SHARED_BY} in their \
-                 Sid. Then delete that policy, and run the command again.",
+                 hand, so nothing was changed, and --revoke-shared cannot end that share. \
+                 {EDITED_REMEDY} Then run this command again.",
                 holder.label()
             );
             refuse_with(KmsException::Conflict, message)
