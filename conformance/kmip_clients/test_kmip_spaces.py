@@ -17,6 +17,7 @@ from kmip_gateway import Dev, Identity, command, self_signed
 from kmip_nodes import administrator, gateway_of, new_client
 from kmip_objects import DENIED, create, material
 from kmip_wire import connect
+from secret_clients import allow, create_user
 
 
 def new_key(kms: dev_server.Client) -> str:
@@ -116,6 +117,10 @@ def test_a_namesake_gets_no_objects_of_another_region(dev: Dev, tmp_path: Path) 
     subprocess.run([os.environ["STRONGROOM"], "user", "remove", "abroad", "--yes"], env=dev.env, check=True)
     files = [f"--server-ca={dev.gateway.ca}", f"--output={tmp_path}"]
     assert "pass --space abroad" in command(dev.env, "enroll", "abroad", *files, status=1)
+    user = create_user(dev.client("iam"), allow("iam:*"))
+    blind = {**dev.env, "AWS_ACCESS_KEY_ID": user["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": user["SecretAccessKey"]}
+    assert "kmip:DescribeSpace" in command(blind, "enroll", "abroad", *files, status=1)
+    command(blind, "enroll", "abroad", "--space", "abroad", *files)
 
 
 def test_a_kill_during_a_move_loses_no_object(site: Site) -> None:

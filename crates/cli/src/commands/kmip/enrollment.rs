@@ -49,7 +49,16 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
         .as_deref()
         .map(|key| key_arn(&mut customer, key))
         .transpose()?;
-    let described = if_available(Space::describe(&mut customer, space))?;
+    let described = match Space::describe(&mut customer, space) {
+        Err(error) if arguments.space.is_none() && is_exception(&error, "AccessDenied") => {
+            return Err(format!(
+                "cannot check that the space {space} has no objects of a former client: {error}\n  \
+                 allow kmip:DescribeSpace, or pass --space {space} to give this client any that it has"
+            )
+            .into());
+        }
+        described => if_available(described)?,
+    };
     let (described, key) = match described {
         Some(described) => {
             let described = in_gateway_region(&mut customer, described, key.as_deref())?;
@@ -156,7 +165,7 @@ fn require_unused(Space { name, state }: &Space<'_>) -> Result<(), Failed> {
     .into())
 }
 
-/// Enrolling needs only IAM. It warns of each step that the server or the caller's policy lacks.
+/// Enrolling in a named space needs only IAM. It warns of each step that the server or the caller's policy lacks.
 fn if_available<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
     match result {
         Err(error)
