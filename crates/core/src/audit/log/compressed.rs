@@ -111,7 +111,6 @@ impl Content {
         };
         let frames = stored.get(start..).unwrap_or_default();
         if let Some(descriptor) = from_skippable::<Descriptor>(&stored)
-            && from_skippable::<Vec<StoredBlock>>(frames).is_some()
             && let Ok(length) = usize::try_from(descriptor.length.min(CONTENT_BYTES_MAX))
             && let Ok(bytes) = zstd::bulk::decompress(frames, length)
             && descriptor.describes(&bytes)

@@ -32,7 +32,7 @@ pub(super) const RUN_RECORDS: usize = 1024;
 const PASSED_OVER: usize = 64;
 /// The bytes of a summary that count as one record.
 const SUMMARY_BYTES_PER_RECORD: usize = 64;
-/// How much later than a later one a record may have been appended: changes wait in the outbox.
+/// How much older than the last record of the segment before it a first record can usually be.
 const DISORDER_MAX: Duration = Duration::from_secs(15 * 60);
 /// How far a record can be from the first of its segment, in either direction, if the clock was set.
 const SPREAD_MAX: Duration = SegmentLimits::DEFAULT.span.saturating_add(DISORDER_MAX);
@@ -307,11 +307,11 @@ impl Scan<'_> {
         // LookupEvents assumes that the clock was never set back, because its quota allows few pages.
         let is_lookup = self.query.filter.is_none();
         let margin = if is_lookup { DISORDER_MAX } else { SPREAD_MAX };
-        let is_later = began > self.query.end.plus(margin);
-        // A segment of an earlier version can span more, but ends before the next one begins.
+        // A segment of an earlier version can span more, but ends before the next one begins. No later
+        // segment is passed over like this, because a change can wait in the outbox for any time.
         let is_earlier = self.is_past_start && began.plus(margin) < self.query.start;
         self.is_past_start = began.plus(DISORDER_MAX) < self.query.start;
-        if is_later || is_earlier {
+        if is_earlier {
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
         }

@@ -1,11 +1,13 @@
 use std::fs;
 
 use strongroom_audit::Chain;
-use strongroom_base::{Env, hex};
+use strongroom_audit::log::Sieve;
+use strongroom_base::{Env, UnixMillis, hex};
 
 use super::*;
 use crate::audit::log::compressed::to_skippable;
 use crate::audit::log::continuity::breaks;
+use crate::audit::log::excerpt::Excerpt;
 use crate::audit::log::segments::segments;
 use crate::audit::log::shrinking::{compress, evict};
 use crate::audit::server_events::{encoded, of_server};
@@ -126,14 +128,13 @@ fn a_backup_keeps_the_segments_unchanged() {
 }
 
 #[test]
-fn every_change_of_a_compressed_file_is_damage_and_yields_no_false_record() {
+fn a_change_of_a_compressed_file_is_damage_and_yields_no_false_record() {
     let log = Log::compressed();
     let stored = fs::read(&log.first).unwrap();
     let genuine = Vec::from_iter(LogReader::new(log.plain.as_slice()).map(Result::unwrap));
     for place in [
         9,
         40,
-        skippable_length(&stored).unwrap() + 40,
         stored.len() / 3,
         stored.len() - 100,
         stored.len() - 1,
@@ -153,6 +154,19 @@ fn every_change_of_a_compressed_file_is_damage_and_yields_no_false_record() {
     }
     fs::write(&log.first, &stored[..stored.len() / 2]).unwrap();
     assert!(log.has_break());
+}
+
+#[test]
+fn a_damaged_table_of_blocks_only_makes_a_search_read_the_whole_segment() {
+    let log = Log::compressed();
+    let sieve = Sieve::new(None, UnixMillis(0)..=UnixMillis(0));
+    assert!(Excerpt::select(&log.open(), &sieve).is_some());
+    let mut stored = fs::read(&log.first).unwrap();
+    let table = skippable_length(&stored).unwrap();
+    stored[table + 40] ^= 4;
+    fs::write(&log.first, stored).unwrap();
+    assert!(Excerpt::select(&log.open(), &sieve).is_none());
+    assert_eq!(log.open().content().unwrap().bytes, log.plain);
 }
 
 #[test]

@@ -418,6 +418,20 @@ fn a_wrong_clock_hides_nothing_from_a_search() {
 }
 
 #[test]
+fn a_change_that_waited_for_days_in_the_outbox_is_found_in_its_period() {
+    let times = [1, 100, 2].map(|hours: i64| hours * 60 * MINUTE);
+    let log = log_at(&[&times[..1], &times[1..]], |_| 0);
+    for filter in [None, Some(Filter::default())] {
+        let query = Query {
+            filter,
+            end: UnixMillis(times[2]),
+            ..everything()
+        };
+        assert_eq!(search(&mut Known::default(), &log, &query).len(), 2);
+    }
+}
+
+#[test]
 fn skipped_work_counts_against_the_budget() {
     let records: Vec<_> = (0..3 * RECORDS_PER_SEGMENT).map(call).collect();
     let log = log_of(&records);
