@@ -22,15 +22,19 @@ DAYS = 400
 # See `fill` in bench/src/audit.rs. The API reaches back 90 days.
 KEY_OF_A_WEEK = f"{(DAYS - 60) // 7:08}-0000-4000-8000-000000000007"
 LASTING_KEY = "1234abcd-12ab-34cd-56ef-1234567890ab"
+# The largest page, which `audit list` asks for too.
+PAGE_SIZE = 500
+SUMMARIZING_SECONDS_MAX = 1800
 SECONDS_MAX = 1
 MIB_MAX = 256
 # Half of the size in version 0.7.0.
 LOW_RATE_BYTES_MAX = 121
 
 
-def wait_until_summarized(log: Path) -> None:
-    """Only the first segment is too small for a summary, and the last one is open."""
-    while len(list(log.glob("index/*.summary"))) < len(list(log.glob("*.log"))) - 2:
+def wait_for_summaries(log: Path, count: int) -> None:
+    deadline = time.monotonic() + SUMMARIZING_SECONDS_MAX
+    while len(list(log.glob("index/*.summary"))) < count:
+        assert time.monotonic() < deadline
         time.sleep(0.2)
 
 
@@ -48,6 +52,7 @@ def list_locally(data: Path, *options: str) -> tuple[int, float]:
 def search(endpoint: str, server: int, **request: object) -> tuple[int, float]:
     """Returns the number of events on all pages, and the server's peak MiB."""
     api = AccessApi(endpoint, {"AccessKeyId": FILLED_ACCOUNT, "SecretAccessKey": "test"})
+    request["Limit"] = PAGE_SIZE
     pages = [api.search_events(**request)]
     while "NextMarker" in pages[-1]:
         pages.append(api.search_events(**request, Marker=pages[-1]["NextMarker"]))
@@ -57,6 +62,8 @@ def search(endpoint: str, server: int, **request: object) -> tuple[int, float]:
 def time_search(what: str, rounds: int, run: Callable[[], tuple[int, float]]) -> None:
     seconds, peak = [], 0.0
     for _ in range(rounds):
+        # Otherwise the rounds together exceed an account's searches for each second.
+        time.sleep(1)
         start = time.monotonic()
         count, mib = run()
         seconds.append(time.monotonic() - start)
@@ -73,7 +80,8 @@ def measure_searches(folder: Path, filler: str, records: int, rounds: int) -> No
         pass
     subprocess.run([filler, data / "audit", str(records), f"--days={DAYS}"], check=True)
     with dev_server.running(folder):
-        wait_until_summarized(data / "audit")
+        # Only the first segment is too small for a summary, and the last one is open.
+        wait_for_summaries(data / "audit", len(list(data.glob("audit/*.log"))) - 2)
     start = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=60)
     end = start + datetime.timedelta(hours=1)
     hour = [f"--from={start:%Y-%m-%dT%H:%M:%SZ}", f"--to={end:%Y-%m-%dT%H:%M:%SZ}"]
@@ -97,9 +105,9 @@ def measure_bytes(folder: Path, load: str, rate: int, seconds: int) -> None:
     [segment] = (folder / "data/audit").glob("*.log")
     plain = segment.stat().st_size
     with dev_server.running(folder):
-        while not (summaries := list(segment.parent.glob("index/*.summary"))):
-            time.sleep(0.2)
-    closed = segment.stat().st_size + summaries[0].stat().st_size
+        wait_for_summaries(segment.parent, 1)
+    [summary] = segment.parent.glob("index/*.summary")
+    closed = segment.stat().st_size + summary.stat().st_size
     calls, _ = list_locally(folder / "data", "--operation", "Decrypt")
     what = f"bytes for a Decrypt at {rate} calls a second, in a closed segment"
     report(what, closed / calls, LOW_RATE_BYTES_MAX, f"{calls} calls; {plain / calls:.0f} bytes while it is open")
