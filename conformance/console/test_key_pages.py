@@ -85,7 +85,8 @@ def test_disable_shows_the_last_use_and_enable_undoes_it(console: Console, accou
     account.kms.encrypt(KeyId=key, Plaintext=b"x")
     console.sign_in(account.root, f"keys/{key}")
     console.click("Key actions", "Disable")
-    assert console.dialog.locator("time").count() == 1
+    expect(console.value("Last use")).to_contain_text("(Encrypt)")
+    expect(console.rows("Recent callers")).to_contain_text(["root"])
     assert console.accessibility_findings() == []
     console.click("Disable key")
     assert account.describe(key)["KeyState"] == "Disabled"
@@ -246,8 +247,7 @@ def test_deletion_shows_recent_use_by_any_name_first(console: Console, account: 
         account.client("kms", account.user(name, allow("kms:Encrypt"))).encrypt(KeyId=reference, Plaintext=b"x")
     console.sign_in(account.root, f"keys/{key}/delete")
     expect(console.main).to_contain_text("This key is in use")
-    expect(console.value("Last used by")).to_have_text("user/by-id")
-    expect(console.value("Successful calls in 30 days")).to_have_text("2 calls")
+    expect(console.value("Last use")).to_contain_text("(Encrypt)")
     callers = console.rows("Recent callers").locator("td:first-child").all_inner_texts()
     assert sorted(callers) == ["user/by-alias", "user/by-id"]
     expect(console.main.locator(".button.primary, .button.danger")).to_have_text(
@@ -273,18 +273,48 @@ def test_deletion_shows_recent_use_by_any_name_first(console: Console, account: 
 def test_use_that_cannot_be_read_is_unknown(console: Console, account: Account) -> None:
     key = account.key("orders")
     console.sign_in(account.user("alice", allow("kms:DescribeKey", "kms:ScheduleKeyDeletion")), f"keys/{key}/delete")
-    expect(console.main).to_contain_text("Recent use is unknown")
+    expect(console.main).to_contain_text("The last use is unknown without kms:GetKeyLastUsage")
+    expect(console.main).to_contain_text("The callers are unknown without cloudtrail:LookupEvents")
     assert all(value.startswith("Unknown") for value in console.main.locator("dd").all_inner_texts())
-    assert console.main.locator("dd").count() == 5
+    assert console.main.locator("dd").count() == 3
     expect(console.main).to_contain_text("Some resources could not be checked")
 
 
 def test_deletion_names_the_resources_that_depend_on_the_key(console: Console, example: Example) -> None:
     console.sign_in(example.root, f"keys/{example.orders}/delete")
-    expect(console.value("Secrets")).to_have_text("orders/database (would lose a version)")
+    expect(console.value("Secrets")).to_have_text("orders/database (would lose its only value)")
     expect(console.value("Buckets")).to_have_text("invoices")
     console.open(f"keys/{example.authority}/delete")
     expect(console.value("Certificate authorities")).to_contain_text("Root")
+    expect(console.main).to_contain_text("A certificate authority signs without calling KMS")
+    expect(console.value("Last use")).to_have_text("Unknown")
+
+
+def test_every_state_of_a_key_shows_its_dependents_and_each_service(console: Console, account: Account) -> None:
+    key, s3, bucket = account.key("orders"), account.client("s3"), f"orders-{account.id}"
+    s3.create_bucket(Bucket=bucket)
+    s3.put_object(Bucket=bucket, Key="a", Body=b"a", ServerSideEncryption="aws:kms", SSEKMSKeyId=key)
+    account.client("secretsmanager").create_secret(Name="database", SecretString="a", KmsKeyId=key)
+
+    def check() -> None:
+        expect(console.value("Secrets")).to_have_text("database (would lose its only value)")
+        for service in ("s3", "secretsmanager"):
+            expect(console.rows("Recent callers").filter(has_text=f"through {service}.").first).to_be_visible()
+
+    console.sign_in(account.root, f"keys/{key}")
+    console.click("Key actions")
+    # This reads the dialog before any response can arrive.
+    shown = console.button("Disable").evaluate(
+        "(button) => { button.click(); return document.querySelector('dialog').textContent; }"
+    )
+    assert "assume that the key is needed" in shown
+    check()
+    console.click("Disable key")
+    check()
+    account.kms.schedule_key_deletion(KeyId=key)
+    for view in (f"keys/{key}/delete", f"keys/{key}"):
+        console.open(view)
+        check()
 
 
 def test_deletion_tells_which_secrets_would_lose_a_version_and_which_were_not_checked(
@@ -305,11 +335,11 @@ def test_deletion_tells_which_secrets_would_lose_a_version_and_which_were_not_ch
     found = console.value("Secrets")
     expect(console.main).to_contain_text("Secrets can be missing without secretsmanager:ListSecretVersionIds")
     expect(found).to_contain_text("deprecated (would lose a version without labels)")
-    expect(found).to_contain_text("replica (would lose a version)")
+    expect(found).to_contain_text("replica (would lose its only value)")
     expect(found).to_contain_text("moved (another key also decrypts it)")
     account.kms.schedule_key_deletion(KeyId=old)
     console.open(f"keys/{new}/delete")
-    expect(console.value("Secrets")).to_contain_text("moved (would lose a version)")
+    expect(console.value("Secrets")).to_contain_text("moved (would lose its current value)")
 
 
 def test_deletion_checks_every_secret(console: Console, account: Account) -> None:

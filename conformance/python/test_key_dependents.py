@@ -202,7 +202,10 @@ def test_a_waiting_primary_counts_and_each_account_sees_only_its_own_data(server
     secrets.create_secret(Name="theirs", SecretString="a", KmsKeyId=arn)
     assert dependents(owner, owner.root, key)[0] == {"replica": ["eu-west-1"], "other-account": ["Secrets"]}
     shown = key_command(owner, "dependents", key, "--json")
-    assert "theirs" not in shown and user.id not in shown
+    answer = json.loads(shown)
+    assert "theirs" not in shown and user.id not in str(answer["Dependents"])
+    # The owner's event history names the calling account too.
+    assert {caller["Principal"] for caller in answer["Use"]["Callers"]} == {user.id}
     refused(AccessApi(server.endpoint, user.id).list_key_dependents, "AccessDeniedException", key=arn)
     owner.kms.schedule_key_deletion(KeyId=key)
     assert "after its replicas" in wait_for_causes(user, 1)[0]

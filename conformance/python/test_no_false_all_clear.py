@@ -242,9 +242,10 @@ def test_deleting_a_key_shows_its_files_and_its_recent_users(server: ConsoleServ
     account.client("kms", application).encrypt(KeyId=key, Plaintext=b"a")
     (server.folder / "notes").write_text("a")
     command(account, "encrypt", "notes", "--key", key)
-    printed = command(account, "key", "delete", key)
-    assert f"{application['Arn']}, last Encrypt at" in printed and "files of root" in printed
-    assert "Not checked" not in printed
+    for action in ("delete", "dependents"):
+        printed = command(account, "key", action, key)
+        assert f"{application['Arn']}, last Encrypt at" in printed and "files of root" in printed, printed
+        assert "Not checked" in printed
 
 
 def test_a_volume_that_is_no_known_dependent_shows_as_a_use(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

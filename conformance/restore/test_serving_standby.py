@@ -320,6 +320,7 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     standby.connect("secretsmanager").get_secret_value(SecretId="used")
     wait(main, lambda: last_use(used) == "Encrypt" and is_read("used"))
     wait(main, lambda: api.search_events(Resource=used, Operations=["Encrypt"])["Events"])
+    assert [caller["Operation"] for caller in api.list_key_dependents(used)["Use"]["Callers"]] == ["Encrypt"]
     assert "Incomplete" not in api.search_events()
     assert not is_read("late") and iam.get_role(RoleName="idle")["Role"]["RoleLastUsed"] == {}
     assert len(list(site.target.glob("standby-*/*.journal"))) <= 2

@@ -180,7 +180,7 @@ interface HealthCondition {
 }
 
 interface LastUsage {
-  KeyLastUsage?: { Operation?: string; Timestamp?: number; CloudTrailEventId?: string };
+  KeyLastUsage?: { Operation?: string; Timestamp?: number };
   TrackingStartDate?: number;
 }
 
@@ -255,6 +255,31 @@ interface DependentGroup {
   Count: number;
   Consequence: string;
   Resources: { Name: string; Arn: string; Note?: string }[];
+}
+
+interface KeyDependents {
+  Dependents: DependentGroup[];
+  IncompleteReasons: string[];
+  NotChecked: string;
+  /** Absent if a node of version 0.7.0 has answered. */
+  Use?: KeyUse;
+}
+
+interface KeyUse {
+  LastUse?: { Operation?: string; Time?: number };
+  StartTime?: number;
+  Callers: KeyCaller[];
+  IncompleteReasons: string[];
+  NextMarker?: string;
+}
+
+interface KeyCaller {
+  Principal: string;
+  Person?: string;
+  Service?: string;
+  Operation: string;
+  Time: number;
+  Failed: boolean;
 }
 
 interface Decision {
@@ -721,7 +746,7 @@ interface Responses {
   };
   "strongroom:ListIdentityProviders": { Providers: IdentityProvider[] };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
-  "strongroom:ListKeyDependents": { Dependents: DependentGroup[]; IncompleteReasons: string[]; NotChecked: string };
+  "strongroom:ListKeyDependents": KeyDependents;
   "strongroom:ListOwnNames": { Names: string[] };
   "strongroom:ListPrincipals": { Principals: PrincipalSummary[]; NamesOnly?: boolean };
   "strongroom:ListResourceUses": Responses["strongroom:SearchEvents"];

@@ -1,17 +1,20 @@
 //! The shapes of ListKeyDependents, RemoveKeyDependent and ConfirmKeyLoss.
 
-use super::{ResourceName, Text, TextList};
+use super::{EventMarker, EventTime, ResourceName, Text, TextList};
 use crate::{boolean, integer, list, structure};
 
+boolean!(CallFailed);
 boolean!(KeyHeld);
 integer!(DependentCount);
 list!(DependentGroupList of DependentGroup);
 list!(DependentResourceList of DependentResource);
+list!(KeyCallerList of KeyCaller);
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     ListKeyDependentsRequest {
         key_id: ResourceName = "KeyId", required;
+        marker: EventMarker = "Marker";
     }
 }
 
@@ -23,6 +26,38 @@ structure! {
         incomplete_reasons: TextList = "IncompleteReasons", required;
         not_checked: Text = "NotChecked", required;
         is_held: KeyHeld = "IsHeld", required;
+        key_use: KeyUse = "Use", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    KeyUse {
+        last_use: KeyLastUse = "LastUse";
+        start_time: EventTime = "StartTime";
+        callers: KeyCallerList = "Callers", required;
+        incomplete_reasons: TextList = "IncompleteReasons", required;
+        next_marker: EventMarker = "NextMarker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    KeyLastUse {
+        operation: Text = "Operation";
+        time: EventTime = "Time";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    KeyCaller {
+        principal: Text = "Principal", required;
+        person: Text = "Person";
+        service: Text = "Service";
+        operation: Text = "Operation", required;
+        time: EventTime = "Time", required;
+        failed: CallFailed = "Failed", required;
     }
 }
 

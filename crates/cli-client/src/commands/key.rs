@@ -63,7 +63,7 @@ enum Action {
     Delete(delete::Arguments),
     /// Cancel the deletion of a key, which stays disabled
     CancelDeletion(Target),
-    /// Show what depends on a key
+    /// Show what depends on a key, and who calls it
     Dependents(Target),
     /// State that the earlier data of a bucket or trail no longer needs a key
     #[command(after_help = crate::help::examples(&[

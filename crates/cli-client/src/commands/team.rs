@@ -8,7 +8,7 @@ mod removal;
 mod sessions;
 mod shares;
 mod unused;
-pub(super) mod uses;
+mod uses;
 
 use serde_json::Value;
 use strongroom_aws::shape::{self, Shape};

@@ -9,7 +9,7 @@ use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::records::{KeySpec, KeyState, Stored};
 use strongroom_core::storage::repository::Repository;
-use strongroom_core::storage::secrets::{DEFAULT_KEY, Secret};
+use strongroom_core::storage::secrets::{CURRENT, DEFAULT_KEY, Secret};
 use strongroom_store::Table;
 
 use crate::deleted_versions::is_removed;
@@ -33,6 +33,8 @@ enum Loss {
     DeprecatedVersion,
     NewVersions,
     LabelledVersion,
+    CurrentValue,
+    OnlyValue,
 }
 
 /// Returns the ID of each version that has a value, with the ARNs of the keys that decrypt it.
@@ -84,6 +86,8 @@ fn visit(search: &mut Search<'_>, record: SecretRecord) -> Result<(), Failure> {
             Loss::DeprecatedVersion => Some("would lose a version without labels"),
             Loss::NewVersions => None,
             Loss::LabelledVersion => Some("would lose a version"),
+            Loss::CurrentValue => Some("would lose its current value"),
+            Loss::OnlyValue => Some("would lose its only value"),
         };
         let dependent = Dependent {
             account: record.account,
@@ -114,9 +118,12 @@ fn version_losses(
     secret: &SecretRecord,
 ) -> Result<BTreeMap<String, Loss>, Failure> {
     let mut losses = BTreeMap::new();
-    for (version, keys) in version_keys(&search.kms.records, secret)? {
-        for key in &keys {
-            let mut loss = match secret.labels_of(&version).next() {
+    let versions = version_keys(&search.kms.records, secret)?;
+    for (version, keys) in &versions {
+        for key in keys {
+            let mut loss = match secret.labels_of(version).next() {
+                _ if versions.len() == 1 => Loss::OnlyValue,
+                _ if secret.labelled(CURRENT) == Some(version.as_str()) => Loss::CurrentValue,
                 Some(_) => Loss::LabelledVersion,
                 None => Loss::DeprecatedVersion,
             };

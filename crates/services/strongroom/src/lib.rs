@@ -26,6 +26,7 @@ mod explain_access;
 mod explain_denial;
 mod harms;
 mod key_report;
+mod key_use;
 mod list_access;
 mod list_identity_providers;
 mod list_key_dependents;

@@ -1,5 +1,5 @@
 //! ListKeyDependents: the resources of the caller's account that depend on a key, and for the key's
-//! owner, the kinds of those in other accounts.
+//! owner, the kinds of those in other accounts. The answer also has the key's callers.
 
 use strongroom_aws::strongroom::{
     DependentCount, DependentGroup, DependentGroupList, DependentResource, DependentResourceList,
@@ -11,6 +11,7 @@ use strongroom_core::dependents::{self, Group};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::Key;
 
+use crate::key_use;
 use crate::question::text_list;
 
 /// As [`NOT_CHECKED`], for the owner of the key.
@@ -41,10 +42,21 @@ impl Operation for ListKeyDependents {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, key) = (request.call(), request.key()?);
         let (requester, keys) = (Requester::of_call(call)?, std::slice::from_ref(key));
+        if let Some(marker) = &request.input().marker {
+            return Ok(ListKeyDependentsResponse {
+                key_arn: key.arn.as_str().into(),
+                dependents: DependentGroupList(Vec::new()),
+                incomplete_reasons: text_list(["Only the first page lists the dependents."]),
+                not_checked: NOT_CHECKED.into(),
+                is_held: KeyHeld(false),
+                key_use: key_use::next_page(call, &requester, key, marker.as_str()).await?,
+            });
+        }
         let mut found = dependents::find(call.kms, Some(&requester), keys).await?;
         let found = found.remove(&key.arn).unwrap_or_default();
         let is_held =
             dependents::can_hold(call.kms, &key.record) && found.is_live_in(key.name.account);
+        let key_use = key_use::first_page(call, &requester, key, &found.groups).await?;
         let mut groups: Vec<_> = found.groups.into_iter().map(describe).collect();
         let (mut gaps, mut not_checked) = (found.gaps, NOT_CHECKED);
         if key.name.account == call.caller.account {
@@ -60,6 +72,7 @@ impl Operation for ListKeyDependents {
             incomplete_reasons: text_list(gaps),
             not_checked: not_checked.into(),
             is_held: KeyHeld(is_held),
+            key_use,
         })
     }
 }

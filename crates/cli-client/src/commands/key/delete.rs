@@ -68,16 +68,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     show("key", arn);
     show("aliases", &aliases(&mut customer, arn));
     show("description", text(&key, "Description"));
-    let users = recent_use::report(&mut customer, arn);
     let found = dependents::find(&mut customer, arn);
+    recent_use::report(&mut customer, arn, found.as_ref().ok(), NAMES_SHOWN_MAX);
     match &found {
         Ok(dependents) => show_dependents(dependents),
         Err(error) => show("dependents", &format!("could not be checked: {error}")),
-    }
-    if let Ok(dependents) = &found
-        && (users == 0 || items(dependents, "Dependents").is_empty())
-    {
-        show("caution", &shown(member(dependents, "NotChecked")));
     }
     match (yes, confirm_loss) {
         (true, _) => {}
@@ -187,4 +182,5 @@ fn show_dependents(response: &Value) {
     for gap in gaps {
         show("caution", &shown(gap));
     }
+    show("caution", text(response, "NotChecked"));
 }

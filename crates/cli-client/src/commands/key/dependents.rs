@@ -31,18 +31,16 @@ pub(super) fn list(target: &Target) -> Result<(), Failed> {
             let [name, arn, note] = ["Name", "Arn", "Note"].map(|field| text(resource, field));
             [text(group, "Type"), name, arn, note].map(printable)
         }));
+        let (title, consequence) = (text(group, "Title"), text(group, "Consequence"));
+        cautions.push(format!("{title} ({count}). {consequence}"));
         if *count != resources.len() {
-            cautions.push(format!(
-                "{}: {} of {count} are shown.",
-                text(group, "Title"),
-                resources.len()
-            ));
+            let listed = resources.len();
+            cautions.push(format!("{title}: {listed} of {count} are shown."));
         }
     }
     output::print(&table(["TYPE", "NAME", "ARN", "NOTE"], &rows))?;
-    if rows.is_empty() {
-        recent_use::report(&mut customer, text(&response, "KeyArn"));
-    }
+    let arn = text(&response, "KeyArn");
+    recent_use::report(&mut customer, arn, Some(&response), usize::MAX);
     cautions.extend(items(&response, "IncompleteReasons").iter().map(shown));
     cautions.push(shown(member(&response, "NotChecked")));
     for caution in cautions {
@@ -77,5 +75,7 @@ pub(super) fn dismiss(Dismiss { target, resource }: &Dismiss) -> Result<(), Fail
 
 pub(super) fn find(customer: &mut Customer, key: &str) -> Result<Value, Failed> {
     customer.switch_to(Service::STRONGROOM)?;
-    Ok(customer.try_call("ListKeyDependents", &json!({ "KeyId": key }))?)
+    let mut response = customer.try_call("ListKeyDependents", &json!({ "KeyId": key }))?;
+    recent_use::read_further_pages(customer, &mut response);
+    Ok(response)
 }

@@ -1,90 +1,72 @@
-//! Shows when a key was last used, and by whom. Those callers can have data under it that is no
-//! known dependent.
+//! Shows when a key was last used, and by whom, as ListKeyDependents reports it. Those callers can
+//! have data under the key that is no known dependent.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use jiff::Timestamp;
-use serde_json::json;
-use strongroom_aws::strongroom::EventOutcome;
-use strongroom_aws::time::iso8601;
-use strongroom_base::UnixMillis;
+use serde_json::{Value, json};
+use strongroom_base::Env;
 use strongroom_client::Service;
 
 use super::shown;
-use crate::commands::team::uses::{Search, seconds_ago};
-use crate::customer::Customer;
-use crate::json::{member, text};
+use crate::customer::{Asked, Customer, unexpected};
+use crate::json::{items, member, text};
+use crate::progress::Meter;
 use crate::table::printable;
 use crate::{Failed, output};
 
 pub(super) const NAMES_SHOWN_MAX: usize = 10;
-/// The period in which users are shown. It ends with the key's last use, because a volume calls
-/// only when its machine boots.
-const PERIOD_MILLIS: i64 = 90 * 24 * 60 * 60 * 1000;
-/// The beginnings of the operations that use a key, unlike those that manage it.
-const USES: [&str; 10] = [
-    "Decapsulate",
-    "Decrypt",
-    "Derive",
-    "Encapsulate",
-    "Encrypt",
-    "Generate",
-    "GetPublicKey",
-    "ReEncrypt",
-    "Sign",
-    "Verify",
-];
+/// The members in which two callers differ.
+const IDENTITY: [&str; 4] = ["Principal", "Person", "Service", "Failed"];
 
-/// The time and operation of the last use, by principal and the person behind it.
-type Users = BTreeMap<(String, Option<String>), (UnixMillis, String)>;
-
-/// Shows the last use and the users, and returns their number.
-pub(super) fn report(customer: &mut Customer, arn: &str) -> usize {
-    let last = show_last_use(customer, arn).unwrap_or_else(|error| {
-        show("last use", &format!("could not be checked: {error}"));
-        None
-    });
-    let now = seconds_ago(0);
-    let end = last.map_or(now, |last| last.min(now));
-    let start = UnixMillis(end.0.saturating_sub(PERIOD_MILLIS));
-    let (users, gaps) = match find_users(customer, arn, start) {
-        Ok(found) => found,
-        Err(error) => {
-            show("used by", &format!("could not be checked: {error}"));
-            return 0;
-        }
+/// Follows the markers in a response of ListKeyDependents, and adds the callers of those pages.
+pub(super) fn read_further_pages(customer: &mut Customer, response: &mut Value) {
+    let arn = text(response, "KeyArn").to_owned();
+    let Some(used) = response.get_mut("Use") else {
+        return;
     };
-    let mut users = Vec::from_iter(users);
-    users.sort_by_key(|(_, (time, _))| Reverse(*time));
-    // The many people or sessions of one role must not displace the other principals.
-    let mut principals = BTreeSet::new();
-    let (mut users, further): (Vec<_>, Vec<_>) = users
-        .into_iter()
-        .partition(|((principal, _), _)| principals.insert(principal.clone()));
-    users.extend(further);
-    if users.is_empty() {
-        let since = iso8601(start);
-        show(
-            "used by",
-            &format!("no use found in the audit log since {since}"),
-        );
+    let mut pages = vec![used.take()];
+    let mut meter = Meter::counting("pages of the audit log", None, &Env::system());
+    while let Some(marker) = pages.last().and_then(|page| page.get("NextMarker")) {
+        let input = json!({ "KeyId": arn, "Marker": marker });
+        let page = customer
+            .call(&Asked::of("ListKeyDependents"), &input)
+            .and_then(|page| page.get("Use").cloned().ok_or_else(unexpected));
+        pages.push(page.unwrap_or_else(
+            |error| json!({ "IncompleteReasons": [format!("Callers can be missing: {error}")] }),
+        ));
+        meter.advance(1);
     }
-    for ((principal, person), (time, action)) in users.iter().take(NAMES_SHOWN_MAX) {
-        let user = match person {
-            Some(person) => format!("{person} as {principal}"),
-            None => principal.clone(),
+    *used = merge(&pages);
+}
+
+/// Shows the last use and at most `shown_max` callers of a `response` of ListKeyDependents.
+pub(super) fn report(
+    customer: &mut Customer,
+    arn: &str,
+    response: Option<&Value>,
+    shown_max: usize,
+) {
+    let Some(used) = response.and_then(|response| response.get("Use")) else {
+        // AWS and earlier versions can tell only the last use.
+        let last = last_use_from_kms(customer, arn);
+        let last = last.unwrap_or_else(|error| format!("could not be checked: {error}"));
+        show("last use", &last);
+        let cause = match response {
+            Some(_) => ": the server runs an earlier version",
+            None => "",
         };
-        show(
-            "used by",
-            &format!("{user}, last {action} at {}", iso8601(*time)),
-        );
+        show("used by", &format!("could not be checked{cause}"));
+        return;
+    };
+    let last = match used.get("LastUse") {
+        Some(last) => describe_use(last, "Time").unwrap_or_else(|| "none recorded".to_owned()),
+        None => "could not be determined".to_owned(),
+    };
+    show("last use", &last);
+    show_callers(used, shown_max);
+    for reason in items(used, "IncompleteReasons") {
+        show("caution", &shown(reason));
     }
-    if users.len() > NAMES_SHOWN_MAX {
-        show("", &format!("and {} more", users.len() - NAMES_SHOWN_MAX));
-    }
-    gaps.iter().for_each(|gap| show("", gap));
-    users.len()
 }
 
 /// Uses standard error, like the question that can follow.
@@ -94,50 +76,80 @@ pub(super) fn show(title: &str, value: &str) {
     }
 }
 
-/// Returns its time, if there is one.
-fn show_last_use(customer: &mut Customer, arn: &str) -> Result<Option<UnixMillis>, Failed> {
-    customer.use_service(Service::KMS)?;
-    let usage = customer.try_call("GetKeyLastUsage", &json!({ "KeyId": arn }))?;
-    let last = member(&usage, "KeyLastUsage");
-    let Some(time) = last.get("Timestamp").map(shown) else {
-        let start = shown(member(&usage, "TrackingStartDate"));
-        show("last use", &format!("none recorded since {start}"));
-        return Ok(None);
-    };
-    show(
-        "last use",
-        &format!("{} at {time}", text(last, "Operation")),
-    );
-    Ok(Some(UnixMillis(
-        time.parse::<Timestamp>()?.as_millisecond(),
-    )))
+/// Returns the first page with the reasons of all pages, and the newest call of each caller.
+fn merge(pages: &[Value]) -> Value {
+    let time = |caller: &Value| member(caller, "Time").as_f64().unwrap_or_default();
+    let mut callers = Vec::from_iter(pages.iter().flat_map(|page| items(page, "Callers")));
+    callers.sort_by(|one, other| time(other).total_cmp(&time(one)));
+    let mut seen = BTreeSet::new();
+    callers.retain(|caller| seen.insert(IDENTITY.map(|name| member(caller, name).to_string())));
+    let reasons: BTreeSet<&str> = pages
+        .iter()
+        .flat_map(|page| items(page, "IncompleteReasons"))
+        .filter_map(Value::as_str)
+        .collect();
+    let mut merged = pages.first().cloned().unwrap_or_default();
+    if let Some(members) = merged.as_object_mut() {
+        members.remove("NextMarker");
+        members.insert("Callers".to_owned(), json!(callers));
+        members.insert("IncompleteReasons".to_owned(), json!(reasons));
+    }
+    merged
 }
 
-/// Also returns why users can be missing.
-fn find_users(
-    customer: &mut Customer,
-    arn: &str,
-    start: UnixMillis,
-) -> Result<(Users, BTreeSet<String>), Failed> {
-    customer.switch_to(Service::STRONGROOM)?;
-    let search = Search {
-        start,
-        end: None,
-        outcome: Some(EventOutcome::Success),
-        principal: None,
-        resource: Some(arn),
-    };
-    let mut users = Users::new();
-    let gaps = search.run(customer, |used| {
-        let action = used.action.as_str().trim_start_matches("kms:");
-        if used.resource.as_str() != arn || !USES.iter().any(|verb| action.starts_with(verb)) {
-            return;
-        }
-        let person = used.person.as_ref().map(|name| name.as_str().to_owned());
-        let user = (used.principal.as_str().to_owned(), person);
-        let this = (used.time.0, action.to_owned());
-        let last = users.entry(user).or_insert_with(|| this.clone());
-        *last = this.max(last.clone());
-    })?;
-    Ok((users, gaps))
+fn show_callers(used: &Value, shown_max: usize) {
+    // The many people or sessions of one role must not displace the other principals.
+    let mut principals = BTreeSet::new();
+    let (mut callers, further): (Vec<&Value>, Vec<&Value>) = items(used, "Callers")
+        .iter()
+        .partition(|caller| principals.insert(text(caller, "Principal").to_owned()));
+    callers.extend(further);
+    if callers.is_empty() {
+        let finding = match used.get("StartTime") {
+            Some(start) => format!("no use found in the audit log since {}", shown(start)),
+            None => "could not be checked".to_owned(),
+        };
+        show("used by", &finding);
+    }
+    for caller in callers.iter().take(shown_max) {
+        show("used by", &describe_caller(caller));
+    }
+    if callers.len() > shown_max {
+        let more = callers.len() - shown_max;
+        let remark = format!("and {more} more, which `strongroom key dependents` lists");
+        show("", &remark);
+    }
 }
+
+fn describe_caller(caller: &Value) -> String {
+    let mut name = text(caller, "Principal").to_owned();
+    if let Some(person) = member(caller, "Person").as_str() {
+        name = format!("{person} as {name}");
+    }
+    if let Some(service) = member(caller, "Service").as_str() {
+        name = format!("{name} through {service}");
+    }
+    let last = match member(caller, "Failed").as_bool() {
+        Some(true) => "last failed",
+        _ => "last",
+    };
+    let call = describe_use(caller, "Time").unwrap_or_default();
+    format!("{name}, {last} {call}")
+}
+
+/// Returns the operation and the time of a call, if `call` has the member `time`.
+fn describe_use(call: &Value, time: &str) -> Option<String> {
+    let time = shown(call.get(time)?);
+    Some(format!("{} at {time}", text(call, "Operation")))
+}
+
+fn last_use_from_kms(customer: &mut Customer, arn: &str) -> Result<String, Failed> {
+    customer.use_service(Service::KMS)?;
+    let usage = customer.try_call("GetKeyLastUsage", &json!({ "KeyId": arn }))?;
+    let start = shown(member(&usage, "TrackingStartDate"));
+    let last = describe_use(member(&usage, "KeyLastUsage"), "Timestamp");
+    Ok(last.unwrap_or_else(|| format!("none recorded since {start}")))
+}
+
+#[cfg(test)]
+mod tests;

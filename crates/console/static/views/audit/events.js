@@ -35,7 +35,7 @@ export function eventTable(options) {
 }
 
 /** @param {ParsedEvent} event */
-export const isDeniedEvent = ({ record }) => /AccessDenied|^PermissionDenied$/.test(record.errorCode ?? "");
+const isDeniedEvent = ({ record }) => /AccessDenied|^PermissionDenied$/.test(record.errorCode ?? "");
 
 /** @param {ParsedEvent} event */
 export function callerOf({ record }) {

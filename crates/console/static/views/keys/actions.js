@@ -7,10 +7,9 @@ import { button, link, linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { note, properties } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { field, input, optionalLabel } from "../../ui/fields.js";
-import { lazy } from "../../ui/loading.js";
 import { InputError } from "../../ui/problem.js";
-import { dependentsWarning } from "./dependents.js";
-import { isPendingDeletion, isPrimary, lastUsed } from "./key.js";
+import { dependents } from "./dependents.js";
+import { isPendingDeletion, isPrimary } from "./key.js";
 
 /** @typedef {import("./key.js").NamedKey} NamedKey */
 
@@ -42,11 +41,11 @@ export function disable({ key, name }) {
   confirmChange({
     title: "Disable key",
     content: [
-      properties(["Key", name], ["Last used", lazy(lastUsed(key.Arn))]),
+      properties(["Key", name]),
       note(
         "All cryptographic operations with this key will fail until you enable it again. Data keys that applications already hold continue to work.",
       ),
-      dependentsWarning(key),
+      dependents(key),
     ],
     confirm: "Disable key",
     variant: "danger",

@@ -40,7 +40,7 @@ export function activityTab(key) {
  * @param {import("../../ui/chart.js").Series[]} series
  * @param {import("../../ui/chart.js").TimeRange} range
  */
-export function callsChart(series, range) {
+function callsChart(series, range) {
   return chart({ title: "Successful cryptographic operations", series, range, style: "bars" });
 }
 
@@ -50,7 +50,7 @@ export function callsChart(series, range) {
  * @param {Key} key
  * @param {import("../../ui/chart.js").TimeRange} range
  */
-export async function keyCalls(key, range) {
+async function keyCalls(key, range) {
   const operations = cryptographicOperations(key);
   const direct = [
     ...operations.filter((name) => !name.startsWith("ReEncrypt")),

@@ -1,18 +1,18 @@
-// Schedules a key's deletion, after showing its recent use.
+// Schedules a key's deletion, after showing what depends on it.
 
 import { call } from "../../api/client.js";
 import { href, navigate } from "../../app/router.js";
 import { button, linkButton, submitButton } from "../../ui/buttons.js";
-import { notice, page, panel } from "../../ui/content.js";
+import { chips, notice, page, panel, properties } from "../../ui/content.js";
 import { commandPreview } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { field, input, integerInput } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
+import { lazy } from "../../ui/loading.js";
 import { disable } from "./actions.js";
-import { dependents } from "./dependents.js";
-import { isEditable, keyParents, loadKey } from "./key.js";
-import { recentUsePanels } from "./recent-use.js";
+import { dependentsPanel } from "./dependents.js";
+import { isEditable, keyParents, listAliases, loadKey, shortAlias } from "./key.js";
 
 const WAITING_DAYS = { min: 7, max: 30 };
 
@@ -22,15 +22,16 @@ export async function deletionPage(reference) {
   const { key } = named;
   const header = { title: "Schedule key deletion", parents: keyParents(named) };
   if (key.KeyManager === "AWS") return page(header, notice("info", "An AWS managed key cannot be deleted"));
-  if (!isEditable(key)) return page(header, notice("info", "This key is already pending deletion"));
-  const found = dependents(key);
+  if (!isEditable(key)) {
+    return page(header, notice("info", "This key is already pending deletion"), dependentsPanel(key));
+  }
   return page(
     {
       ...header,
       description:
         "After a key is deleted, data encrypted under it is unrecoverable. Check that nothing still needs it.",
     },
-    h("div", { class: "stack narrow" }, found.warning, recentUsePanels(key), found.panel, deletionForm(named)),
+    h("div", { class: "stack narrow" }, dependentsPanel(key), deletionForm(named)),
   );
 }
 
@@ -46,6 +47,7 @@ function deletionForm(named) {
   confirmation.addEventListener("input", check);
   check();
   const request = () => ({ KeyId: key.Arn, PendingWindowInDays: days.valueAsNumber });
+  const aliases = listAliases(key.Arn).then((all) => chips(all.map((alias) => shortAlias(alias.AliasName))) || "None");
   const alternative =
     key.KeyState === "Enabled" &&
     notice(
@@ -62,6 +64,7 @@ function deletionForm(named) {
     content: panel(
       { title: "Confirm deletion" },
       alternative,
+      properties(["Aliases", lazy(aliases)]),
       field(
         "Waiting period (in days)",
         days,

@@ -1,67 +1,153 @@
-// Shows what depends on a key. A check that fails is never taken for an all-clear.
+// Shows what depends on a key and who calls it, as the server reports it. A check that fails or is still running is
+// never taken for an all-clear.
 
 import { call } from "../../api/client.js";
-import { resourceHref } from "../../app/links.js";
+import { resourceHref, resourceLink } from "../../app/links.js";
 import { href } from "../../app/router.js";
-import { link } from "../../ui/buttons.js";
-import { chips, lines, muted, note, notice, panel, properties } from "../../ui/content.js";
-import { h } from "../../ui/dom.js";
-import { lazy, loaded } from "../../ui/loading.js";
-import { listAliases, shortAlias } from "./key.js";
+import { button, link } from "../../ui/buttons.js";
+import { chips, emptyState, lines, muted, note, notice, panel, properties } from "../../ui/content.js";
+import { fill, h } from "../../ui/dom.js";
+import { DAY_SECONDS, date, dateTime, nowSeconds, relativeTime } from "../../ui/format.js";
+import { problem } from "../../ui/problem.js";
+import { table } from "../../ui/table.js";
 
 const NAMES_MAX = 10;
+const RECENT_SECONDS = 30 * DAY_SECONDS;
 
 /** @param {Key} key */
-const find = (key) => call("strongroom:ListKeyDependents", { KeyId: key.Arn });
+export const dependentsPanel = (key) => panel({ title: "What depends on this key" }, dependents(key));
 
 /**
- * Returns the list of dependents, and the warning about them.
+ * Returns a block that shows the answer as its pages arrive.
  * @param {Key} key
  */
 export function dependents(key) {
-  const found = find(key);
-  const aliases = lazy(listAliases(key.Arn).then((all) => some(all.map((alias) => shortAlias(alias.AliasName)))));
-  async function list() {
-    const { Dependents, IncompleteReasons, NotChecked } = await found;
-    /** @type {[string, Child][]} */
-    const rows = Dependents.map((group) => [group.Title, resources(key, group)]);
-    if (rows.length === 0) rows.push(["Resources", IncompleteReasons.length > 0 ? "Unknown" : "None found"]);
-    return h("div", { class: "stack" }, properties(["Aliases", aliases], ...rows), note(NotChecked));
+  const element = h("div", { class: "stack" });
+  /** @param {string} [Marker] */
+  const read = (Marker) => call("strongroom:ListKeyDependents", { KeyId: key.Arn, Marker });
+  async function check() {
+    const running = notice(
+      "warning",
+      "Checking what depends on this key",
+      "Until the check ends, assume that the key is needed.",
+    );
+    /** @type {KeyDependents | undefined} */
+    let answer;
+    element.ariaBusy = "true";
+    fill(element, running);
+    try {
+      answer = await read();
+      while (answer.Use?.NextMarker) {
+        fill(element, running, describe(key, answer));
+        if (!element.isConnected) return;
+        answer = withPage(answer, await read(answer.Use.NextMarker));
+      }
+      fill(element, describe(key, answer));
+    } catch (error) {
+      const failure = notice("warning", "The check did not finish", "Assume that the key is needed.");
+      fill(element, failure, problem(error, button("Retry", check)), answer && describe(key, answer));
+    } finally {
+      element.ariaBusy = null;
+    }
   }
-  return {
-    warning: dependentsWarning(key, found),
-    panel: panel({ title: "What depends on this key" }, loaded(list)),
-  };
+  check();
+  return element;
 }
 
 /**
- * Returns a warning that appears if the key has dependents, or may have some.
- * @param {Key} key
+ * Adds a further page of callers. It can repeat those of earlier pages.
+ * @param {KeyDependents} answer
+ * @param {KeyDependents} page
+ * @returns {KeyDependents}
  */
-export function dependentsWarning(key, found = find(key)) {
-  const element = h("div", { class: "stack", role: "status", hidden: true });
-  /** @param {HTMLElement} content */
-  function show(content) {
-    element.hidden = false;
-    element.append(content);
-  }
-  /** @param {string[]} reasons */
-  const showGaps = (reasons) =>
-    show(
-      notice("warning", "Some resources could not be checked", lines(["They might depend on this key.", ...reasons])),
-    );
+function withPage(answer, { Use: more }) {
+  if (!answer.Use || !more) throw new Error("A node runs an earlier version, which reports no callers.");
+  const Callers = [...answer.Use.Callers, ...more.Callers];
+  const IncompleteReasons = [...new Set([...answer.Use.IncompleteReasons, ...more.IncompleteReasons])];
+  return { ...answer, Use: { ...answer.Use, Callers, IncompleteReasons, NextMarker: more.NextMarker } };
+}
+
+/**
+ * @param {Key} key
+ * @param {KeyDependents} answer
+ */
+function describe(key, { Dependents, IncompleteReasons, NotChecked, Use }) {
+  const use = Use ?? { Callers: [], IncompleteReasons: ["A node runs an earlier version, which reports no callers."] };
   /** @param {DependentGroup} group */
   const item = ({ Title, Count, Consequence }) => h("li", {}, h("strong", {}, `${Title} (${Count}). `), Consequence);
-  found.then(
-    ({ Dependents, IncompleteReasons }) => {
-      if (Dependents.length > 0) {
-        show(notice("danger", "Other resources depend on this key", "Without it:", h("ul", {}, Dependents.map(item))));
-      }
-      if (IncompleteReasons.length > 0) showGaps(IncompleteReasons);
-    },
-    () => showGaps([]),
+  /** @type {[string, Child][]} */
+  const rows = Dependents.map((group) => [group.Title, resources(key, group)]);
+  if (rows.length === 0) rows.push(["Resources", IncompleteReasons.length > 0 ? "Unknown" : "None found"]);
+  return [
+    Dependents.length > 0 &&
+      notice("danger", "Other resources depend on this key", "Without it:", h("ul", {}, Dependents.map(item))),
+    IncompleteReasons.length > 0 &&
+      notice(
+        "warning",
+        "Some resources could not be checked",
+        lines(["They might depend on this key.", ...IncompleteReasons]),
+      ),
+    useWarnings(key, use),
+    properties(...rows, ["Last use", lastUse(use)]),
+    callerTable(use),
+    note(NotChecked, " A key without callers can still be needed: backups and holders of a public key make no calls."),
+  ];
+}
+
+/** @param {number | undefined} time */
+const isRecent = (time = 0) => time > nowSeconds() - RECENT_SECONDS;
+
+/**
+ * @param {Key} key
+ * @param {KeyUse} use
+ */
+function useWarnings(key, { LastUse, Callers, IncompleteReasons }) {
+  const isUsed = isRecent(LastUse?.Time) || Callers.some(({ Failed, Time }) => !Failed && isRecent(Time));
+  return [
+    isUsed &&
+      key.KeyState === "Enabled" &&
+      notice("warning", "This key is in use", "Its callers will fail as soon as it becomes unusable."),
+    Callers.some(({ Failed, Time }) => Failed && isRecent(Time)) &&
+      notice("warning", "Calls to this key are failing", "Authorized callers still try to use it."),
+    IncompleteReasons.length > 0 && notice("warning", "Some uses could not be checked", lines(IncompleteReasons)),
+  ];
+}
+
+/** @param {KeyUse} use */
+function lastUse({ LastUse }) {
+  if (!LastUse) return "Unknown";
+  return LastUse.Time ? [relativeTime(LastUse.Time), ` (${LastUse.Operation})`] : "None recorded";
+}
+
+/** @param {KeyUse} use */
+function callerTable({ Callers, StartTime, IncompleteReasons, NextMarker }) {
+  const byCaller = Map.groupBy(
+    Callers.toSorted((a, b) => b.Time - a.Time),
+    ({ Principal, Person, Service, Failed }) => JSON.stringify([Principal, Person, Service, Failed]),
   );
-  return element;
+  /** @type {import("../../ui/table.js").Column<KeyCaller>[]} */
+  const columns = [
+    [
+      "Caller",
+      ({ Principal, Person, Service }) => [
+        Person && [resourceLink(Person), " as "],
+        resourceLink(Principal),
+        Service && Service !== Principal && h("small", {}, `through ${Service}`),
+      ],
+    ],
+    ["Latest operation", ({ Operation, Failed }) => (Failed ? `${Operation} (failed)` : Operation)],
+    ["Time", ({ Time }) => dateTime(Time)],
+  ];
+  const empty =
+    StartTime === undefined || NextMarker || IncompleteReasons.length > 0
+      ? emptyState("The callers are unknown", "No caller was found, but the key might have callers.")
+      : emptyState("No callers found", ["The audit log shows no use since ", date(StartTime), "."]);
+  return table(
+    "Recent callers",
+    columns,
+    Array.from(byCaller.values(), ([latest]) => latest),
+    empty,
+  );
 }
 
 /**
@@ -70,16 +156,10 @@ export function dependentsWarning(key, found = find(key)) {
  */
 function resources(key, { Type, Resources, Count }) {
   const own = Type === "grant" && href(["keys", key.KeyId], { tab: "grants" });
-  const items = Resources.map(({ Name, Arn, Note }) => {
+  const items = Resources.slice(0, NAMES_MAX).map(({ Name, Arn, Note }) => {
     const address = Arn === key.Arn ? own : resourceHref(Arn);
     const label = Note ? `${Name} (${Note})` : Name;
     return address ? link(label, address) : label;
   });
-  return some(items, Count);
-}
-
-/** @param {Child[]} items */
-function some(items, count = items.length) {
-  if (count === 0) return "None";
-  return [chips(items.slice(0, NAMES_MAX)), count > NAMES_MAX && muted(` and ${count - NAMES_MAX} more`)];
+  return [chips(items), Count > NAMES_MAX && muted(` and ${Count - NAMES_MAX} more`)];
 }

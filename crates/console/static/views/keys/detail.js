@@ -18,7 +18,7 @@ import { homeCrumbs } from "../access/shared.js";
 import { keyActions } from "./actions.js";
 import { activityTab } from "./activity.js";
 import { aliasesTab } from "./aliases.js";
-import { dependentsWarning } from "./dependents.js";
+import { dependentsPanel } from "./dependents.js";
 import { grantsTab } from "./grants.js";
 import { ORIGIN_LABELS, USAGE_LABELS, isAsymmetric, lastUsed, loadKey, shortAlias } from "./key.js";
 import { policyTab } from "./policy-tab.js";
@@ -95,7 +95,7 @@ function describedKeyPage(named) {
       actions: !isManaged && [keyActions(named), isOwn && shareButton(asset)],
     },
     stateNotice(key),
-    key.KeyState.endsWith("Deletion") && dependentsWarning(key),
+    (key.KeyState === "Disabled" || key.KeyState.endsWith("Deletion")) && dependentsPanel(key),
     generalConfiguration(key, lazy(lastUsed(key.Arn))),
     tabs(
       ["policy", "Key policy", () => policyTab(key.Arn, key)],

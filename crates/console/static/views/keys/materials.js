@@ -9,7 +9,7 @@ import { checkbox } from "../../ui/fields.js";
 import { dateTime, humanize } from "../../ui/format.js";
 import { loaded } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
-import { dependentsWarning } from "./dependents.js";
+import { dependents } from "./dependents.js";
 import { isEditable } from "./key.js";
 
 /**
@@ -81,7 +81,7 @@ function deleteMaterial(key, KeyMaterialId) {
         undefined,
         "If the key has ever used this material, it is unusable until you import the same material again. There is no waiting period.",
       ),
-      dependentsWarning(key),
+      dependents(key),
       checkbox("I have a copy of this key material", { required: true }).element,
     ],
     confirm: "Delete key material",
