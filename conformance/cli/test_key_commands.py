@@ -144,6 +144,43 @@ def test_deletion_shows_dependents_and_the_last_use_and_asks(me: Workstation) ->
         assert me.json("key describe k")["KeyState"] == state
 
 
+def test_an_alias_moves_and_names_its_former_key(me: Workstation) -> None:
+    old, new = (me.json(f"key create --alias {name}")["Arn"] for name in ("shop", "new"))
+    assert f"stays under {old}" in me.notes("alias move shop new")
+    assert me.json("key describe shop")["Arn"] == new
+    assert "already names" in me.notes("alias move shop new")
+    me.refused("alias move absent new")
+
+
+def test_a_secret_changes_its_key_and_reports_the_versions_that_stay_behind(me: Workstation) -> None:
+    old, new = (me.json(f"key create --alias {name}")["Arn"] for name in ("old", "new"))
+    for value in (b"first", b"second", b"third"):
+        me.run("secret put s --key old", value)
+    first = me.json("secret versions s")[-1]["VersionId"]
+    me.run("key disable old")
+    assert "still needs a former key" in me.refused("secret change-key s --key new")
+    me.run("key enable old")
+    assert me.json("secret change-key s --key new")["VersionsUnderFormerKeys"] == [first]
+    assert [version["KmsKeyIds"] for version in me.json("secret versions s")] == [[new, old], [new, old], [old]]
+    me.run("key disable old")
+    assert me.run("secret get s") == b"third"
+    assert "2 of the 3" in me.notes("secret change-key s --key aws/secretsmanager")
+
+
+def test_a_parameter_gets_a_version_under_the_new_key(me: Workstation) -> None:
+    for name in ("old", "new"):
+        me.run(f"key create --alias {name}")
+    for value in (b"first", b"second"):
+        me.run("parameter put /p --key old", value)
+    me.refused("parameter change-key /p:1 --key new")
+    assert me.json("parameter change-key /p --key new")["Version"] == 3
+    me.run("key disable old")
+    assert me.run("parameter get /p") == b"second"
+    me.refused("parameter get /p:2")
+    me.run("parameter put /plain --type String", b"text")
+    assert "only a SecureString" in me.refused("parameter change-key /plain --key new")
+
+
 def test_secret_keys_are_imported(me: Workstation) -> None:
     material, kms = os.urandom(32), me.client("kms")
     me.run("key import - --encoding hex --spec hmac-256 --alias mac", f"{material.hex()}\r\n".encode())

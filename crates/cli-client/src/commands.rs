@@ -37,10 +37,11 @@ pub enum Command {
         "strongroom key list",
     ]))]
     Key(key::Arguments),
-    /// List, create and delete key aliases
+    /// List, create, move and delete key aliases
     #[command(after_help = help::examples(&[
         r#"strongroom alias create reports "$KEY_ID""#,
         "strongroom alias list",
+        "strongroom alias move reports reports-2",
         "strongroom alias delete reports",
     ]))]
     Alias(alias::Arguments),

@@ -57,12 +57,13 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 const ATTEMPT_TIME_MIN: Duration = Duration::from_secs(10);
 /// The member that proves the result of an operation. Without it, a command would print nothing and
 /// succeed against any web server.
-const RESULTS: [(&str, &str); 16] = [
+const RESULTS: [(&str, &str); 17] = [
     ("DescribeParameters", "Parameters"),
     ("GetParameter", "Parameter"),
     ("GetParametersByPath", "Parameters"),
     ("PutParameter", "Version"),
     ("ListSecretVersionIds", "Versions"),
+    ("UpdateSecret", "ARN"),
     ("UpdateSecretVersionStage", "ARN"),
     ("CreateSecret", "VersionId"),
     ("DeleteSecret", "ARN"),

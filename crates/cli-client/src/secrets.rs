@@ -334,7 +334,7 @@ pub(crate) fn check_key(described: &Value, key: Option<&str>) -> Result<(), Fail
     match key.filter(|key| *key != own) {
         Some(_) => Err(printable(&format!(
             "{} already exists under the key {own}; omit --key, or change the key with \
-             `aws secretsmanager update-secret`",
+             `strongroom secret change-key`",
             text(described, "Name")
         ))
         .into()),

@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer};
 use crate::input::identifier;
+use crate::json::{member, text};
 use crate::output::{self, Standard};
-use crate::table::table;
+use crate::table::{printable, table};
 
 /// What every name begins with.
 const PREFIX: &str = "alias/";
@@ -40,6 +41,20 @@ enum Action {
         #[command(flatten)]
         api: Api,
     },
+    /// Point an alias to another key
+    ///
+    /// No data is re-encrypted. Calls that name the alias can no longer decrypt or verify what the
+    /// former key produced, and the new key has its own policy and grants.
+    Move {
+        /// The alias name
+        #[arg(value_parser = identifier)]
+        name: String,
+        /// The ID, ARN or another alias of the new key
+        #[arg(value_parser = crate::input::key)]
+        key: String,
+        #[command(flatten)]
+        api: Api,
+    },
     /// Delete an alias, but not its key
     Delete {
         /// The alias name
@@ -65,6 +80,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failed> {
             let key = customer.resolve(key)?;
             create(&mut customer, name, &key)
         }
+        Action::Move { name, key, api } => move_to(&mut api.open_for(key)?, &full_name(name), key),
         Action::Delete { name, api } => {
             let name = full_name(name);
             let asked = Asked::about("DeleteAlias", &name);
@@ -112,18 +128,30 @@ pub(super) fn full_name(name: &str) -> String {
     }
 }
 
+/// Names the former key, which the alias no longer leads to, unless the caller may not describe it.
+fn move_to(customer: &mut Customer, name: &str, key: &str) -> Result<(), Failed> {
+    let key = customer.resolve(key)?;
+    let described = customer.try_call("DescribeKey", &json!({ "KeyId": name }));
+    let input = json!({ "AliasName": name, "TargetKeyId": key });
+    customer.call(&Asked::of("UpdateAlias"), &input)?;
+    let former = described.as_ref().map_or("the former key", |output| {
+        text(member(output, "KeyMetadata"), "Arn")
+    });
+    output::note(&printable(&match former.ends_with(&key) {
+        true => format!("{name} already names {key}"),
+        false => format!(
+            "{name} now names {key}. Existing data stays under {former}, and calls that name the \
+             alias can no longer decrypt or verify it."
+        ),
+    }));
+    Ok(())
+}
+
 /// In the order of their names; those that AWS keeps for keys that nobody has used yet come last.
 fn rows(aliases: &[Value]) -> String {
-    let text = |alias: &Value, name| {
-        alias
-            .get(name)
-            .and_then(Value::as_str)
-            .unwrap_or("")
-            .to_owned()
-    };
     let rows = aliases
         .iter()
-        .map(|alias| [text(alias, "AliasName"), text(alias, "TargetKeyId")]);
+        .map(|alias| ["AliasName", "TargetKeyId"].map(|name| text(alias, name).to_owned()));
     let mut rows: Vec<_> = rows.collect();
     rows.sort_by_key(|[name, key]| (key.is_empty(), name.clone()));
     table(["ALIAS", "KEY ID"], &rows)

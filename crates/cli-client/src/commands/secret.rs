@@ -1,5 +1,6 @@
 //! `strongroom secret`.
 
+mod change_key;
 mod edit;
 mod editor;
 mod export;
@@ -54,6 +55,13 @@ enum Action {
     Versions(Target),
     /// Make the previous version, or another one, the current version
     Rollback(versions::Rollback),
+    /// Encrypt a secret under another KMS key
+    ///
+    /// New versions use only the new key. It also decrypts the current, pending and previous
+    /// versions, or else the command fails. Other versions still need their former keys, and those
+    /// keys still decrypt every version that they did before.
+    #[command(after_help = help::examples(&["strongroom secret change-key shop/api-key --key shop-2"]))]
+    ChangeKey(change_key::Arguments),
     /// List the secrets of a Region, without their values
     List {
         /// List only the secrets whose names start with this text
@@ -140,6 +148,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Action::Edit(target) => edit::run(target),
         Action::Versions(target) => versions::list(target),
         Action::Rollback(arguments) => versions::roll_back(arguments),
+        Action::ChangeKey(arguments) => change_key::run(arguments),
         Action::List { prefix, api, json } => {
             let found = Secrets(api.open_secrets("")?)
                 .list_or_own(prefix.as_deref().unwrap_or_default())?;

@@ -34,7 +34,7 @@ impl Machine {
         if tag(&tags, NAME_TAG) != Some(name) {
             return Err(format!(
                 "{alias} refers to {arn}, which lacks the tag {NAME_TAG}={name}, so the machine \
-                 cannot unlock; move the alias back to its key with `aws kms update-alias`"
+                 cannot unlock; move the alias back to its key with `strongroom alias move`"
             )
             .into());
         }
