@@ -31,6 +31,11 @@ def dependents(account: Account, caller: Json, key: str) -> tuple[dict[str, list
     return names, " ".join(found["IncompleteReasons"])
 
 
+def bucket_notes(account: Account, key: str, caller: Json | None = None) -> list[str]:
+    groups = AccessApi(account.server.endpoint, caller or account.root).list_key_dependents(key)["Dependents"]
+    return [bucket["Note"] for group in groups if group["Type"] == "bucket" for bucket in group["Resources"]]
+
+
 def add_bucket(account: Account, key: str, name: str = "invoices") -> None:
     """Creates a bucket with this default key, or changes the key of an existing one."""
     s3 = account.client("s3")
@@ -109,7 +114,7 @@ def test_the_loss_of_a_needed_key_does_not_end_its_condition(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("change", ["moved-alias", "deleted-alias", "new-default", "no-default", "per-request"])
-def test_objects_keep_their_key_needed_until_the_owner_dismisses_them(server: ConsoleServer, change: str) -> None:
+def test_objects_keep_their_key_needed_until_they_are_gone(server: ConsoleServer, change: str) -> None:
     account, arn = Account(server), f"arn:aws:s3:::{change}"
     old, new, s3 = account.key("objects"), account.key("new"), account.client("s3")
     add_bucket(account, new if change == "per-request" else "alias/objects", change)
@@ -128,23 +133,49 @@ def test_objects_keep_their_key_needed_until_the_owner_dismisses_them(server: Co
     account.kms.schedule_key_deletion(KeyId=old)
     assert old in wait_for_causes(account, 1)[0]
     assert arn in key_command(account, "dependents", old)
-    key_command(account, "dismiss", old, arn)
+    s3.delete_object(Bucket=change, Key="a:b/c" if change == "per-request" else "object")
+    until(lambda: bucket_notes(account, old), lambda notes: not notes)
     wait_for_causes(account, 0)
 
 
-def test_only_the_owner_or_the_deletion_of_the_bucket_ends_its_use_of_a_key(server: ConsoleServer) -> None:
+def test_earlier_versions_and_uploads_are_counted_until_they_are_gone(server: ConsoleServer) -> None:
+    account, bucket = Account(server), "versions"
+    old, new, s3 = account.key("former"), account.key("next"), account.client("s3")
+
+    def wait_for(note: str, caller: Json | None = None) -> None:
+        until(lambda: bucket_notes(account, old, caller), lambda notes: "".join(notes).startswith(note))
+
+    add_bucket(account, old, bucket)
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    versions = [s3.put_object(Bucket=bucket, Key="a", Body=b"text")["VersionId"] for _ in range(2)]
+    upload = s3.create_multipart_upload(Bucket=bucket, Key="b")["UploadId"]
+    add_bucket(account, new, bucket)
+    s3.copy_object(Bucket=bucket, Key="a", CopySource=f"{bucket}/a", ServerSideEncryption="aws:kms", SSEKMSKeyId=new)
+    wait_for("2 object versions, 1 unfinished upload at ")
+    wait_for("needed this key at ", auditor(account, "no-lists", deny("s3:ListBucketVersions")))
+    assert "cannot be dismissed" in key_command(account, "dismiss", old, f"arn:aws:s3:::{bucket}", status=1)
+
+    for version in versions:
+        s3.delete_object(Bucket=bucket, Key="a", VersionId=version)
+    wait_for("1 unfinished upload at ")
+    s3.abort_multipart_upload(Bucket=bucket, Key="b", UploadId=upload)
+    until(lambda: bucket_notes(account, old), lambda notes: not notes)
+    assert s3.get_object(Bucket=bucket, Key="a")["Body"].read() == b"text"
+
+
+def test_a_write_with_a_cached_bucket_key_counts_until_the_bucket_is_deleted(server: ConsoleServer) -> None:
     account, arn = Account(server), "arn:aws:s3:::cached"
     key, s3 = account.describe(account.key("cached"))["Arn"], account.client("s3")
     s3.create_bucket(Bucket="cached")
     put_under(account, "cached", key, BucketKeyEnabled=True)
-    key_command(account, "dismiss", "cached", arn)
+    s3.delete_object(Bucket="cached", Key="a:b/c")
+    until(lambda: bucket_notes(account, key), lambda notes: not notes)
     # The gateway has cached the bucket key, and does not call KMS again.
     put_under(account, "cached", key, BucketKeyEnabled=True)
 
     reader = auditor(account, "reader", deny("s3:GetEncryptionConfiguration"))
     assert dependents(account, reader, key)[0] == {}
     assert "RemoveKeyDependent" in key_command(account, "dismiss", key, arn, caller=reader, status=1)
-    assert "No bucket or trail" in key_command(Account(server), "dismiss", key, arn, status=1)
     refused(s3.delete_bucket, "BucketNotEmpty", Bucket="cached")
     assert dependents(account, account.root, key) == ({"bucket": ["cached"]}, "")
 
@@ -169,6 +200,8 @@ def test_delivered_log_files_keep_their_key_needed(tmp_path: Path) -> None:
         wait_for_causes(account, 1)
         trails.delete_trail(Name="main")
         assert "log files can remain" in key_command(account, "dependents", key)
+        key_arn = account.describe(key)["Arn"]
+        assert "No trail or client" in key_command(Account(server), "dismiss", key_arn, arn, status=1)
         key_command(account, "dismiss", key, arn)
         wait_for_causes(account, 0)
 

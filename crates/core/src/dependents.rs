@@ -53,7 +53,7 @@ pub struct Dependent {
     /// account past the deletion date.
     pub is_live: bool,
     /// Qualifies the consequence of its kind.
-    pub note: Option<&'static str>,
+    pub note: Option<String>,
 }
 
 /// The dependents of one kind on one key.
@@ -235,7 +235,7 @@ impl Search<'_> {
         &mut self,
         table: Table,
         list_action: &str,
-        visit: fn(&mut Search<'_>, R) -> Result<(), Failure>,
+        mut visit: impl FnMut(&mut Search<'_>, R) -> Result<(), Failure> + Send,
     ) -> Result<(), Failure> {
         if !self.may(list_action, &Thing::Own("*", &[]))? {
             return Ok(());
@@ -264,6 +264,11 @@ impl Search<'_> {
                 return Ok(());
             }
         }
+    }
+
+    /// Returns whether the keys are destroyed if this search finds nothing.
+    pub fn decides_deletion(&self) -> bool {
+        self.requester.is_none() && self.account.is_some()
     }
 
     /// Returns whether one of the keys is in `region`.

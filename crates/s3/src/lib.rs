@@ -5,6 +5,7 @@
 mod body;
 pub mod checksum;
 mod cors;
+mod counting;
 mod dispatch;
 mod documents;
 mod drain;

@@ -2,19 +2,27 @@
 //! checks have passed, so rejected content never forms a valid object.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use strongroom_base::{Env, hex};
+use strongroom_aws::s3::{Code, Error};
+use strongroom_base::{Env, Instant, hex};
 
 use crate::body::{Content, Verified};
 use crate::checksum::Checksum;
 use crate::object::{ContentKey, Piece, Sealer, seal_bytes};
 use crate::store::{SealedStream, StoreError, StoreFuture, Summary};
 
+/// INVARIANT: this is far below the shortest waiting period of a key's deletion. A count that begins
+/// after that period then misses no write that was admitted while the key was usable.
+const WRITE_TIME_MAX: Duration = Duration::from_secs(3 * 24 * 60 * 60);
+const TOO_SLOW: &str = "The request took more than three days. Upload the object in parts.";
+
 /// Encrypts content as one piece of an object.
 pub(crate) struct Sealing {
     env: Env,
     key: ContentKey,
+    started: Instant,
     /// `content` and `sealer` are `None` once the last frame is sealed.
     content: Option<Content>,
     sealer: Option<Sealer>,
@@ -29,6 +37,7 @@ impl Sealing {
         Self {
             env: env.clone(),
             key: Arc::clone(key),
+            started: env.clock.monotonic(),
             content: Some(content),
             sealer: Some(sealer),
             data: Bytes::new(),
@@ -59,6 +68,10 @@ impl Sealing {
                 Some(data) => self.data = data,
                 None => break,
             }
+        }
+        if self.env.clock.monotonic().since(self.started) > WRITE_TIME_MAX {
+            let error = Error::new(Code::RequestTimeout, TOO_SLOW);
+            return Err(StoreError::Client(error));
         }
         let verified = self.content.take().map(Content::finish);
         self.verified = verified.transpose().map_err(StoreError::Client)?;
@@ -97,4 +110,59 @@ fn seal_checksums(env: &Env, key: &ContentKey, checksums: &[&Checksum]) -> Vec<u
         plaintext.extend_from_slice(&checksum.value);
     }
     seal_bytes(key, Piece::Checksum, &env.random_bytes(), &plaintext)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::Pin;
+    use std::sync::Mutex;
+
+    use strongroom_base::{Clock, Secret, UnixMillis};
+
+    use super::*;
+    use crate::body::{ContentSource, Declared};
+    use crate::checksum::Algorithm;
+
+    #[derive(Default)]
+    struct SetClock(Mutex<Duration>);
+
+    impl Clock for SetClock {
+        fn now(&self) -> UnixMillis {
+            UnixMillis(0)
+        }
+
+        fn monotonic(&self) -> Instant {
+            Instant(*self.0.lock().unwrap())
+        }
+    }
+
+    struct Empty;
+
+    impl ContentSource for Empty {
+        fn next(
+            &mut self,
+        ) -> Pin<Box<dyn Future<Output = Result<Option<Bytes>, Error>> + Send + '_>> {
+            Box::pin(async { Ok(None) })
+        }
+    }
+
+    async fn seal_after(time: Duration) -> Result<(), StoreError> {
+        let clock = Arc::new(SetClock::default());
+        let mut env = Env::system();
+        env.clock = Arc::<SetClock>::clone(&clock);
+        let declared = Declared::with_length(0, Algorithm::Crc64Nvme);
+        let content = Content::new(Box::new(Empty), declared);
+        let key: ContentKey = Arc::new(Secret::new([1; 32]));
+        let mut sealing = Sealing::new(&env, &key, Piece::Whole, content);
+        *clock.0.lock().unwrap() = time;
+        while sealing.next_sealed().await?.is_some() {}
+        Ok(())
+    }
+
+    #[tokio::test]
+    async fn a_write_cannot_outlast_the_waiting_period_of_a_key() {
+        seal_after(WRITE_TIME_MAX).await.unwrap();
+        let late = seal_after(Duration::from_secs(6 * 24 * 60 * 60)).await;
+        assert!(matches!(late, Err(StoreError::Client(it)) if it.code == Code::RequestTimeout));
+    }
 }

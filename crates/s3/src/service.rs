@@ -80,7 +80,22 @@ impl Service {
         Err(error.unwrap_or_else(|_| unavailable(&response.status())))
     }
 
-    async fn send(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, Error> {
+    /// Sends a periodic message. It logs no failure, because the server may be stopped, sealed or of
+    /// an earlier release.
+    pub(crate) async fn call_quietly<M: Message>(&self, message: &M) -> Option<M::Reply> {
+        let body = serde_json::to_vec(message).ok()?;
+        let mut request = Request::new(Full::new(Bytes::from(body)));
+        *request.uri_mut() = Uri::from_static(M::PATH);
+        self.prepare(&mut request);
+        let response = timeout(RESPONSE_TIMEOUT, self.socket.send(request)).await;
+        let response = response.ok()?.ok()?;
+        match response.status().is_success() {
+            true => serde_json::from_slice(response.body()).ok(),
+            false => None,
+        }
+    }
+
+    fn prepare(&self, request: &mut Request<Full<Bytes>>) {
         *request.method_mut() = Method::POST;
         let headers = request.headers_mut();
         headers.insert(HOST, HeaderValue::from_static("localhost"));
@@ -89,6 +104,10 @@ impl Service {
         if let Some(store) = &self.store {
             headers.insert(STORE_HEADER, store.clone());
         }
+    }
+
+    async fn send(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, Error> {
+        self.prepare(&mut request);
         match timeout(RESPONSE_TIMEOUT, self.socket.send(request)).await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(SocketError::Connect(error))) => Err(Error {

@@ -9,6 +9,7 @@ mod error;
 pub mod folder;
 mod listing;
 pub mod remote;
+mod tally;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -28,6 +29,7 @@ pub(crate) use self::error::replaced;
 pub use self::listing::{
     Entry, ListOptions, ListedObject, ListedVersion, PAGE_ENTRIES_MAX, Page, PageMarker,
 };
+pub use self::tally::Tally;
 
 /// The version ID of an object that was written while versioning was not enabled.
 const NULL_VERSION: &str = "null";
@@ -347,6 +349,14 @@ pub trait Store: Send + Sync {
         options: ListOptions,
         version_after: String,
     ) -> StoreFuture<'_, Page<ListedVersion>>;
+
+    /// Adds every version that exists throughout the call to `tally`. Fails if the store cannot be
+    /// sure of that.
+    fn count_versions<'a>(
+        &'a self,
+        bucket: &'a Bucket,
+        tally: &'a mut Tally,
+    ) -> StoreFuture<'a, ()>;
 
     /// Replaces an object's envelope. Nothing else changes, as far as the store permits.
     fn reseal<'a>(

@@ -6,7 +6,7 @@
 //! service authenticates, authorizes and audits it.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
@@ -43,6 +43,7 @@ messages! {
     UnwrapOwnedKey, "/strongroom/s3/open-owned-key" -> OwnedKey;
     CheckStore, "/strongroom/s3/check-store" -> StoreCheck;
     ClaimStore, "/strongroom/s3/claim-store" -> Done;
+    ExchangeCounts, "/strongroom/s3/exchange-counts" -> Vec<CountTask>;
 }
 
 /// The header in which every message names the gateway's store: [`FOLDER_PREFIX`] and the ID of a
@@ -75,6 +76,47 @@ pub enum StoreCheck {
 pub struct ClaimStore {
     /// The bucket of [`StoreCheck::Accepted`] that the gateway has found in its store.
     pub found: Option<Bucket>,
+}
+
+/// Reports on the counts that a gateway was given, and asks for more. A gateway sends it every
+/// second, and whenever a count ends.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ExchangeCounts {
+    /// A random ID of the gateway's process.
+    pub gateway: String,
+    /// The IDs of the tasks that are still running.
+    pub running: BTreeSet<String>,
+    /// The results of the tasks that have ended, by ID. A count that is not complete is `None`.
+    pub finished: BTreeMap<String, Option<ObjectCounts>>,
+}
+
+/// Asks a gateway to count what a bucket has under some KMS keys.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CountTask {
+    /// A random ID.
+    pub id: String,
+    /// The bucket.
+    pub bucket: Bucket,
+    /// The ARNs of the keys.
+    pub key_arns: Vec<String>,
+}
+
+/// The result of a [`CountTask`] that has read the whole bucket.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectCounts {
+    /// The count of each of the task's keys, by its ARN.
+    pub keys: BTreeMap<String, KeyCount>,
+    /// The number of versions and uploads whose key cannot be determined.
+    pub unreadable: u64,
+}
+
+/// What a bucket has under one KMS key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyCount {
+    /// The number of objects, with each version counted separately.
+    pub versions: u64,
+    /// The number of unfinished multipart uploads. All parts of an upload have its key.
+    pub uploads: u64,
 }
 
 /// A request as the client sent it, without its body.

@@ -65,9 +65,9 @@ enum Action {
     CancelDeletion(Target),
     /// Show what depends on a key, and who calls it
     Dependents(Target),
-    /// State that the earlier data of a bucket or trail no longer needs a key
+    /// State that the earlier data of a trail or client no longer needs a key
     #[command(after_help = crate::help::examples(&[
-        "strongroom key dismiss invoices-2025 arn:aws:s3:::invoices",
+        "strongroom key dismiss logs-2025 arn:aws:cloudtrail:us-east-1:111122223333:trail/main",
     ]))]
     Dismiss(dependents::Dismiss),
     /// Import key material into a new or an existing key

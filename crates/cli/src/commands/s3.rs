@@ -223,7 +223,10 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     }
     let threads = Threads::start(processors(), || {})?;
     supervision::notify_ready();
-    serve(gateway, listener, threads.workers(), Box::pin(stop)).await;
+    tokio::select! {
+        () = serve(Arc::clone(&gateway), listener, threads.workers(), Box::pin(stop)) => {}
+        () = gateway.count_objects() => {}
+    }
     Ok(())
 }
 

@@ -1,16 +1,19 @@
 //! The contract tests that every [`Store`] must pass.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strongroom_aws::s3::admission::{Bucket, Versioning};
+use strongroom_aws::s3::admission::{Bucket, KeyCount, Versioning};
+use strongroom_base::Secret;
 
 use super::{
     Attributes, Completion, Condition, DeleteCondition, DeleteRequest, DeleteResult, Entry,
     ListOptions, Lookup, NewObject, PageMarker, SealedStream, Store, StoreError, StoreFuture,
     Summary, Upload, WriteResult,
 };
-use crate::object::{content_bytes, stored_bytes};
+use crate::counting::count;
+use crate::object::{Envelope, ObjectName, Wrapped, content_bytes, stored_bytes};
 
 /// A store under test, and its capabilities.
 pub(crate) struct Subject {
@@ -494,4 +497,67 @@ async fn versions(store: &dyn Store) {
     );
     assert_eq!(found(Some("null")).await, "null 3");
     assert_eq!(found(Some("v0")).await, "true");
+}
+
+fn envelope_under(key_arn: &str) -> Vec<u8> {
+    let wrapped = Wrapped::Kms {
+        key: key_arn.to_owned(),
+        ciphertext: vec![1],
+        context: BTreeMap::new(),
+        is_bucket_key: false,
+    };
+    let name = ObjectName {
+        bucket: "orders",
+        key: "a",
+    };
+    let key = Arc::new(Secret::new([1; 32]));
+    Envelope::seal([2; 16], name, wrapped, &key, &key).encode()
+}
+
+/// Writes an object under the KMS key `key_arn`.
+pub(crate) async fn put_under(
+    store: &dyn Store,
+    bucket: &Bucket,
+    (key, version): (&str, &str),
+    key_arn: &str,
+) {
+    let mut object = new_object(bucket, key);
+    object.version = version.to_owned();
+    object.attributes.envelope = envelope_under(key_arn);
+    let written = store.put(object, &mut Parts::of(&piece(0, 0))).await;
+    written.unwrap();
+}
+
+/// Returns the versions and uploads under the KMS key `old`, and the unreadable ones.
+pub(crate) async fn counted(store: &dyn Store, bucket: &Bucket) -> (u64, u64, u64) {
+    let counts = count(store, bucket, vec!["old".to_owned()]).await.unwrap();
+    let KeyCount { versions, uploads } = counts.keys["old"];
+    (versions, uploads, counts.unreadable)
+}
+
+/// Tests the counts of `bucket`, which must be empty and without versioning.
+pub(crate) async fn counts(store: &dyn Store, bucket: &Bucket) {
+    assert_eq!(counted(store, bucket).await, (0, 0, 0));
+    for (key, key_arn) in [("a", "old"), ("b/c", "old"), ("d", "new")] {
+        put_under(store, bucket, (key, "v"), key_arn).await;
+    }
+    let mut pending = upload("u");
+    pending.bucket.clone_from(&bucket.name);
+    pending.attributes.envelope = envelope_under("old");
+    let pending = store.create_upload(bucket, pending).await.unwrap();
+    put(store, bucket, "damaged", &piece(0, 0)).await.unwrap();
+    assert_eq!(counted(store, bucket).await, (2, 1, 1));
+
+    put_under(store, bucket, ("a", "w"), "new").await;
+    for key in ["b/c", "damaged"] {
+        delete(store, bucket, key, None).await.unwrap();
+    }
+    store.abort_upload(&pending).await.unwrap();
+    assert_eq!(counted(store, bucket).await, (0, 0, 0));
+
+    let foreign = Bucket {
+        id: "another".to_owned(),
+        ..bucket.clone()
+    };
+    assert!(count(store, &foreign, Vec::new()).await.is_err());
 }

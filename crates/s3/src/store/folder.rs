@@ -4,6 +4,7 @@
 
 mod buckets;
 mod content;
+mod counting;
 mod data;
 mod database;
 mod files;
@@ -37,7 +38,7 @@ use self::writer::Writer;
 use super::{
     Attributes, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
     Lookup, NULL_VERSION, NewObject, Page, SealedStream, Source, Store, StoreError, StoreFuture,
-    StoredObject, StoredPart, Summary, Upload, WritePause, WriteResult,
+    StoredObject, StoredPart, Summary, Tally, Upload, WritePause, WriteResult,
 };
 
 /// Writes are rejected below this much free space, so that the index can still be updated.
@@ -285,7 +286,9 @@ impl Store for Folder {
         Box::pin(async move {
             let check = move |database: &Connection| buckets::require_unused(database, &name);
             self.readers.read(check).await?;
-            self.ensure_bucket(&commit.await?).await
+            let bucket = commit.await?;
+            self.buckets.reopen(&bucket);
+            self.change_bucket(&bucket, Buckets::create).await
         })
     }
 
@@ -451,6 +454,14 @@ impl Store for Folder {
                 move |database: &Connection| listing::versions(database, &options, &version_after);
             self.readers.read(list).await
         })
+    }
+
+    fn count_versions<'a>(
+        &'a self,
+        bucket: &'a Bucket,
+        tally: &'a mut Tally,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(counting::count(&self.readers, bucket, tally))
     }
 
     fn reseal<'a>(

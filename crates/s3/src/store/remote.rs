@@ -8,6 +8,7 @@ mod buckets;
 mod cleanup;
 mod client;
 mod copying;
+mod counting;
 mod data;
 mod errors;
 mod leftovers;
@@ -41,7 +42,7 @@ pub use self::target::Target;
 use super::{
     Binding, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
     Lookup, NewObject, Page, SealedStream, Store, StoreError, StoreFuture, StoredObject,
-    StoredPart, Summary, Upload, WritePause, WriteResult,
+    StoredPart, Summary, Tally, Upload, WritePause, WriteResult,
 };
 use crate::locks::Locks;
 
@@ -295,6 +296,14 @@ impl Store for Remote {
         version_after: String,
     ) -> StoreFuture<'_, Page<ListedVersion>> {
         Box::pin(listing::versions(&self.0, options, version_after))
+    }
+
+    fn count_versions<'a>(
+        &'a self,
+        bucket: &'a Bucket,
+        tally: &'a mut Tally,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(counting::count(&self.0, &bucket.name, tally))
     }
 
     fn reseal<'a>(

@@ -252,10 +252,16 @@ impl State {
             "DELETE" => self.buckets.remove(&name).map(|(bucket, _)| bucket),
             _ => None,
         };
+        let body = match (sent.head.method.as_str(), uri.query()) {
+            ("GET", Some("versioning=")) => {
+                "<VersioningConfiguration></VersioningConfiguration>".to_owned()
+            }
+            _ => String::from_utf8(sent.body.clone()).unwrap(),
+        };
         Ok(BucketResponse {
             status: 200,
             headers: vec![("location".to_owned(), format!("/{name}"))],
-            body: String::from_utf8(sent.body.clone()).unwrap(),
+            body,
             bucket,
         })
     }

@@ -20,6 +20,7 @@ use crate::workbench::Bench;
 
 mod audit;
 mod buckets;
+mod counts;
 mod keys;
 mod objects;
 mod signatures;

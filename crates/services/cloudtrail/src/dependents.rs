@@ -80,7 +80,7 @@ fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Fa
         name: name.name,
         arn: used.resource_arn,
         is_live: true,
-        note: Some(note),
+        note: Some(note.to_owned()),
     };
     search.add(&used.key_arn, dependent);
     Ok(())

@@ -23,7 +23,9 @@ fn visit(search: &mut Search<'_>, object: ObjectRecord) -> Result<(), Failure> {
         arn: object.arn(),
         // A revoked key still decrypts.
         is_live: object.deletion.is_none(),
-        note: object.deletion.map(|_| "destroyed, but restorable"),
+        note: object
+            .deletion
+            .map(|_| "destroyed, but restorable".to_owned()),
     };
     search.add(&object.key_arn, dependent);
     Ok(())

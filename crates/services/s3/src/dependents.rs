@@ -1,12 +1,15 @@
 //! The buckets that depend on a KMS key. Only the gateway knows the key of each object, so the
-//! service remembers every key with which it has written or read one.
+//! service remembers every key with which it has written or read one, and has those buckets counted.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use strongroom_aws::json::Json;
 use strongroom_aws::s3::PRINCIPAL;
-use strongroom_core::access::authorize::Thing;
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_core::access::authorize::{Thing, Verdict};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search, resolve_key};
@@ -15,11 +18,15 @@ use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::storage::buckets::{Bucket, bucket_arn};
 use strongroom_core::storage::key::{Key, KeyName};
-use strongroom_core::storage::records::{BucketRecord, EncryptionKeys, KeySpec, OwnedBucketRecord};
+use strongroom_core::storage::records::{
+    BucketRecord, EncryptionKeys, KeySpec, KeyState, OwnedBucketRecord,
+};
 use strongroom_core::storage::scan;
 use strongroom_policy::ArnParts;
 use strongroom_store::{Cursor, Table};
 
+use crate::admission::to_gateway_bucket;
+use crate::counts::{self, Answer, Count, Phase, Purpose, Question};
 use crate::object_encryption::{ARN, AWS_KEY};
 
 const LIST: &str = "s3:ListAllMyBuckets";
@@ -32,7 +39,7 @@ pub(crate) const BUCKETS: Kind = Kind {
     find: |search| {
         Box::pin(async {
             search.scan(Table::OwnedBuckets, LIST, visit_bucket).await?;
-            search.scan(Table::UsedKeys, LIST, visit_used_key).await
+            add_counted(search).await
         })
     },
 };
@@ -113,8 +120,55 @@ fn visit_bucket(search: &mut Search<'_>, owned: OwnedBucketRecord) -> Result<(),
     Ok(())
 }
 
+/// Adds the buckets that have used a key other than their default, unless a count has cleared them.
+async fn add_counted(search: &mut Search<'_>) -> Result<(), Failure> {
+    let mut uses = Vec::new();
+    let visit = |search: &mut Search<'_>, used: UsedKeyRecord| -> Result<(), Failure> {
+        if let Some(bucket) = bucket_to_count(search, &used)? {
+            uses.push((bucket, used.key_arn));
+        }
+        Ok(())
+    };
+    search.scan(Table::UsedKeys, LIST, visit).await?;
+    if uses.is_empty() {
+        return Ok(());
+    }
+    let purpose = match search.requester {
+        Some(_) => Purpose::Show,
+        None if search.decides_deletion() => Purpose::Destroy,
+        None => Purpose::Watch,
+    };
+    let questions = questions(search, &uses);
+    let answers = counts::ask(search.kms, purpose, &questions).await;
+    for ((bucket, key_arn), answer) in uses.into_iter().zip(answers) {
+        let note = match answer {
+            Answer::Unneeded => continue,
+            Answer::Counted(count) => describe(&count, may_see_numbers(search, &bucket)),
+            Answer::Counting => "being counted; ask again later".to_owned(),
+            Answer::Failed => {
+                "could not be counted; an operator finds the cause in the S3 gateway's log"
+                    .to_owned()
+            }
+            Answer::NoGateway => {
+                "not counted, because no S3 gateway reports; start or upgrade it".to_owned()
+            }
+            Answer::NoLeader => {
+                "not counted, because the leader does not answer; ask again, or upgrade it"
+                    .to_owned()
+            }
+        };
+        let mut counted = dependent(&bucket, Some(note));
+        counted.is_live = !matches!(answer, Answer::Counted(count) if count.is_zero());
+        search.add(&key_arn, counted);
+    }
+    Ok(())
+}
+
 /// [`visit_bucket`] has noted every missing permission, so comparing the key first reveals nothing.
-fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Failure> {
+fn bucket_to_count(
+    search: &mut Search<'_>,
+    used: &UsedKeyRecord,
+) -> Result<Option<Arc<Bucket>>, Failure> {
     if search.wants(&used.key_arn)
         && let Some(name) = bucket_name(&used.resource_arn)
         && let Some(bucket) = search.kms.records.bucket(name)?
@@ -122,12 +176,70 @@ fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Fa
         && is_visible(search, &bucket)?
         && !matches!(default_key(search.kms, &bucket.record), Ok(Some(key)) if key.arn == used.key_arn)
     {
-        search.add(
-            &used.key_arn,
-            dependent(&bucket, Some("may have objects under this key")),
-        );
+        return Ok(Some(bucket));
     }
-    Ok(())
+    Ok(None)
+}
+
+fn questions(search: &Search<'_>, uses: &[(Arc<Bucket>, String)]) -> Vec<Question> {
+    let keys = search.keys.iter();
+    let phases: BTreeMap<&str, Phase> = keys
+        .map(|key| (key.arn.as_str(), phase(search.kms, key)))
+        .collect();
+    let question = |(bucket, key_arn): &(Arc<Bucket>, String)| Question {
+        bucket: to_gateway_bucket(bucket),
+        key_arn: key_arn.clone(),
+        phase: phases
+            .get(key_arn.as_str())
+            .copied()
+            .unwrap_or(Phase::Unscheduled),
+    };
+    uses.iter().map(question).collect()
+}
+
+fn phase(kms: &Kms, key: &Key) -> Phase {
+    match (key.record.state, key.record.deletion) {
+        (KeyState::PendingDeletion, Some(date)) if kms.is_window_over(date) => Phase::Due(date.0),
+        (KeyState::PendingDeletion | KeyState::PendingReplicaDeletion, date) => {
+            Phase::Pending(date.map(|date| date.0))
+        }
+        _ => Phase::Unscheduled,
+    }
+}
+
+/// Returns whether the caller could count the versions itself.
+fn may_see_numbers(search: &Search<'_>, bucket: &Bucket) -> bool {
+    let Some(requester) = search.requester else {
+        return true;
+    };
+    let arn = bucket.arn();
+    let thing = Thing::InBucket(&arn, bucket);
+    let verdict = requester.decide("s3:ListBucketVersions", &thing, &|_| {});
+    matches!(verdict, Ok(Verdict::Allowed))
+}
+
+fn describe(count: &Count, with_numbers: bool) -> String {
+    let time = iso8601(UnixMillis(count.time));
+    if count.is_zero() {
+        return format!("had no objects under this key at {time}");
+    }
+    if !with_numbers {
+        return format!("needed this key at {time}");
+    }
+    let kinds = [
+        (count.found.versions, "object version"),
+        (count.found.uploads, "unfinished upload"),
+        (count.unreadable, "unreadable object"),
+    ];
+    let parts: Vec<String> = kinds
+        .into_iter()
+        .filter_map(|(number, kind)| match number {
+            0 => None,
+            1 => Some(format!("1 {kind}")),
+            _ => Some(format!("{number} {kind}s")),
+        })
+        .collect();
+    format!("{} at {time}", parts.join(", "))
 }
 
 fn is_visible(search: &mut Search<'_>, bucket: &Bucket) -> Result<bool, Failure> {
@@ -136,7 +248,7 @@ fn is_visible(search: &mut Search<'_>, bucket: &Bucket) -> Result<bool, Failure>
         && search.may(action, &Thing::InBucket(&bucket.arn(), bucket))?)
 }
 
-fn dependent(bucket: &Bucket, note: Option<&'static str>) -> Dependent {
+fn dependent(bucket: &Bucket, note: Option<String>) -> Dependent {
     Dependent {
         account: bucket.record.account,
         name: bucket.record.name.clone(),

@@ -19,6 +19,7 @@ mod bucket_operation;
 mod buckets;
 mod condition_keys;
 mod cors;
+mod counts;
 mod decision;
 pub mod dependents;
 mod encryption;

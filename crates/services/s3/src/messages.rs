@@ -10,8 +10,8 @@ use http::{HeaderMap, StatusCode};
 use minicbor::{Decode, Encode};
 use serde::de::DeserializeOwned;
 use strongroom_aws::s3::admission::{
-    AdmitAll, BucketRequest, BucketResponse, CheckStore, ClaimStore, Done, DryRun, FindRegion,
-    GenerateOwnedKey, Head, MatchCors, Message, OwnedKey, ReportOutcome, STORE_HEADER,
+    AdmitAll, BucketRequest, BucketResponse, CheckStore, ClaimStore, Done, DryRun, ExchangeCounts,
+    FindRegion, GenerateOwnedKey, Head, MatchCors, Message, OwnedKey, ReportOutcome, STORE_HEADER,
     UnwrapOwnedKey, VerifyChunks,
 };
 use strongroom_aws::s3::operation::{Executor, Level, Route};
@@ -39,7 +39,7 @@ use zeroize::Zeroize;
 use super::admission::{admit, find, region_of, to_gateway_bucket};
 use super::authentication::Authentication;
 use super::errors::{call_error, s3_error};
-use super::{SERVICE, cors, events, object_store, owned_keys};
+use super::{SERVICE, cors, counts, events, object_store, owned_keys};
 
 /// The path prefix of all messages.
 pub const PREFIX: &str = "/strongroom/s3/";
@@ -62,6 +62,7 @@ impl nodes::Message for ChangeBucket {
 /// Handles what other nodes leave to the leader. Does nothing on a single machine.
 pub(crate) fn serve_nodes(kms: &Arc<Kms>) {
     owned_keys::serve(kms);
+    counts::serve(kms);
     kms.handle(|kms, ChangeBucket { path, body }| async move {
         let _lead = kms.lead_forwarded_call()?;
         let reply = answer_bucket_request(&kms, &path, &decode(&body).ok()?).await;
@@ -83,7 +84,7 @@ pub async fn handle(
     body: &[u8],
 ) -> (StatusCode, Vec<u8>) {
     let store = headers.get(STORE_HEADER).and_then(|it| it.to_str().ok());
-    if ![CheckStore::PATH, ClaimStore::PATH].contains(&path)
+    if ![CheckStore::PATH, ClaimStore::PATH, ExchangeCounts::PATH].contains(&path)
         && let Err(error) = object_store::require(kms, store).await
     {
         return refusal(&error);
@@ -94,6 +95,7 @@ pub async fn handle(
             Err(failure) => Err(s3_error(&failure)),
         },
         ClaimStore::PATH => claim_store(kms, store, body).await,
+        ExchangeCounts::PATH => exchange_counts(kms, store, body).await,
         AdmitAll::PATH => admit_all(kms, body).await,
         FindRegion::PATH => find_region(kms, body),
         ReportOutcome::PATH => report_outcome(kms, body).await,
@@ -132,6 +134,16 @@ async fn claim_store(kms: &Kms, store: Option<&str>, body: &[u8]) -> Result<Vec<
     claimed.map_err(|failure| s3_error(&failure))?;
     object_store::require(kms, store).await?;
     encode::<ClaimStore>(&Done {})
+}
+
+/// Ignores a gateway with another store. A periodic message must neither record its store nor log it.
+async fn exchange_counts(kms: &Kms, store: Option<&str>, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let report: ExchangeCounts = decode(body)?;
+    if !matches!(object_store::is_accepted(kms, store), Ok(true)) {
+        return Err(Error::new(Code::ServiceUnavailable, text::OTHER_STORE));
+    }
+    let tasks = counts::exchange(kms, store.unwrap_or_default(), report).await;
+    encode::<ExchangeCounts>(&tasks)
 }
 
 async fn admit_all(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {

@@ -100,6 +100,15 @@ pub(super) async fn claim(
     }
 }
 
+/// Returns whether `name` is the cluster's store, without recording it.
+pub(super) fn is_accepted(kms: &Kms, name: Option<&str>) -> Result<bool, Failure> {
+    let Some(nodes) = kms.nodes() else {
+        return Ok(true);
+    };
+    let record = read(kms)?.map(|stored| stored.record).unwrap_or_default();
+    Ok(record.name.is_some() && mismatch(nodes, &record, name).is_none())
+}
+
 /// Fails with ServiceUnavailable unless `name` is the cluster's store.
 pub(super) async fn require(kms: &Kms, name: Option<&str>) -> Result<(), Error> {
     let Some(nodes) = kms.nodes() else {

@@ -96,7 +96,7 @@ fn visit(search: &mut Search<'_>, record: SecretRecord) -> Result<(), Failure> {
             // Clients can read any kept version by its ID, as MariaDB does, and Vault clients can
             // undelete one.
             is_live: !is_removed(record) && loss != Loss::Nothing,
-            note,
+            note: note.map(str::to_owned),
         };
         search.add(&key_arn, dependent);
     }

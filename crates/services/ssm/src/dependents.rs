@@ -38,7 +38,7 @@ fn visit(search: &mut Search<'_>, parameter: ParameterRecord) -> Result<(), Fail
             arn: parameter.name.arn(),
             // A client can read any kept version by its number.
             is_live: true,
-            note,
+            note: note.map(str::to_owned),
         };
         search.add(key_arn, dependent);
     }

@@ -115,7 +115,7 @@ fn visit(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Failure> {
             name: format!("{} of {principal}", client.title),
             arn: used.resource_arn.clone(),
             is_live: client.is_live,
-            note: Some("may still have data under this key"),
+            note: Some("may still have data under this key".to_owned()),
         };
         search.add(&used.key_arn, dependent);
     }

@@ -40,8 +40,8 @@ const KEYS_AT_ONCE: usize = 10_000;
 const NEXT_STEP_IF_HELD: &str = "the key is kept past its deletion date while these need it; run \
     `strongroom key cancel-deletion KEY` and `strongroom key enable KEY`; or delete the resources \
     that `strongroom key dependents KEY` lists; or give a bucket, trail or client another key, \
-    re-encrypt or delete its data, and run `strongroom key dismiss KEY ARN`; or destroy the data \
-    with `strongroom key delete KEY --confirm-loss`";
+    re-encrypt or delete its data, and for a trail or client run `strongroom key dismiss KEY ARN`; \
+    or destroy the data with `strongroom key delete KEY --confirm-loss`";
 
 /// Maintains the condition `needed_key_pending_deletion`.
 #[derive(Default)]
@@ -302,13 +302,13 @@ fn describe(kms: &Kms, stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> 
             format!("will be deleted {}", deletion_time(key)),
             "the key's owner must run `aws kms cancel-key-deletion` and `aws kms enable-key`; or \
              delete these resources; or give a bucket, trail or client another key, re-encrypt or delete \
-             its data, and run `strongroom key dismiss KEY ARN`",
+             its data, and for a trail or client run `strongroom key dismiss KEY ARN`",
         ),
         Some(_) => (
             "is still unusable after a cancelled deletion or a recovery".to_owned(),
             "the key's owner must import any missing material and run `aws kms enable-key`; or \
              delete these resources; or give a bucket, trail or client another key, re-encrypt or delete \
-             its data, and run `strongroom key dismiss KEY ARN`",
+             its data, and for a trail or client run `strongroom key dismiss KEY ARN`",
         ),
         None => (
             "was deleted".to_owned(),

@@ -10,9 +10,15 @@ use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::repository::Changes;
+use strongroom_policy::ArnParts;
 use strongroom_store::Expect;
 
 use crate::records::NeededKeyRecord;
+
+const BUCKETS_ARE_COUNTED: &str = "A bucket cannot be dismissed, because its objects are counted. \
+    Give it another default key, and copy or delete the object versions and unfinished uploads that \
+    `strongroom key dependents KEY` counts. It then no longer needs the key. To destroy the key with \
+    its data, run `strongroom key delete KEY --confirm-loss`.";
 
 pub(crate) struct RemoveKeyDependent;
 
@@ -45,6 +51,9 @@ impl Operation for RemoveKeyDependent {
 }
 
 fn forget_use(call: &Call<'_>, key: &KeyName, resource_arn: &str) -> Result<Changes, Failure> {
+    if ArnParts::parse(resource_arn).is_ok_and(|arn| arn.service == "s3") {
+        return Err(refuse_with(KmsException::Validation, BUCKETS_ARE_COUNTED));
+    }
     let used = UsedKeyRecord {
         account: call.caller.account,
         resource_arn: resource_arn.to_owned(),
@@ -52,7 +61,7 @@ fn forget_use(call: &Call<'_>, key: &KeyName, resource_arn: &str) -> Result<Chan
     };
     used.removal(call.kms)?.ok_or_else(|| {
         let text =
-            "No bucket or trail, and no client, of this account with that ARN is known to have used the key.";
+            "No trail or client of this account with that ARN is known to have used the key.";
         refuse_with(KmsException::Validation, text)
     })
 }

@@ -13,7 +13,7 @@ use crate::{Failed, output};
 pub(super) struct Dismiss {
     #[command(flatten)]
     target: Target,
-    /// The ARN of the bucket, trail or client; omit it to accept the loss of a deleted key
+    /// The ARN of the trail or client; omit it to accept the loss of a deleted key
     resource: Option<String>,
 }
 

@@ -14,6 +14,9 @@ use crate::store::{Binding, StoreError};
 /// The number of buckets whose binding is cached.
 const VERIFIED_MAX: usize = 10_000;
 
+const MARK_PARTIAL: &str = "INSERT OR IGNORE INTO partial_buckets(id) VALUES(?1)";
+const UNMARK_PARTIAL: &str = "DELETE FROM partial_buckets WHERE id=?1";
+
 /// The in-memory state of the buckets.
 pub(super) struct Buckets {
     /// IDs of deleted buckets: a write that was admitted before the deletion must fail.
@@ -61,10 +64,13 @@ impl Buckets {
         }
         match find(database, &bucket.name)? {
             Some(row) if row.id == bucket.id && row.has_owner => return Ok(row),
-            Some(row) if row.id != bucket.id && is_in_use(database, row.number)? => {
+            Some(row) if row.id == bucket.id => {}
+            Some(row) if is_in_use(database, row.number)? => {
                 return Err(StoreError::ForeignBucket);
             }
-            _ => {}
+            _ => {
+                database.execute(MARK_PARTIAL, [&bucket.id])?;
+            }
         }
         self.verified.remove(&bucket.name);
         let upsert = "INSERT INTO buckets(name, id, account, region, versioning)
@@ -80,6 +86,13 @@ impl Buckets {
         ];
         database.execute(upsert, row)?;
         find(database, &bucket.name)?.ok_or(StoreError::NoSuchBucket)
+    }
+
+    /// Binds a bucket that the server has just created. It has no objects elsewhere.
+    pub(super) fn create(&self, database: &Connection, bucket: &Bucket) -> Result<(), StoreError> {
+        self.bind(database, bucket)?;
+        database.execute(UNMARK_PARTIAL, [&bucket.id])?;
+        Ok(())
     }
 
     pub(super) fn set_versioning(
@@ -124,6 +137,7 @@ impl Buckets {
         ] {
             database.execute(statement, [row.number])?;
         }
+        database.execute(UNMARK_PARTIAL, [&bucket.id])?;
         Ok(())
     }
 
@@ -138,6 +152,19 @@ pub(super) fn require_unused(database: &Connection, name: &str) -> Result<(), St
         Some(row) if is_in_use(database, row.number)? => Err(StoreError::ForeignBucket),
         _ => Ok(()),
     }
+}
+
+/// Returns the row number of a bucket. Fails unless this folder has had it since its creation.
+pub(super) fn require_whole(database: &Connection, bucket: &Bucket) -> Result<i64, StoreError> {
+    let row = find(database, &bucket.name)?.filter(|row| row.id == bucket.id);
+    let row = row.ok_or(StoreError::NoSuchBucket)?;
+    let mut partial = database.prepare_cached("SELECT 1 FROM partial_buckets WHERE id=?1")?;
+    if partial.exists([&bucket.id])? {
+        let reason = "the bucket was not created in this folder, so it may lack some \
+                      objects; use or restore the folder that has them";
+        return Err(StoreError::Failed(reason.to_owned()));
+    }
+    Ok(row.number)
 }
 
 /// Returns all buckets, sorted by name.

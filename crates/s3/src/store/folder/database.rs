@@ -69,6 +69,11 @@ CREATE TABLE tombstones(number INTEGER PRIMARY KEY, digest BLOB NOT NULL UNIQUE,
 /// The folder's random ID, by which a cluster recognizes it. Earlier releases ignore it too.
 const IDENTITY: &str = "CREATE TABLE IF NOT EXISTS identity(id TEXT NOT NULL) STRICT";
 
+/// The IDs of the buckets that were not created in this folder, but arrived with a later request.
+/// Their earlier objects can be in a folder that is lost or not mounted. Earlier releases ignore it.
+const PARTIAL_BUCKETS: &str =
+    "CREATE TABLE IF NOT EXISTS partial_buckets(id TEXT NOT NULL PRIMARY KEY) STRICT";
+
 /// An exclusive lock on a folder, released on drop.
 pub(super) struct Lock(File);
 
@@ -128,6 +133,7 @@ impl Database {
         if !connection.table_exists(None, "tombstones")? {
             connection.execute_batch(&format!("BEGIN;{EXTENSIONS}COMMIT;"))?;
         }
+        connection.execute_batch(PARTIAL_BUCKETS)?;
         // The sweep would treat the files of a run that this index does not know as orphans.
         let last_run = "SELECT coalesce(max(number), 0) FROM runs";
         if let Some(files) = run_after(

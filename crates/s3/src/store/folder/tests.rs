@@ -1,12 +1,15 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use strongroom_aws::s3::admission::Versioning;
+use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_base::Env;
 
 use super::{Folder, OpenError};
-use crate::store::contract::{Subject, all, bucket, new_object, piece, put, read};
-use crate::store::{Lookup, Store, Summary};
+use crate::counting::count;
+use crate::store::contract::{
+    Subject, all, bucket, counted, counts, new_object, piece, put, put_under, read,
+};
+use crate::store::{DeleteCondition, DeleteRequest, Lookup, PAGE_ENTRIES_MAX, Store, Summary};
 
 fn open(path: &Path) -> Arc<Folder> {
     Arc::new(Folder::open(path, &Env::system()).unwrap())
@@ -188,4 +191,58 @@ async fn an_index_without_the_extensions_is_upgraded() {
     assert_eq!(read(&*store, "orders", "a").await, piece(1, 1));
     put(&*store, &orders, "b", &piece(1, 2)).await.unwrap();
     assert_eq!(binding().account, Some(orders.account));
+}
+
+async fn create(store: &Folder, bucket: &Bucket) {
+    let created = store.create_bucket(&bucket.name, Box::pin(async { Ok(bucket.clone()) }));
+    created.await.unwrap();
+}
+
+#[tokio::test]
+async fn a_folder_counts_objects_and_uploads_by_key() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, orders) = (open(folder.path()), bucket("orders", Versioning::Never));
+    create(&store, &orders).await;
+    counts(&*store, &orders).await;
+}
+
+#[tokio::test]
+async fn a_count_includes_all_earlier_versions_and_no_delete_marker() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, orders) = (open(folder.path()), bucket("orders", Versioning::Enabled));
+    create(&store, &orders).await;
+    // Concurrent writes share their commits.
+    let mut writes = tokio::task::JoinSet::new();
+    for version in 0..=PAGE_ENTRIES_MAX {
+        let (store, orders, version) = (Arc::clone(&store), orders.clone(), version.to_string());
+        writes.spawn(
+            async move { put_under(&*store, &orders, ("a", version.as_str()), "old").await },
+        );
+    }
+    let written = writes.join_all().await.len() as u64;
+    put_under(&*store, &orders, ("a", "copy"), "new").await;
+    let deletion = DeleteRequest {
+        bucket: &orders,
+        key: "a",
+        version: None,
+        marker: "marker".to_owned(),
+        condition: DeleteCondition::default(),
+    };
+    assert!(store.delete(deletion).await.unwrap().is_marker);
+    assert_eq!(counted(&*store, &orders).await, (written, 0, 0));
+}
+
+#[tokio::test]
+async fn a_bucket_that_was_created_in_another_folder_is_not_counted() {
+    let folder = tempfile::tempdir().unwrap();
+    let orders = bucket("orders", Versioning::Never);
+    {
+        let store = open(folder.path());
+        assert!(count(&*store, &orders, Vec::new()).await.is_err());
+        put_under(&*store, &orders, ("a", "v"), "new").await;
+        store.ensure_bucket(&orders).await.unwrap();
+        assert!(count(&*store, &orders, Vec::new()).await.is_err());
+    }
+    let store = open(folder.path());
+    assert!(count(&*store, &orders, Vec::new()).await.is_err());
 }

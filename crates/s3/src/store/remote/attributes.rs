@@ -13,7 +13,7 @@ use crate::store::{Attributes, Condition, StoreError};
 use crate::xml::Xml;
 
 /// Holds the envelope, followed by a dot and the sealed checksum if there is one.
-const ENVELOPE: &str = "x-amz-meta-strongroom";
+pub(super) const ENVELOPE: &str = "x-amz-meta-strongroom";
 const METADATA_PREFIX: &str = "x-amz-meta-";
 const STORED_HEADERS: [&str; 7] = [
     "cache-control",

@@ -15,7 +15,7 @@ use crate::Gateway;
 use crate::Options;
 use crate::Service;
 use crate::http::{Listener, serve};
-use crate::store::contract::{Subject, all, bucket};
+use crate::store::contract::{Subject, all, bucket, counts};
 use crate::store::folder::Folder;
 use crate::store::{
     Attributes, Condition, DeleteCondition, DeleteRequest, Entry, ListOptions, NewObject, Page,
@@ -69,6 +69,9 @@ async fn a_remote_store_satisfies_the_contract() {
         has_exact_write_times: false,
     })
     .await;
+    let (store, counted) = (remote(address), bucket("counted", Versioning::Never));
+    store.ensure_bucket(&counted).await.unwrap();
+    counts(&store, &counted).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -36,7 +36,7 @@ fn visit(search: &mut Search<'_>, authority: AuthorityRecord) -> Result<(), Fail
         // An expired CA can get a new certificate for the same key, and a wrong clock must not
         // release that key.
         is_live: authority.restorable_until.is_none(),
-        note,
+        note: note.map(str::to_owned),
     };
     search.add(&key_name(&authority).arn(), dependent);
     Ok(())

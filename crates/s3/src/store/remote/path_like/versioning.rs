@@ -108,7 +108,10 @@ pub(in crate::store::remote) async fn keep_one_latest(
 
 /// Returns whether the store's bucket may have versions. An operator can enable versioning there
 /// without the server.
-pub(super) async fn may_have_versions(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
+pub(in crate::store::remote) async fn may_have_versions(
+    inner: &Inner,
+    bucket: &str,
+) -> Result<bool, StoreError> {
     match versioning_state::read(inner, bucket).await {
         Err(StoreError::Denied) => Ok(true),
         state => Ok(state? != Versioning::Never),

@@ -1,0 +1,51 @@
+//! Counts envelopes by their KMS key.
+
+use strongroom_aws::s3::admission::{KeyCount, ObjectCounts};
+
+use crate::object::{Envelope, Wrapped};
+
+/// A count in progress.
+pub struct Tally(ObjectCounts);
+
+impl Tally {
+    /// Begins a count of the keys with these ARNs.
+    pub(crate) fn new(key_arns: Vec<String>) -> Self {
+        let keys = key_arns.into_iter().map(|arn| (arn, KeyCount::default()));
+        Self(ObjectCounts {
+            keys: keys.collect(),
+            unreadable: 0,
+        })
+    }
+
+    pub(crate) fn add_version(&mut self, envelope: &[u8]) {
+        if let Some(count) = self.count_of(envelope) {
+            count.versions += 1;
+        }
+    }
+
+    pub(crate) fn add_upload(&mut self, envelope: &[u8]) {
+        if let Some(count) = self.count_of(envelope) {
+            count.uploads += 1;
+        }
+    }
+
+    /// Adds a version or upload that could be under any key.
+    pub(crate) fn add_unreadable(&mut self) {
+        self.0.unreadable += 1;
+    }
+
+    pub(crate) fn finish(self) -> ObjectCounts {
+        self.0
+    }
+
+    fn count_of(&mut self, envelope: &[u8]) -> Option<&mut KeyCount> {
+        let Ok(envelope) = Envelope::decode(envelope) else {
+            self.add_unreadable();
+            return None;
+        };
+        match envelope.wrapped {
+            Wrapped::Kms { key, .. } => self.0.keys.get_mut(&key),
+            Wrapped::Owned { .. } | Wrapped::Customer { .. } => None,
+        }
+    }
+}
