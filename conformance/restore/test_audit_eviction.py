@@ -1,16 +1,18 @@
 """On a small disk, old segments of the audit log move to the backup target, and searches still find their records."""
 
 import collections
+import datetime
 import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 
 import pytest
 from access_api import AccessApi
 from cluster import until
-from journal_site import Site, new_key, wait
+from journal_site import Site, new_key, recovery, wait
 from moved_clock import MovedClock
 from nodes import Node
 from segment_files import is_compressed
@@ -37,7 +39,7 @@ class Server:
         site.begin(node)
         self.clock.sign_requests(monkeypatch)
         self.key, self.days = new_key(node), 0
-        self.log = pathlib.Path(f"/proc/{node.process.pid}/root{node.folder}/disk/data/audit")
+        self.log = self.disk.contents / "data" / "audit"
         self.requests: set[str] = set()
 
     def pass_day(self, calls: int, context_bytes: int) -> None:
@@ -50,10 +52,31 @@ class Server:
         self.days += 1
         self.clock.set_ahead(self.days * (DAY + 1))
 
-    def evicted(self) -> list[pathlib.Path]:
-        closed = sorted(self.log.glob("*.log"))[:-1]
+    def evicted(self, pattern: str = "*.log") -> list[pathlib.Path]:
+        closed = sorted(self.log.glob(pattern))[:-1]
         small = [path for path in closed if path.stat().st_size < EVICTED_BYTES_MAX]
         return [path for path in small if is_compressed(path.read_bytes())]
+
+    def evict(self, site: Site, *, is_recovered: bool) -> None:
+        """Evicts segments of the server's own log, or of the one from before a recovery."""
+        for _ in range(3):
+            self.pass_day(calls=20, context_bytes=1000)
+        if is_recovered:
+            wait(self.node, lambda: len(list(site.target.glob("audit-*/*/*.segment"))) >= 2)
+            self.node.stop()
+            shutil.rmtree(self.log.parent)
+            recovery(self.node)
+            self.node.start()
+        self.disk.fill(left_bytes=40 * MIB)
+        wait(self.node, lambda: self.evicted("copies/*/*.log" if is_recovered else "*.log"))
+
+    def start_with_target(self, folder: pathlib.Path) -> None:
+        self.node.settings["backup"]["folder"] = str(folder)
+        self.node.configure()
+        self.node.start()
+
+    def conditions(self) -> set[str]:
+        return {condition["name"] for condition in self.node.status()["conditions"]}
 
     def assert_complete(self) -> None:
         self.node.command("audit", "list", "--json", "--key", self.key, "--output", "events", "--force")
@@ -67,6 +90,10 @@ def attempt(node: Node, *words: str) -> tuple[int, str]:
     command = [node.program, *words, "--config", "server.toml"]
     done = subprocess.run(command, cwd=node.folder, capture_output=True, text=True, check=False)
     return done.returncode, done.stderr
+
+
+def segments_in(archive: pathlib.Path) -> set[pathlib.Path]:
+    return {path.relative_to(archive) for path in archive.glob("*/*.segment")}
 
 
 def test_evicted_segments_are_searched_verified_and_backed_up(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -123,24 +150,55 @@ def test_a_segment_without_a_copy_is_never_evicted(site: Site, monkeypatch: pyte
     server.assert_complete()
 
 
-def test_evicted_segments_follow_a_change_of_the_target(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("is_recovered", [False, True], ids=["own log", "former log"])
+def test_evicted_segments_follow_a_change_of_the_target(
+    site: Site, monkeypatch: pytest.MonkeyPatch, is_recovered: bool
+) -> None:
     server = Server(site, monkeypatch, disk_mib=128)
     node, new = server.node, site.folder / "new-target"
-    for _ in range(3):
-        server.pass_day(calls=20, context_bytes=1000)
-    server.disk.fill(left_bytes=40 * MIB)
-    wait(node, server.evicted)
+    server.evict(site, is_recovered=is_recovered)
     node.stop()
     [archive] = site.target.glob("audit-*")
     away = archive.rename(site.folder / "unreachable")
-    node.settings["backup"]["folder"] = str(new)
-    node.configure()
+    server.start_with_target(new)
+    assert "audit_gap" in server.conditions()
+    node.stop()
     node.start()
+    assert "audit_gap" in server.conditions()
     node.reports("audit_gap", "lacks segments", f"keep {archive} readable")
     away.rename(archive)
     node.ends("audit_gap")
     archive.rename(away)
     server.assert_complete()
+    wait(node, lambda: segments_in(away) <= segments_in(new / archive.name))
+
+
+@pytest.mark.parametrize("is_recovered", [False, True], ids=["own log", "former log"])
+def test_evicted_segments_that_are_lost_become_an_accepted_gap(
+    site: Site, monkeypatch: pytest.MonkeyPatch, is_recovered: bool
+) -> None:
+    server = Server(site, monkeypatch, disk_mib=128)
+    node = server.node
+    server.evict(site, is_recovered=is_recovered)
+    with site.outage():
+        status, notes = attempt(node, "audit", "accept-gaps")
+        assert (status, "no segment counts as lost" in notes) == (1, True), notes
+    server.assert_complete()
+
+    node.stop()
+    [archive] = site.target.glob("audit-*")
+    shutil.rmtree(archive)
+    server.start_with_target(site.folder / "new-target")
+    node.reports("audit_gap", "lacks segments", "strongroom audit accept-gaps")
+    # The command refuses until the server has sent the rest of the log.
+    wait(node, lambda: attempt(node, "audit", "accept-gaps")[0] == 0)
+    node.ends("audit_gap")
+    assert attempt(node, "audit", "list", "--key", server.key, "--output", "partial")[0] == 1
+    node.command("backup", "whole")
+    node.command("domain", "confirm-clock")
+    before = server.clock.now() - datetime.timedelta(hours=1)
+    node.command("audit", "prune", "--before", f"{before:%Y-%m-%dT%H:%M:%SZ}", "--accept-fault")
+    assert "intact" in node.command("audit", "verify")
 
 
 @pytest.mark.long

@@ -26,7 +26,8 @@ class SmallDisk(contextlib.ExitStack):
         if not holder.stdout.readline():
             self.close()
             pytest.skip("mounting a small disk needs root")
-        self._filler = pathlib.Path(f"/proc/{holder.pid}/root{folder}/filler")
+        self.contents = pathlib.Path(f"/proc/{holder.pid}/root{folder}")
+        self._filler = self.contents / "filler"
         wrapper = folder.with_suffix(".sh")
         enter = f'nsenter --mount=/proc/{holder.pid}/ns/mnt env --chdir="$PWD"'
         wrapper.write_text(f'#!/bin/sh\nexec {enter} {shlex.quote(os.environ["STRONGROOM"])} "$@"\n')

@@ -4,6 +4,7 @@
 //! another, even of a clone that writes the same log.
 
 mod download;
+mod evicted;
 mod former;
 mod piece;
 mod room;
@@ -15,7 +16,7 @@ use std::sync::{Arc, Mutex, Weak, mpsc};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_base::{Env, Instant, affinity, hex};
+use strongroom_base::{Env, affinity, hex};
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::log::content::{SegmentId, SegmentSource};
 use strongroom_core::kms::Kms;
@@ -24,6 +25,7 @@ use strongroom_core::storage::records::Millis;
 use tokio::sync::Semaphore;
 
 pub use download::Placement;
+pub use evicted::Evicted;
 pub use upload::{Divergence, Upload};
 
 use crate::detached::detach;
@@ -32,6 +34,7 @@ use crate::making::read_domain;
 use crate::schedule::{Files, Target};
 use crate::{Backups, Host, disk};
 use piece::Piece;
+use room::Refusal;
 
 /// Begins the name of an archive.
 const PREFIX: &str = "audit-";
@@ -64,8 +67,8 @@ pub struct AuditArchive {
     /// `audit-DOMAIN`, with the beginning of the domain's ID.
     name: String,
     fetches: Arc<Semaphore>,
-    /// When a bucket last refused the filler.
-    refused: Arc<Mutex<Option<Instant>>>,
+    /// Present while a bucket refuses the filler.
+    refused: Arc<Mutex<Option<Refusal>>>,
     /// The same archive in the former targets that this server can address, the latest first.
     former: Arc<[AuditArchive]>,
 }
@@ -213,7 +216,9 @@ impl AuditArchive {
             ErrorKind::StorageFull => {
                 "enlarge the backup target, or limit the log with max_age or max_bytes in [audit]"
             }
-            _ => self.target.remedy(error),
+            _ => self
+                .target
+                .remedy(Refusal::original(error).unwrap_or(error)),
         }
     }
 
@@ -276,6 +281,24 @@ impl AuditArchive {
         receiver
             .recv_timeout(FETCH_TIME_MAX)
             .map_err(|_| ErrorKind::TimedOut)?
+    }
+
+    /// As [`Self::state`], but a damaged one counts as absent, because the next upload replaces it.
+    fn intact_state(&self, log: LogId) -> io::Result<Option<LogState>> {
+        match self.state(log) {
+            Err(error) if error.kind() == ErrorKind::InvalidData => Ok(None),
+            state => state,
+        }
+    }
+
+    /// Fails if the target may be an empty mount point.
+    fn check_mounted(&self) -> io::Result<()> {
+        match self.target.journals().names("")?.is_empty() {
+            true => Err(io::Error::other(
+                "it has neither a backup nor a journal yet",
+            )),
+            false => Ok(()),
+        }
     }
 
     fn write_state(&self, log: LogId, state: &LogState) -> io::Result<()> {

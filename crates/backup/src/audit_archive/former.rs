@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 
+use minicbor::{Decode, Encode};
 use strongroom_core::audit::log::content::SegmentId;
 use strongroom_store::{read_file, replace_file};
 use tokio::sync::Semaphore;
@@ -13,10 +14,21 @@ use super::piece::Piece;
 use super::{AuditArchive, FETCHES_MAX, LogId};
 use crate::schedule::{FolderTarget, Target};
 
-/// In the data folder: the addresses of the server's targets, the present one first.
+/// In the data folder. It holds the [`Targets`].
 const TARGETS_FILE: &str = "audit-targets";
 const TARGETS_FILE_BYTES_MAX: u64 = 1 << 20;
 const TARGETS_MAX: usize = 8;
+
+/// What a server knows of its targets.
+#[derive(Default, PartialEq, Eq, Encode, Decode)]
+struct Targets {
+    /// The present one comes first.
+    #[n(0)]
+    addresses: Vec<String>,
+    /// Whether the present one had all evicted segments when it was last checked.
+    #[n(1)]
+    is_complete: bool,
+}
 
 /// The former archives that answer, each with its pieces of one log.
 pub(super) struct FormerCopies(Vec<(AuditArchive, Vec<Piece>)>);
@@ -24,25 +36,30 @@ pub(super) struct FormerCopies(Vec<(AuditArchive, Vec<Piece>)>);
 impl AuditArchive {
     /// Notes its target in the data folder, and learns the former ones from there.
     pub(super) fn with_former_targets(mut self) -> Self {
-        let stored = read_file(&self.data.join(TARGETS_FILE), TARGETS_FILE_BYTES_MAX);
-        let known: Vec<String> = stored
-            .ok()
-            .flatten()
-            .and_then(|bytes| minicbor::decode(&bytes).ok())
-            .unwrap_or_default();
-        let present = self.target.to_string();
-        let former = known.iter().filter(|address| **address != present);
-        let former = Vec::from_iter(former.take(TARGETS_MAX - 1).cloned());
-        if known.first() != Some(&present) {
-            let noted = minicbor::to_vec([&[present], former.as_slice()].concat())
-                .map_err(|_| io::Error::from(ErrorKind::InvalidData))
-                .and_then(|bytes| replace_file(&self.data, TARGETS_FILE, &bytes));
-            if let Err(error) = noted {
-                tracing::warn!(%error, "cannot note the backup target in the data folder");
-            }
+        let (_, targets) = self.targets();
+        if let Err(error) = self.note_completeness(targets.is_complete) {
+            tracing::warn!(%error, "cannot note the backup target in the data folder");
         }
-        self.former = former.iter().filter_map(|it| self.at(it)).collect();
+        let former = targets.addresses.iter().skip(1);
+        self.former = former.filter_map(|address| self.at(address)).collect();
         self
+    }
+
+    /// Returns what [`Self::note_completeness`] last noted since the target became the present one.
+    pub fn was_complete(&self) -> bool {
+        let (_, targets) = self.targets();
+        targets.is_complete
+    }
+
+    /// Notes in the data folder whether it has all evicted segments, for the next start.
+    pub fn note_completeness(&self, is_complete: bool) -> io::Result<()> {
+        let (noted, mut targets) = self.targets();
+        targets.is_complete = is_complete;
+        if targets == noted {
+            return Ok(());
+        }
+        let bytes = minicbor::to_vec(targets).map_err(|_| ErrorKind::InvalidData)?;
+        replace_file(&self.data, TARGETS_FILE, &bytes)
     }
 
     /// Returns what an operator can do while it lacks evicted segments.
@@ -52,13 +69,32 @@ impl AuditArchive {
             self.name,
             self.address()
         );
-        match self.former.first() {
+        let remedy = match self.former.first() {
             Some(former) => format!(
                 "keep {} readable until the server has copied its segments; if you cannot, {by_hand}",
                 former.address()
             ),
             None => by_hand,
-        }
+        };
+        format!("{remedy}; if they are lost for good, run `strongroom audit accept-gaps`")
+    }
+
+    /// Returns the targets as the data folder has them, and as they are now.
+    fn targets(&self) -> (Targets, Targets) {
+        let stored = read_file(&self.data.join(TARGETS_FILE), TARGETS_FILE_BYTES_MAX);
+        let noted: Targets = stored
+            .ok()
+            .flatten()
+            .and_then(|bytes| minicbor::decode(&bytes).ok())
+            .unwrap_or_default();
+        let present = self.target.to_string();
+        let former = noted.addresses.iter().filter(|it| **it != present);
+        let addresses = [&present].into_iter().chain(former).take(TARGETS_MAX);
+        let targets = Targets {
+            addresses: addresses.cloned().collect(),
+            is_complete: noted.is_complete && noted.addresses.first() == Some(&present),
+        };
+        (noted, targets)
     }
 
     /// Returns the same archive in the target `address`, unless that needs other credentials.
@@ -85,6 +121,13 @@ impl FormerCopies {
             Some((former.clone(), pieces.ok()?))
         };
         Self(archive.former.iter().filter_map(list).collect())
+    }
+
+    /// Returns whether one of them lists `segment`.
+    pub(super) fn has(&self, segment: SegmentId) -> bool {
+        let piece = Piece::of_segment(segment);
+        let mut listings = self.0.iter();
+        listings.any(|(_, pieces)| pieces.binary_search(&piece).is_ok())
     }
 
     /// Returns an intact copy of `segment`. It blocks for a limited time.

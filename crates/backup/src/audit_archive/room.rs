@@ -4,8 +4,11 @@
 //! keeps filler there, and removes that when the bucket refuses a file.
 
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_base::Instant;
+use strongroom_core::runner::Backoff;
 use strongroom_core::threads::sharded::locked;
 
 use super::AuditArchive;
@@ -16,8 +19,29 @@ const FILLER_FILE_BYTES: usize = 4 << 20;
 /// The filler is as long as the store, which the journal may have to copy whole, and this much more.
 /// A log needs none until its pieces are that long.
 pub(super) const FILLER_BYTES_MIN: u64 = 16 << 20;
-/// The pause after a bucket has refused the filler, because each attempt briefly takes its last space.
-const FILLING_PAUSE: Duration = Duration::from_secs(10 * 60);
+/// The pause after a bucket has refused the filler begins short, because the cause may be an outage.
+const FILLING_PAUSE_MIN: Duration = Duration::from_secs(2);
+/// It grows to this, because each attempt briefly takes the last space of a full bucket.
+const FILLING_PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
+
+/// The last of the failures in a row to store the filler.
+pub(super) struct Refusal {
+    time: Instant,
+    pause: Backoff,
+    error: Arc<io::Error>,
+}
+
+impl Refusal {
+    /// Returns the bucket's own error, if `error` repeats one during a pause.
+    pub(super) fn original(error: &io::Error) -> Option<&io::Error> {
+        let shared = error.get_ref()?.downcast_ref::<Arc<io::Error>>()?;
+        Some(shared.as_ref())
+    }
+
+    fn error(&self) -> io::Error {
+        io::Error::new(self.error.kind(), Arc::clone(&self.error))
+    }
+}
 
 impl AuditArchive {
     /// Returns how many more bytes it may take, or `u64::MAX` in a bucket.
@@ -44,8 +68,10 @@ impl AuditArchive {
             return Ok(());
         }
         let now = self.env.clock.monotonic();
-        if locked(&self.refused).is_some_and(|time| now.since(time) < FILLING_PAUSE) {
-            return Err(no_room());
+        if let Some(refusal) = &*locked(&self.refused)
+            && now.since(refusal.time) < refusal.pause.latest()
+        {
+            return Err(refusal.error());
         }
         let bytes = FILLER_BYTES_MIN.saturating_add(file_bytes(&self.data)?);
         let stored = self.filler()?;
@@ -57,8 +83,9 @@ impl AuditArchive {
             // Some stores answer with status 500 when they are full, so every error counts.
             self.files()?
                 .put_file(&self.path(&filler_path(number)), content)
-                .inspect_err(|_| *locked(&self.refused) = Some(now))?;
+                .map_err(|error| self.note_refusal(error))?;
         }
+        *locked(&self.refused) = None;
         Ok(())
     }
 
@@ -66,6 +93,18 @@ impl AuditArchive {
     pub(super) fn release_filler(&self) -> io::Result<()> {
         let mut stored = self.filler()?.into_iter();
         stored.try_for_each(|number| self.remove(&filler_path(number)))
+    }
+
+    fn note_refusal(&self, error: io::Error) -> io::Error {
+        let mut refused = locked(&self.refused);
+        let mut pause = refused.take().map(|last| last.pause).unwrap_or_default();
+        pause.after_failure(FILLING_PAUSE_MIN, FILLING_PAUSE_MAX);
+        let refusal = refused.insert(Refusal {
+            time: self.env.clock.monotonic(),
+            pause,
+            error: Arc::new(error),
+        });
+        refusal.error()
     }
 
     fn filler(&self) -> io::Result<Vec<u64>> {

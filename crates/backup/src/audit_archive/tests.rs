@@ -2,11 +2,13 @@ use std::path::Path;
 use std::{fmt, fs};
 
 use strongroom_audit::Chain;
+use strongroom_base::{Clock, Instant, UnixMillis};
 use strongroom_core::audit::log::content::StoredSegment;
 use strongroom_core::audit::log::segments;
 use strongroom_core::audit::log::segments::segment_path;
 use strongroom_core::audit::log::shrinking::compress;
 use strongroom_core::audit::server_events::{encoded, of_server};
+use strongroom_core::threads::sharded::locked;
 use tempfile::TempDir;
 
 use super::*;
@@ -72,6 +74,20 @@ impl Target for Bucket {
 
     fn remedy(&self, error: &io::Error) -> &'static str {
         self.0.remedy(error)
+    }
+}
+
+/// A clock that moves only when a test moves it.
+#[derive(Default)]
+struct StillClock(Mutex<Duration>);
+
+impl Clock for StillClock {
+    fn now(&self) -> UnixMillis {
+        UnixMillis(0)
+    }
+
+    fn monotonic(&self) -> Instant {
+        Instant(*locked(&self.0))
     }
 }
 
@@ -173,6 +189,37 @@ fn download(archive: &AuditArchive, folder: &Path) -> bool {
         .download(LOG, folder, wanted, &|| Ok(Placement::Whole))
         .unwrap();
     state.is_reached_in(folder).unwrap()
+}
+
+/// Returns the archive as a server with the data folder `data` has it after a start.
+fn start(data: &TempDir, archive: &AuditArchive) -> AuditArchive {
+    let (data, archive) = (data.path().to_owned(), archive.clone());
+    AuditArchive { data, ..archive }.with_former_targets()
+}
+
+/// Returns a log whose `closed` segments were evicted to `archive`.
+fn evicted_log(archive: &AuditArchive, closed: u64) -> Log {
+    let (mut log, small) = (Log::new(), tempfile::tempdir().unwrap());
+    for _ in 0..closed {
+        log.append(400);
+        log.begin_segment();
+    }
+    log.send(&mut Upload::begin(archive, LOG).unwrap());
+    archive
+        .download(LOG, small.path(), 1..=closed + 1, &|| {
+            Ok(Placement::Evicted)
+        })
+        .unwrap();
+    log.folder = small;
+    log
+}
+
+fn numbers(segments: io::Result<Vec<Evicted>>) -> Vec<u64> {
+    segments.unwrap().iter().map(|it| it.id.number).collect()
+}
+
+fn lacking(archive: &AuditArchive, log: &Path) -> Vec<u64> {
+    numbers(archive.lacking(&Evicted::list(log).unwrap()))
 }
 
 #[test]
@@ -295,8 +342,11 @@ fn a_short_disk_gets_evicted_segments_and_pruning_removes_their_copies() {
     );
     let mut upload = Upload::begin(&archive, LOG).unwrap();
     upload.send(small.path(), 1, log.end, &|_| {}).unwrap();
-    assert!(upload.lacks_evicted(small.path(), 1).unwrap());
-    assert!(!upload.lacks_evicted(small.path(), 2).unwrap());
+    assert_eq!(lacking(&archive, small.path()), [1]);
+    upload
+        .write_state(log.path(), (None, None), 2, (log.end, Millis(1)))
+        .unwrap();
+    assert!(lacking(&archive, small.path()).is_empty());
     archive.prune(LOG, u64::MAX).unwrap();
     assert_eq!(
         (archive.logs().unwrap(), archive.pieces(LOG).unwrap()),
@@ -307,12 +357,8 @@ fn a_short_disk_gets_evicted_segments_and_pruning_removes_their_copies() {
 #[test]
 fn evicted_segments_follow_a_change_of_the_target() {
     let data = tempfile::tempdir().unwrap();
-    let start = |archive: AuditArchive| {
-        let data = data.path().to_owned();
-        AuditArchive { data, ..archive }.with_former_targets()
-    };
     let ((former_target, former), mut log) = (archive(), Log::new());
-    let former = start(former);
+    let former = start(&data, &former);
     // More than one round sends.
     for _ in 0..10 {
         log.append(400);
@@ -328,9 +374,9 @@ fn evicted_segments_follow_a_change_of_the_target() {
 
     // Neither a target in between nor a restart makes the server forget the first one.
     let ((_between, between), (_target, new)) = (archive(), archive());
-    start(between);
-    start(new.clone());
-    let new = start(new);
+    start(&data, &between);
+    start(&data, &new);
+    let new = start(&data, &new);
     assert!(new.fetch(first.id().unwrap()).is_ok());
 
     let (folder, away) = (
@@ -340,14 +386,14 @@ fn evicted_segments_follow_a_change_of_the_target() {
     fs::rename(&folder, &away).unwrap();
     let mut upload = Upload::begin(&new, LOG).unwrap();
     assert!(upload.send(log.path(), 0, log.end, &|_| {}).unwrap());
-    assert!(upload.lacks_evicted(log.path(), 0).unwrap());
+    assert_eq!(lacking(&new, log.path()).len(), 10);
 
     fs::rename(&away, &folder).unwrap();
     let mut upload = Upload::begin(&new, LOG).unwrap();
     assert!(!upload.send(log.path(), 0, log.end, &|_| {}).unwrap());
-    assert!(upload.lacks_evicted(log.path(), 0).unwrap());
+    assert_eq!(lacking(&new, log.path()), [9, 10]);
     log.send(&mut upload);
-    assert!(!upload.lacks_evicted(log.path(), 0).unwrap());
+    assert!(lacking(&new, log.path()).is_empty());
     drop(former_target);
     let recovered = tempfile::tempdir().unwrap();
     assert!(download(&new, recovered.path()));
@@ -355,14 +401,67 @@ fn evicted_segments_follow_a_change_of_the_target() {
 }
 
 #[test]
-fn any_refusal_of_the_filler_begins_a_pause() {
-    let (folder, mut archive) = archive();
+fn a_target_is_complete_only_if_it_was_checked_since_the_last_change() {
+    let data = tempfile::tempdir().unwrap();
+    let ((_first, first), (_second, second)) = (archive(), archive());
+    for target in [&first, &second, &first] {
+        assert!(!start(&data, target).was_complete());
+        assert!(!start(&data, target).was_complete());
+        start(&data, target).note_completeness(true).unwrap();
+        assert!(start(&data, target).was_complete());
+    }
+    start(&data, &first).note_completeness(false).unwrap();
+    assert!(!start(&data, &first).was_complete());
+}
+
+#[test]
+fn a_segment_is_lost_only_if_a_working_target_and_the_former_ones_lack_it() {
+    let data = tempfile::tempdir().unwrap();
+    let ((former_target, former), (target, new)) = (archive(), archive());
+    let log = evicted_log(&start(&data, &former), 2);
+    let (evicted, new) = (Evicted::list(log.path()).unwrap(), start(&data, &new));
+    let (folder, away) = (
+        former_target.path().join("audit-0"),
+        data.path().join("away"),
+    );
+    fs::rename(&folder, &away).unwrap();
+
+    // An empty mount point tells nothing, and neither does a target that no upload has reached.
+    fs::remove_file(target.path().join("backup")).unwrap();
+    assert!(new.lacking(&evicted).is_err());
+    assert!(numbers(new.lost(&evicted)).is_empty());
+    fs::write(target.path().join("backup"), b"").unwrap();
+    assert_eq!(numbers(new.lacking(&evicted)), [1, 2]);
+    assert!(numbers(new.lost(&evicted)).is_empty());
+
+    log.send(&mut Upload::begin(&new, LOG).unwrap());
+    assert_eq!(numbers(new.lost(&evicted)), [1, 2]);
+    fs::rename(&away, &folder).unwrap();
+    assert!(numbers(new.lost(&evicted)).is_empty());
+    former.prune(LOG, 2).unwrap();
+    assert_eq!(numbers(new.lost(&evicted)), [1]);
+}
+
+#[test]
+fn the_pause_after_a_refusal_of_the_filler_grows_until_a_success() {
+    let ((folder, mut archive), clock) = (archive(), Arc::new(StillClock::default()));
     let place = folder.path().join("bucket");
     archive.target = Arc::new(Bucket(FolderTarget::new(place.clone())));
-    assert_eq!(archive.fill().unwrap_err().kind(), ErrorKind::NotFound);
-    fs::create_dir(&place).unwrap();
-    assert_eq!(archive.fill().unwrap_err().kind(), ErrorKind::StorageFull);
-    assert_eq!(fs::read_dir(&place).unwrap().count(), 0);
+    archive.env.clock = clock.clone();
+    let pass = |seconds| *locked(&clock.0) += Duration::from_secs(seconds);
+    for pauses in [&[2, 4, 8, 16, 32, 64, 128, 256, 512, 600, 600][..], &[2]] {
+        for pause in pauses {
+            assert_eq!(archive.fill().unwrap_err().kind(), ErrorKind::NotFound);
+            fs::create_dir(&place).unwrap();
+            pass(pause - 1);
+            assert_eq!(archive.fill().unwrap_err().kind(), ErrorKind::NotFound);
+            fs::remove_dir(&place).unwrap();
+            pass(1);
+        }
+        fs::create_dir(&place).unwrap();
+        archive.fill().unwrap();
+        fs::remove_dir_all(&place).unwrap();
+    }
 }
 
 #[test]

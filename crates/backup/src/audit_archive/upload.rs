@@ -48,11 +48,7 @@ pub enum Divergence {
 impl Upload {
     /// Reads what `archive` has of `log`.
     pub fn begin(archive: &AuditArchive, log: LogId) -> io::Result<Self> {
-        let state = match archive.state(log) {
-            // The next state replaces it.
-            Err(error) if error.kind() == ErrorKind::InvalidData => None,
-            state => state?,
-        };
+        let state = archive.intact_state(log)?;
         Ok(Self {
             archive: archive.clone(),
             log,
@@ -72,24 +68,6 @@ impl Upload {
     /// Returns the state that the archive has.
     pub fn state(&self) -> Option<&LogState> {
         self.state.as_ref()
-    }
-
-    /// Returns whether the archive lacks a segment from `first` on that `folder` has evicted.
-    pub fn lacks_evicted(&self, folder: &Path, first: u64) -> io::Result<bool> {
-        for (number, path) in segments(folder)? {
-            if number < first || self.of_segment(number).any(Piece::is_whole) {
-                continue;
-            }
-            let segment = match StoredSegment::open(&path) {
-                // It was pruned just now.
-                Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                opened => opened?,
-            };
-            if segment.is_evicted() && segment.id().is_none_or(|id| id.log == self.log) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 
     /// Compares the log in `folder` with the end of the archive.
@@ -289,10 +267,8 @@ impl Upload {
     fn check_room(&mut self, bytes: usize) -> io::Result<()> {
         let archive = &self.archive;
         // Nobody would look for the log in an empty mount point.
-        if self.pieces.is_empty() && archive.target.journals().names("")?.is_empty() {
-            return Err(io::Error::other(
-                "it has neither a backup nor a journal yet",
-            ));
+        if self.pieces.is_empty() {
+            archive.check_mounted()?;
         }
         archive.check_room(bytes)?;
         let length = |piece: &Piece| piece.end.saturating_sub(piece.start.unwrap_or(0));

@@ -11,6 +11,7 @@ mod compaction;
 mod copies;
 mod cutoffs;
 mod disk;
+mod evicted;
 mod files;
 mod gaps;
 mod listing;
@@ -19,7 +20,7 @@ mod pruner;
 mod stating;
 mod survey;
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -40,6 +41,7 @@ use archiving::{Archiver, Archiving};
 use compaction::Compaction;
 use cutoffs::Now;
 use disk::Forecast;
+use evicted::EvictedWatch;
 use obstacle::Obstacle;
 use pruner::Pruner;
 
@@ -64,6 +66,8 @@ pub(super) struct RetentionState {
     /// Present if the server has a backup target.
     archive: OnceLock<Arc<AuditArchive>>,
     archiving: Archiving,
+    /// Whether the archive may lack evicted segments, of any log in the data folder.
+    lacks_evicted: AtomicBool,
     /// The first segment of the log, if a signed statement explains that start.
     stated_start: AtomicU64,
 }
@@ -73,6 +77,10 @@ impl RetentionState {
         self.archive.get().map(Arc::as_ref)
     }
 
+    fn lacks_evicted(&self) -> bool {
+        self.lacks_evicted.load(Ordering::Relaxed)
+    }
+
     fn settings(&self) -> Retention {
         self.settings.get().copied().unwrap_or_default()
     }
@@ -80,16 +88,17 @@ impl RetentionState {
 
 impl Server {
     /// Returns what the last rounds found: a filling disk, a retention that cannot be met, or a copy
-    /// that is behind.
+    /// that is behind or incomplete.
     pub fn retention_health(&self) -> Vec<Finding> {
         let (state, now) = (&self.retention, self.env.clock.monotonic());
-        let archived = state
-            .archive()
-            .map(|archive| state.archiving.findings(archive, now));
+        let archive = state.archive();
+        let lagging = archive.and_then(|archive| state.archiving.finding(archive, now));
+        let incomplete = archive.filter(|_| state.lacks_evicted());
         [&state.filling, &state.stalled]
             .into_iter()
             .filter_map(|finding| finding.load().as_deref().cloned())
-            .chain(archived.into_iter().flatten())
+            .chain(lagging)
+            .chain(incomplete.map(evicted::finding))
             .collect()
     }
 
@@ -163,11 +172,15 @@ impl Server {
         let settings = self.retention.settings.get_or_init(|| settings);
         self.audit.limit_segments(settings.segment_limits());
         if let Some(archive) = self.backups.audit_archive() {
+            let is_in_doubt = evicted::is_in_doubt(&archive, self.audit.folder());
+            let report = &self.retention.lacks_evicted;
+            report.store(is_in_doubt, Ordering::Relaxed);
             let archive = self.retention.archive.get_or_init(|| Arc::new(archive));
             let source: Arc<dyn SegmentSource> = archive.clone();
             content::attach(self.audit.folder(), &source);
             strongroom_workers::spawn(runner::run(Archiver(self.itself.clone())));
             strongroom_workers::spawn(runner::run(Adopter::new(self.itself.clone())));
+            strongroom_workers::spawn(runner::run(EvictedWatch(self.itself.clone())));
         }
         strongroom_workers::spawn(runner::run(Compaction::new(self.itself.clone())));
         strongroom_workers::spawn(keep_pruning(self.itself.clone()));

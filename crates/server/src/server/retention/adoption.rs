@@ -5,8 +5,7 @@
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 use strongroom_backup::audit_archive::{AuditArchive, LogId, LogState, Placement, Upload};
@@ -16,7 +15,7 @@ use strongroom_core::audit::log::content::StoredSegment;
 use strongroom_core::audit::log::segments::segment_path;
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
-use strongroom_core::runner::{Next, Worker};
+use strongroom_core::runner::{Backoff, Next, Worker};
 use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::records::standbys::ServingStandby;
@@ -47,8 +46,10 @@ const FAILURE_TIME_MAX: Duration = Duration::from_secs(60);
 /// The worker.
 pub(super) struct Adopter {
     server: Weak<Server>,
-    /// The situation of the last full round, and when it began.
+    /// The situation of the last full round, and when the next is due.
     last_full: Option<(Situation, Instant)>,
+    /// The pause between full rounds while the archive lacks a part of a former log.
+    sending_pause: Backoff,
     last_round: Instant,
     failing_since: Option<Instant>,
     /// By log, the state that its copy has reached.
@@ -66,6 +67,8 @@ struct Situation {
     is_archive_usable: bool,
     /// The first segment of each log that only copies have.
     detached: Vec<(LogId, u64)>,
+    may_upload: bool,
+    lacks_evicted: bool,
 }
 
 /// What a round knows of the server. The records are not held meanwhile, because sealing waits for them.
@@ -80,10 +83,7 @@ struct Round {
     own_first: u64,
     time: Time,
     is_full: bool,
-    may_upload: bool,
     may_destroy: bool,
-    /// Whether the archive lacks evicted segments of former logs. Copying them can take hours.
-    lacks_former: Arc<AtomicBool>,
     reached: HashMap<LogId, LogState>,
 }
 
@@ -95,6 +95,8 @@ struct Found {
     continuity: Option<Continuity>,
     /// The former logs of which it now has all that this server has.
     sent: Vec<LogId>,
+    /// Whether a former log could not be updated.
+    has_unsent: bool,
     reached: HashMap<LogId, LogState>,
 }
 
@@ -103,6 +105,7 @@ impl Adopter {
         Self {
             server,
             last_full: None,
+            sending_pause: Backoff::default(),
             last_round: Instant::now(),
             failing_since: None,
             reached: HashMap::new(),
@@ -127,11 +130,14 @@ impl Adopter {
                 .continuity
                 .is_none_or(|known| known.restore != *time)
         });
+        let is_leading = kms.lead().is_some();
         let situation = Situation {
             own,
             restore,
             is_archive_usable: restore.is_some() && server.retention.archiving.has_copied(),
             detached: detached.clone().map(|log| (log.id, log.first)).collect(),
+            may_upload: is_leading && server.backups.may_archive_audit_log(kms),
+            lacks_evicted: server.retention.lacks_evicted(),
         };
         let standbys = kms.other_standbys().unwrap_or_default();
         let is_following = standbys.iter().any(|it| it.until.is_none())
@@ -139,11 +145,10 @@ impl Adopter {
         let is_full = self
             .last_full
             .as_ref()
-            .is_none_or(|(last, time)| *last != situation || time.elapsed() >= FULL_INTERVAL);
+            .is_none_or(|(last, due)| *last != situation || Instant::now() >= *due);
         let has_work =
             situation.restore.is_some() || !situation.detached.is_empty() || !standbys.is_empty();
         let is_due = is_full || is_following && self.last_round.elapsed() >= interval;
-        let is_leading = kms.lead().is_some();
         let attended = registry.logs.iter().filter(|log| !log.is_unattended(kms));
         let present = attended.map(|log| log.id).collect();
         (has_work && is_due).then(|| Round {
@@ -155,9 +160,7 @@ impl Adopter {
             own_first: 0,
             time,
             is_full,
-            may_upload: is_leading && server.backups.may_archive_audit_log(kms),
             may_destroy: is_leading && kms.may(Activity::Destroy),
-            lacks_former: Arc::clone(&server.retention.archiving.lacks_former),
             reached: self.reached.clone(),
         })
     }
@@ -168,10 +171,9 @@ impl Adopter {
         archive: &AuditArchive,
         round: Round,
     ) -> io::Result<()> {
-        let (situation, is_full, started) =
-            (round.situation.clone(), round.is_full, Instant::now());
+        let (situation, is_full) = (round.situation.clone(), round.is_full);
         let time = round.time;
-        self.last_round = started;
+        self.last_round = Instant::now();
         let found = archive.run(move |archive| round.run(archive)).await?;
         let Some(kms) = server.kms().filter(|kms| kms.audit.id() == situation.own) else {
             return Ok(());
@@ -202,7 +204,14 @@ impl Adopter {
         mirror::update(&kms).await.map_err(failed)?;
         self.reached = found.reached;
         if is_full {
-            self.last_full = Some((situation, started));
+            let pause = if found.has_unsent || situation.lacks_evicted {
+                self.sending_pause
+                    .after_failure(archive.interval(), RETRY_PAUSE_MAX)
+            } else {
+                self.sending_pause.reset();
+                FULL_INTERVAL
+            };
+            self.last_full = Some((situation, Instant::now() + pause));
         }
         Ok(())
     }
@@ -309,7 +318,6 @@ impl Round {
             self.registry.continuity_after(restore, archived, is_usable)
         });
         if self.is_full {
-            let mut is_lacking = false;
             for log in self
                 .registry
                 .logs
@@ -318,17 +326,15 @@ impl Round {
             {
                 // A target that is full or read-only must not keep its logs from being read.
                 match self.keep_up(archive, log) {
-                    Ok(lacks_evicted) => {
-                        is_lacking |= lacks_evicted;
-                        found.sent.extend(self.may_upload.then_some(log.id));
-                    }
+                    Ok(()) => found
+                        .sent
+                        .extend(self.situation.may_upload.then_some(log.id)),
                     Err(error) => {
-                        is_lacking |= self.lacks_former.load(Ordering::Relaxed);
+                        found.has_unsent = true;
                         tracing::warn!(%error, "cannot update a former audit log in the backup target");
                     }
                 }
             }
-            self.lacks_former.store(is_lacking, Ordering::Relaxed);
         }
         Ok(found)
     }
@@ -405,39 +411,34 @@ impl Round {
     }
 
     /// Applies the pruning of a former log to the archive, and sends what only this server has of it.
-    /// Returns whether the archive still lacks evicted segments of it.
-    fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<bool> {
+    fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<()> {
         if self.may_destroy {
             archive.prune(log.id, log.first)?;
         }
         let folder = copy_folder(&self.folder, &log.id);
         let last = files::list(&folder)?.pop();
-        let Some((segment, path)) = last.filter(|_| self.may_upload && log.first != EXPIRED) else {
-            return Ok(false);
+        let may_send = self.situation.may_upload && log.first != EXPIRED;
+        let Some((segment, path)) = last.filter(|_| may_send) else {
+            return Ok(());
         };
         let offset = StoredSegment::open(&path)?.length();
         let (end, mut upload) = (
             LogPosition { segment, offset },
             Upload::begin(archive, log.id)?,
         );
-        if upload.lacks_evicted(&folder, log.first)? {
-            self.lacks_former.store(true, Ordering::Relaxed);
-        }
         while !upload.send(&folder, log.first, end, &|_| {})? {}
-        let lacks_evicted = upload.lacks_evicted(&folder, log.first)?;
         if upload
             .state()
             .is_some_and(|state| state.end >= end && state.copied_segment >= segment)
         {
-            return Ok(lacks_evicted);
+            return Ok(());
         }
         let name = Some(log.name.clone()).filter(|name| name != SINGLE_NAME);
         let time = log
             .copied_until
             .or(log.ended)
             .unwrap_or(self.time.now.into());
-        upload.write_state(&folder, (name, log.standby), log.first, (end, time))?;
-        Ok(lacks_evicted)
+        upload.write_state(&folder, (name, log.standby), log.first, (end, time))
     }
 }
 

@@ -3,8 +3,8 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::atomic::Ordering;
+use std::sync::{Mutex, Weak};
 use std::time::Duration;
 
 use strongroom_backup::audit_archive::{AuditArchive, Divergence, LogId, Upload};
@@ -44,8 +44,6 @@ pub(super) struct Archiving {
     /// With the time of its listing. Locked during a round.
     upload: tokio::sync::Mutex<Option<(Upload, Instant)>>,
     status: Mutex<Status>,
-    /// Whether the archive lacks evicted segments of former logs.
-    pub(super) lacks_former: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -54,8 +52,6 @@ struct Status {
     behind_since: Option<Instant>,
     /// The cause and the remedy of the last failure.
     fault: Option<(String, &'static str)>,
-    /// Whether the archive lacks evicted segments of this log.
-    lacks_evicted: bool,
     /// Whether the archive has had all of this log since the start.
     has_copied: bool,
     /// The space that eviction can use.
@@ -81,8 +77,8 @@ struct Round {
 }
 
 enum Outcome {
-    Complete { lacks_evicted: bool },
-    Backlog { lacks_evicted: bool },
+    Complete,
+    Backlog,
     Diverged(LogPosition),
 }
 
@@ -124,25 +120,17 @@ impl Archiving {
         locked(&self.status).overtaken
     }
 
-    /// Returns its conditions. They are computed here, because a round can hang.
-    pub(super) fn findings(&self, archive: &AuditArchive, now: Instant) -> Vec<Finding> {
+    /// Returns its condition. That is computed here, because a round can hang.
+    pub(super) fn finding(&self, archive: &AuditArchive, now: Instant) -> Option<Finding> {
         let (status, address) = (locked(&self.status), archive.address());
-        let mut findings = Vec::new();
-        if status.is_lagging(now) {
+        status.is_lagging(now).then(|| {
             let (cause, remedy) = status.fault.clone().unwrap_or_else(|| {
                 let cause = "it is still receiving earlier records, or does not answer";
                 (cause.to_owned(), "if this lasts, check the backup target")
             });
             let cause = format!("the copy of the audit log in {address} is behind: {cause}");
-            findings.push(Condition::AuditCopyLagging.found(cause, remedy));
-        }
-        if status.lacks_evicted || self.lacks_former.load(Ordering::Relaxed) {
-            findings.push(Condition::AuditGap.found(
-                format!("{address} lacks segments of the audit log that were moved off this server's disk"),
-                archive.remedy_for_evicted(),
-            ));
-        }
-        findings
+            Condition::AuditCopyLagging.found(cause, remedy)
+        })
     }
 }
 
@@ -190,15 +178,16 @@ impl Server {
         let mut status = locked(&archiving.status);
         (status.fault, status.spare_bytes) = (None, 0);
         match result {
-            Ok((upload, Outcome::Complete { lacks_evicted }, spare_bytes)) => {
+            Ok((upload, Outcome::Complete, spare_bytes)) => {
                 (status.behind_since, status.spare_bytes) = (None, spare_bytes);
-                (status.lacks_evicted, status.has_copied) = (lacks_evicted, true);
+                status.has_copied = true;
                 // The next round looks for the missing segments again.
-                *cached = (!lacks_evicted).then_some((upload, listed.unwrap_or(now)));
+                *cached =
+                    (!self.retention.lacks_evicted()).then_some((upload, listed.unwrap_or(now)));
                 return Next::After(archive.interval());
             }
-            Ok((upload, Outcome::Backlog { lacks_evicted }, spare_bytes)) => {
-                (status.lacks_evicted, status.spare_bytes) = (lacks_evicted, spare_bytes);
+            Ok((upload, Outcome::Backlog, spare_bytes)) => {
+                status.spare_bytes = spare_bytes;
                 *cached = Some((upload, listed.unwrap_or(now)));
                 return Next::After(Duration::ZERO);
             }
@@ -312,10 +301,9 @@ impl Round {
         upload.prune(first)?;
         let is_complete = sent?;
         stated?;
-        let lacks_evicted = upload.lacks_evicted(&self.folder, first)?;
         Ok(match is_complete {
-            true => Outcome::Complete { lacks_evicted },
-            false => Outcome::Backlog { lacks_evicted },
+            true => Outcome::Complete,
+            false => Outcome::Backlog,
         })
     }
 }

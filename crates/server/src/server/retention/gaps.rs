@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_audit::{Record, Value};
+use strongroom_backup::audit_archive::LogId;
 use strongroom_base::hex;
 use strongroom_core::audit::keys::look_after_checkpoint_keys;
 use strongroom_core::audit::log::continuity::{self, Break};
@@ -33,19 +34,39 @@ impl Server {
     pub async fn accept_audit_gaps(&self) -> Result<Vec<(String, String)>, String> {
         let failed =
             |failure: Failure| format!("{failure}; check `strongroom status`, and try again");
-        let mut accepted = Vec::new();
+        let sealed = "the server is sealed; run `strongroom unseal` first";
+        if !self.is_standby() && self.kms().is_none() {
+            return Err(sealed.to_owned());
+        }
+        // A backup target that fails must not keep other gaps from being accepted.
+        let (mut accepted, obstacle) = match self.give_up_lost_segments().await {
+            Ok(given_up) => (given_up, None),
+            Err(obstacle) => (Vec::new(), Some(obstacle)),
+        };
         if !self.is_standby() {
-            let kms = self
-                .kms()
-                .ok_or("the server is sealed; run `strongroom unseal` first")?;
+            let kms = self.kms().ok_or(sealed)?;
             if self.audit_status().has_lost_end {
                 replace_log_if_due(&kms).await.map_err(failed)?;
             }
-            accepted = copies::accept_gaps(&kms).await.map_err(failed)?;
+            accepted.extend(copies::accept_gaps(&kms).await.map_err(failed)?);
         }
         let own = self.accept_own_gaps().await.map_err(failed)?;
         accepted.extend(own.into_iter().map(|cause| (String::new(), cause)));
-        Ok(accepted)
+        obstacle
+            .filter(|_| accepted.is_empty())
+            .map_or(Ok(accepted), Err)
+    }
+
+    /// Records durably that an operator has accepted a gap in `log`.
+    pub(super) async fn record_accepted_gap(&self, log: LogId, cause: &str) -> Result<(), Failure> {
+        let id = hex::encode(&log);
+        let payload = encoded(&Record {
+            details: Some(Value::texts([("logId", id.as_str()), ("reason", cause)])),
+            ..of_server(&self.env, "AcceptAuditGap")?
+        })?;
+        let appended = self.audit.append(payload, Durability::Synced).await;
+        appended.map_err(|_| Cause::Audit)?;
+        Ok(())
     }
 
     /// Notes where the log ends, for the next start to check. Call it after [`Server::close`].
@@ -101,15 +122,8 @@ impl Server {
             }
             causes.push("its newest records were removed".to_owned());
         }
-        let id = hex::encode(&self.audit.id());
         for cause in &causes {
-            let details = [("logId", id.as_str()), ("reason", cause.as_str())];
-            let payload = encoded(&Record {
-                details: Some(Value::texts(details)),
-                ..of_server(&self.env, "AcceptAuditGap")?
-            })?;
-            let appended = self.audit.append(payload, Durability::Synced).await;
-            appended.map_err(|_| Cause::Audit)?;
+            self.record_accepted_gap(self.audit.id(), cause).await?;
         }
         let accepted = self.on_log(move |log| {
             continuity::accept(log.folder(), &found)?;

@@ -1,0 +1,152 @@
+//! Reports the evicted segments that the backup target lacks, and gives up those that are lost
+//! (docs/design/audit.md). It covers all logs in the data folder, also on a server that sends none.
+//!
+//! INVARIANT: only a comparison with the target ends the report. With a new target it stands from the
+//! start, because an operator takes its absence for permission to delete the former one.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Weak;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use strongroom_backup::audit_archive::{AuditArchive, Evicted};
+use strongroom_core::runner::{Next, Worker};
+use strongroom_health::{Condition, Finding};
+use strongroom_service_cloudtrail::copies::registry::{Registry, SINGLE_NAME};
+use tokio::time::timeout;
+
+use super::files::blocking;
+use super::running;
+use crate::server::Server;
+
+/// The pause between two comparisons while the target has all evicted segments.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// How long an operator waits for the present and the former targets.
+const SEARCH_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The worker.
+pub(super) struct EvictedWatch(pub(super) Weak<Server>);
+
+impl Worker for EvictedWatch {
+    async fn round(&mut self) -> Next {
+        let Some(server) = running(&self.0) else {
+            return Next::Stop;
+        };
+        let Some(archive) = server.retention.archive() else {
+            return Next::Stop;
+        };
+        if let Err(error) = server.check_evicted(archive).await {
+            // A target that fails has conditions of its own.
+            tracing::debug!(%error, "cannot look for the evicted audit segments in the backup target");
+        }
+        let lacks_evicted = server.retention.lacks_evicted();
+        let noted = archive.run(move |archive| archive.note_completeness(!lacks_evicted));
+        if let Err(error) = noted.await {
+            tracing::warn!(%error, "cannot note the backup target in the data folder");
+        }
+        Next::After(match lacks_evicted {
+            true => archive.interval(),
+            false => CHECK_INTERVAL,
+        })
+    }
+}
+
+impl Server {
+    /// Removes the descriptors of the segments that are lost, which leaves ordinary gaps. Returns the
+    /// node and the cause for each log, as [`Server::accept_audit_gaps`] does.
+    pub(super) async fn give_up_lost_segments(&self) -> Result<Vec<(String, String)>, String> {
+        let Some(archive) = self.retention.archive() else {
+            return Ok(Vec::new());
+        };
+        let unreadable = |error: io::Error| {
+            let (address, remedy) = (archive.address(), archive.remedy(&error));
+            format!("{address} cannot be read, so no segment counts as lost: {error}; {remedy}")
+        };
+        let folder = self.audit.folder().to_owned();
+        let search = archive.run(move |archive| archive.lost(&Evicted::list(&folder)?));
+        let lost = in_time(search).await.map_err(unreadable)?;
+        let (registry, mut accepted) = (self.registry(), Vec::new());
+        let logs = Vec::from_iter(Evicted::by_log(&lost));
+        for (log, segments) in logs {
+            let count = segments.len();
+            let cause = format!("no backup target has {count} of its segments any more");
+            let recorded = self.record_accepted_gap(log, &cause).await;
+            recorded.map_err(|failure| {
+                format!("{failure}; check `strongroom status`, and try again")
+            })?;
+            let segments = segments.to_vec();
+            // A removal that a power failure undoes is reported again.
+            let removed = blocking(move || segments.iter().try_for_each(remove)).await;
+            removed.map_err(|error| format!("{error}; check the disk, and try again"))?;
+            let other = registry.get(log).filter(|_| log != self.audit.id());
+            let node = other.map(|log| log.name.clone());
+            let node = node.filter(|name| name != SINGLE_NAME);
+            accepted.push((node.unwrap_or_default(), cause));
+        }
+        let checked = in_time(self.check_evicted(archive)).await;
+        if !accepted.is_empty() {
+            return Ok(accepted);
+        }
+        checked.map_err(unreadable)?;
+        match self.retention.lacks_evicted() {
+            true => Err(format!(
+                "{} lacks segments that may still arrive, from a former target or another server; try again in a minute, and unmount a former target that cannot be read",
+                archive.address()
+            )),
+            false => Ok(accepted),
+        }
+    }
+
+    /// Compares the evicted segments with the archive. An error leaves the report as it is.
+    async fn check_evicted(&self, archive: &AuditArchive) -> io::Result<()> {
+        let folder = self.audit.folder().to_owned();
+        let lacking = archive.run(move |archive| archive.lacking(&Evicted::list(&folder)?));
+        let lacking = lacking.await?;
+        // Pruning may have overtaken the comparison.
+        let registry = self.registry();
+        let lacks_evicted = lacking.iter().any(|Evicted { id, .. }| {
+            let listed = registry.get(id.log);
+            listed.is_none_or(|log| log.first <= id.number)
+        });
+        let report = &self.retention.lacks_evicted;
+        report.store(lacks_evicted, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// The upkeep of the copies reports a list that cannot be read.
+    fn registry(&self) -> Registry {
+        let listed = self.answering().and_then(|kms| Registry::read(&kms).ok());
+        listed.unwrap_or_default()
+    }
+}
+
+/// Returns whether the report stands at a start of the server whose log is in `folder`. It does not
+/// use the target, and reads the segments only if that was not complete before.
+pub(super) fn is_in_doubt(archive: &AuditArchive, folder: &Path) -> bool {
+    !archive.was_complete() && !Evicted::list(folder).is_ok_and(|evicted| evicted.is_empty())
+}
+
+pub(super) fn finding(archive: &AuditArchive) -> Finding {
+    Condition::AuditGap.found(
+        format!(
+            "{} lacks segments of the audit log that were moved off this server's disk, or has not yet been checked for them",
+            archive.address()
+        ),
+        archive.remedy_for_evicted(),
+    )
+}
+
+async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    timeout(SEARCH_TIME_MAX, work).await?
+}
+
+fn remove(segment: &Evicted) -> io::Result<()> {
+    match std::fs::remove_file(&segment.path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            let path = segment.path.display();
+            Err(io::Error::new(error.kind(), format!("{path}: {error}")))
+        }
+        _ => Ok(()),
+    }
+}
