@@ -449,7 +449,10 @@ fn the_pause_after_a_refusal_of_the_filler_grows_until_a_success() {
     archive.target = Arc::new(Bucket(FolderTarget::new(place.clone())));
     archive.env.clock = clock.clone();
     let pass = |seconds| *locked(&clock.0) += Duration::from_secs(seconds);
-    for pauses in [&[2, 4, 8, 16, 32, 64, 128, 256, 512, 600, 600][..], &[2]] {
+    for pauses in [
+        &[2_u64, 4, 8, 16, 32, 64, 128, 256, 512, 600, 600][..],
+        &[2],
+    ] {
         for pause in pauses {
             assert_eq!(archive.fill().unwrap_err().kind(), ErrorKind::NotFound);
             fs::create_dir(&place).unwrap();
