@@ -100,7 +100,7 @@ def test_the_refusal_for_an_owner_s_edited_policy_says_how_to_end_the_shares(me:
     me.run("allow dave --secret billing/db", **settings(me, "lead"))
     edit_policy(me, "user", "lead")
     refusal = me.refused("revoke lead --secret billing/*")
-    assert "only the statements that you added by hand" in refusal and "with --revoke-shared" in refusal
+    assert "delete that policy" in refusal and "with --revoke-shared" in refusal
     me.client("iam").delete_user_policy(UserName="lead", PolicyName="strongroom-access")
     me.run("revoke lead --secret billing/* --revoke-shared")
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
@@ -109,10 +109,14 @@ def test_the_refusal_for_an_owner_s_edited_policy_says_how_to_end_the_shares(me:
 def test_a_share_in_an_edited_policy_keeps_its_ownership_from_ending(me: Workstation) -> None:
     me.run("allow lead --secret billing/* --read --share")
     me.run("allow dave --secret billing/db", **settings(me, "lead"))
+    iam, policy = me.client("iam"), {"UserName": "dave", "PolicyName": "strongroom-access"}
+    unedited = iam.get_user_policy(**policy)["PolicyDocument"]
     edit_policy(me, "user", "dave")
-    assert "of user/dave has a share" in me.refused("user remove lead --yes --revoke-shared")
-    me.client("iam").delete_user_policy(UserName="dave", PolicyName="strongroom-access")
-    me.run("user remove lead --yes")
+    refusal = me.refused("user remove lead --yes --revoke-shared")
+    assert "of user/dave has a share" in refusal and "Undo the edit" in refusal
+    iam.put_user_policy(**policy, PolicyDocument=json.dumps(unedited))
+    me.run("user remove lead --yes --revoke-shared")
+    assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
 
 
 def test_the_share_of_a_deleted_owner_is_revoked_by_its_id(me: Workstation) -> None:

@@ -165,8 +165,8 @@ impl<'c> Change<'c> {
             let shares = match goal {
                 Goal::Access => "",
                 Goal::NoAccess => {
-                    " If it gave 'share', then run `strongroom revoke` with --revoke-shared, because \
-                     deleting it does not end what was shared."
+                    " If it gave 'share', then run `strongroom revoke` with --revoke-shared in either \
+                     case, because deleting it does not end what was shared."
                 }
             };
             let message = format!(

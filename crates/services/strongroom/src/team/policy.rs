@@ -21,9 +21,10 @@ pub(super) const SECRET_TOOLS: [&str; 2] = [
 const INDENTED_CHARACTERS_MAX: usize = 10_240;
 const GIVEN_BY: &str = "GivenBy";
 pub(super) const SHARED_BY: &str = "SharedBy";
-/// The way out of a policy that was edited by hand. A saved copy of a share would outlast its owner.
-pub(super) const EDITED_REMEDY: &str = "Save only the statements that you added by hand, under another \
-    name. Delete that policy, and give its other permissions again with `strongroom allow`.";
+/// The way out of a policy that was edited by hand. It must not advise to copy or repeat a permission,
+/// because a share would then outlast its owner.
+pub(super) const EDITED_REMEDY: &str = "Undo the edit, and put any statements that you added into a \
+    policy with another name. If you cannot, delete that policy, which ends all its permissions.";
 
 /// A right on the resources whose ARNs match a pattern.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
