@@ -42,6 +42,20 @@ def keys(issuer: Issuer, *names: str) -> bytes:
     return json.dumps(issuer.document("/keys")).encode()
 
 
+def test_a_leaked_key_of_a_provider_that_is_fetched_ends_with_its_removal(me: Workstation, issuer: Issuer) -> None:
+    role = create_role(me.client("iam"), me.account, issuer.host)
+    issuer.keys = ["a"]
+    me.run(fetching(issuer))
+    eventually(lambda: assume(me.endpoint, role, issuer.token("a")) == "OK")
+    issuer.keys = ["b"]
+    assert "provider remove" in me.refused(f"{fetching(issuer)} --trust-unrelated-keys")
+    me.run(f"provider remove https://{issuer.host} --yes --data data")
+    # Only the two requests of the command succeed.
+    issuer.next_statuses = [503] * 30 + [200] * 2
+    me.run(fetching(issuer))
+    assert assume(me.endpoint, role, issuer.token("a")) != "OK"
+
+
 def test_keys_change_only_for_the_same_provider_and_removal_ends_the_trust(me: Workstation, issuer: Issuer) -> None:
     role = create_role(me.client("iam"), me.account, issuer.host)
 

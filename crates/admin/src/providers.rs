@@ -12,7 +12,8 @@ use strongroom_core::failure::Failure;
 use strongroom_core::identity::ended_sessions::{self, End, Source};
 use strongroom_core::identity::oidc::{PROVIDERS_MAX, Providers, Summary, host_of};
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::{AddedProviderRecord, ProviderKeys};
+use strongroom_core::kms::provider_keys::key_set_name;
+use strongroom_core::storage::records::{AddedProviderRecord, OidcKeySetRecord, ProviderKeys};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::oidc_providers::added_provider_name;
 use strongroom_crypto::digest::sha256;
@@ -122,6 +123,13 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
             Effect::Renewed
         }
     };
+    if effect == Effect::Unchanged && new.trusts_unrelated_keys {
+        return Err(refuse(format!(
+            "the provider is already trusted in this way, so no session was ended\n  to end its \
+             sessions and forget the keys that were fetched, run `strongroom provider remove \
+             {issuer}`, and add it again"
+        )));
+    }
     let mut ended = None;
     if effect != Effect::Unchanged {
         let (audiences, keys) = (record.audiences.join(" "), describe(&record.keys));
@@ -151,7 +159,7 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnd
     let turn = kms.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
     let name = added_provider_name(issuer);
-    let (expect, _) = kms.records.read_replaceable::<AddedProviderRecord>(&name)?;
+    let (expect, record) = kms.records.read_replaceable::<AddedProviderRecord>(&name)?;
     let Expect::At(version) = expect else {
         let is_configured = configured(kms).iter().any(|it| it.issuer == *issuer);
         return Err(refuse(match is_configured {
@@ -161,7 +169,14 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnd
             false => "no provider has this issuer; see `strongroom provider list`".to_owned(),
         }));
     };
-    let changes = Changes::default().delete(name, version);
+    let mut changes = Changes::default().delete(name, version);
+    // If it is added again, a failed fetch must not bring a leaked key back.
+    if let Some(ProviderKeys::Discovery(url)) = record.map(|record| record.keys) {
+        let name = key_set_name(issuer, &url);
+        if let (Expect::At(version), _) = kms.records.read_replaceable::<OidcKeySetRecord>(&name)? {
+            changes = changes.delete(name, version);
+        }
+    }
     let details = [("issuer", issuer)];
     Ok(commit_and_end(kms, issuer, changes, "RemoveIdentityProvider", &details).await?)
 }

@@ -79,12 +79,13 @@ pub(super) fn follow_main_site(kms: &Kms, discovery: &Discovery) {
     }
 }
 
+/// Returns the name of the stored keys that were fetched for `issuer` through the metadata at `url`.
+pub fn key_set_name(issuer: &str, url: &str) -> Name {
+    Name::new(Table::OidcKeySets, &[issuer.as_bytes(), url.as_bytes()])
+}
+
 fn store_name(discovery: &Discovery) -> Name {
-    let options = &discovery.options;
-    Name::new(
-        Table::OidcKeySets,
-        &[options.issuer.as_bytes(), options.url.as_bytes()],
-    )
+    key_set_name(&discovery.options.issuer, &discovery.options.url)
 }
 
 fn are_outdated(kms: &Kms) -> bool {
