@@ -51,9 +51,8 @@ pub(crate) fn is_error_output_for_outsider(variable: &str) -> bool {
     let ancestors = iter::successors(parent(Path::new("/proc/self")), |it| parent(it));
     let first = ancestors.filter(is_insider).last();
     // A pipe belongs to its creator, whose processes another user cannot examine.
-    let user = geteuid();
     errors.file_type().is_fifo()
-        && (user.is_root() || user.as_raw() == errors.uid())
+        && (geteuid().as_raw() == errors.uid() || may_examine_all_processes())
         && first.is_none_or(|shell| shell.join("fd/2").metadata().is_ok_and(is_same))
         && !is_merged
         // Only Linux shows who reads a pipe.
@@ -62,6 +61,18 @@ pub(crate) fn is_error_output_for_outsider(variable: &str) -> bool {
             .filter(is_insider)
             .flat_map(|process| list(&process.join("fd")))
             .any(is_reader)
+}
+
+/// Root in a container usually may not.
+#[cfg(target_os = "linux")]
+fn may_examine_all_processes() -> bool {
+    use rustix::thread::{CapabilitySet, capabilities};
+    capabilities(None).is_ok_and(|sets| sets.effective.contains(CapabilitySet::SYS_PTRACE))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn may_examine_all_processes() -> bool {
+    false
 }
 
 /// Returns the folder in /proc of the parent of `process`.
