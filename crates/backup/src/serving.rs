@@ -175,6 +175,11 @@ impl Serving {
         } else if let Some(cause) = &state.unopened {
             let next_step = "restart the server; if this remains, create the standby again";
             Some(found(cause, next_step))
+        } else if self.following.has_backlog() {
+            Some(found(
+                "the standby is applying the journal files that were written while it was paused",
+                "wait; if this remains, check the backup target",
+            ))
         } else if !state.has_looked {
             None
         } else if state

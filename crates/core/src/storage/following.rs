@@ -6,7 +6,7 @@ mod overlay;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -58,6 +58,8 @@ pub struct Following {
     running: AtomicU64,
     /// The first read after a pause, or 0 if calls need not wait for one.
     awaited_read: AtomicU64,
+    /// Whether that read has found more files than it could apply while calls waited.
+    has_backlog: AtomicBool,
 }
 
 #[derive(Default)]
@@ -80,6 +82,7 @@ impl Following {
             wake: Notify::new(),
             running: AtomicU64::new(millis(&*clock)),
             awaited_read: AtomicU64::new(0),
+            has_backlog: AtomicBool::new(false),
             clock,
             age: ArcSwapOption::empty(),
             intents: ArcSwap::default(),
@@ -93,11 +96,15 @@ impl Following {
         self.age.store(age.map(Arc::new));
     }
 
-    /// Returns whether its answers could be older than the operator allows.
+    /// Returns whether its answers could be older than the operator allows, or lack files that wait.
     pub fn is_stale(&self) -> bool {
-        let age = self.age.load();
-        age.as_deref()
-            .is_none_or(|age| age.read(&*self.clock) > self.options.max_age)
+        let is_old = |age: &Age| age.read(&*self.clock) > self.options.max_age;
+        self.has_backlog() || self.age.load().as_deref().is_none_or(is_old)
+    }
+
+    /// Returns whether it is still applying the files that were written while its process was paused.
+    pub fn has_backlog(&self) -> bool {
+        self.has_backlog.load(Ordering::SeqCst)
     }
 
     /// Notes that the process runs. Call it several times a second.
@@ -110,7 +117,8 @@ impl Following {
     }
 
     /// Waits briefly for a read of the journal if the process was stopped or suspended, so that the
-    /// calls that have queued meanwhile are not answered from its former state.
+    /// calls that have queued meanwhile are not answered from its former state. If that read is still
+    /// applying files afterwards, the standby is stale until a read ends.
     pub async fn wait_after_pause(&self) {
         if self.has_paused() {
             self.note_running();
@@ -120,11 +128,18 @@ impl Following {
             return;
         }
         self.wake.notify_one();
-        let mut progress = self.progress.subscribe();
+        let (mut progress, seen) = (self.progress.subscribe(), self.generation());
         let is_over =
             |it: &Progress| it.reads_ended >= number || (it.is_unread && it.reads_begun >= number);
         drop(timeout(READ_WAIT_MAX, progress.wait_for(is_over)).await);
         self.settle().await;
+        // Under the lock, so that the end of the read cannot come between.
+        self.progress.send_if_modified(|progress| {
+            if progress.reads_ended < number && self.generation() != seen {
+                self.has_backlog.store(true, Ordering::SeqCst);
+            }
+            false
+        });
         let _paused_again =
             (self.awaited_read).compare_exchange(number, 0, Ordering::SeqCst, Ordering::SeqCst);
     }
@@ -185,6 +200,7 @@ impl Following {
         self.progress.send_modify(|progress| {
             progress.reads_ended = progress.reads_ended.max(number);
             progress.is_unread = false;
+            self.has_backlog.store(false, Ordering::SeqCst);
         });
     }
 

@@ -92,6 +92,25 @@ async fn calls_after_a_pause_wait_for_a_read_that_began_after_it() {
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_backlog_after_a_pause_stops_calls_but_a_silent_target_does_not() {
+    for has_files in [false, true] {
+        let clocks = Arc::new(Clocks::default());
+        let following = Following::new(following().options.clone(), Arc::clone(&clocks) as _);
+        *clocks.0.lock().unwrap() = (1, 1);
+        let reading = async {
+            following.wake.notified().await;
+            let read = following.begin_read();
+            drop(has_files.then(|| following.begin_change()));
+            read
+        };
+        let ((), read) = tokio::join!(following.wait_after_pause(), reading);
+        assert_eq!(following.has_backlog(), has_files);
+        following.end_read(read);
+        assert!(!following.has_backlog());
+    }
+}
+
 #[tokio::test]
 async fn pages_of_the_overlay_are_full_and_have_the_intents() {
     let put = |key: u8| Write {
