@@ -112,7 +112,7 @@ fn verify_target(
         Some(_) => newest.doubts.clone(),
         None => vec![Doubt::NoJournal],
     };
-    let verdict = subject.judge(&doubts, Some(start.since(reach)));
+    let verdict = subject.judge(&doubts, Some(reach), start);
     object_backup::copies::verify(out, &target)?;
     verdict.show_limits(out)?;
     verdict.check(out)

@@ -117,8 +117,8 @@ impl<'s> Source<'s> {
         if doubts.contains(&Doubt::Unshared) && !accepts_risk {
             return Err(format!("{}\n  {UNSHARED_REMEDY}", Doubt::Unshared).into());
         }
-        let age = is_at_end.then(|| start.since(summary.made));
-        Ok((summary, self.subject.judge(&doubts, age)))
+        let end = is_at_end.then_some(summary.made);
+        Ok((summary, self.subject.judge(&doubts, end, start)))
     }
 }
 

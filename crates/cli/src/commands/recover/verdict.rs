@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use strongroom_admin::socket::request;
 use strongroom_backup::journal::Doubt;
-use strongroom_base::Env;
+use strongroom_base::{Env, UnixMillis};
 use strongroom_core::restriction::Activity;
 use strongroom_health::Condition;
 
@@ -18,6 +18,8 @@ use crate::operator::Server;
 
 /// A server reports `backup_overdue` at the latest this long after a backup was due.
 const BACKUP_LATENESS_MAX: Duration = Duration::from_hours(1);
+/// How far the server's clock may be ahead of that of the machine that checks.
+const CLOCK_LEAD_MAX: Duration = Duration::from_mins(5);
 const REMEDY: &str = "if the server still exists, start and unseal it, and follow `strongroom \
                       status`; otherwise look for a later copy or target";
 
@@ -61,9 +63,14 @@ impl Subject {
         self.live.is_some()
     }
 
-    /// `age` is that of the restored state, unless the operator has asked for an earlier one.
-    pub(crate) fn judge(self, doubts: &[Doubt], age: Option<Duration>) -> Verdict {
-        let mut verdict = Verdict::default();
+    /// `end` is the time of the restored state, unless the operator has asked for an earlier one.
+    pub(crate) fn judge(
+        self,
+        doubts: &[Doubt],
+        end: Option<UnixMillis>,
+        now: UnixMillis,
+    ) -> Verdict {
+        let (mut verdict, age) = (Verdict::default(), end.map(|end| now.since(end)));
         let needs_journal = self.live.is_some_and(|live| !live.accepts_no_journal);
         for doubt in doubts {
             match *doubt != Doubt::NoJournal || needs_journal {
@@ -72,6 +79,11 @@ impl Subject {
             }
         }
         match (doubts.contains(&Doubt::NoJournal), self.live) {
+            (false, Some(_)) if end.is_some_and(|end| end.since(now) > CLOCK_LEAD_MAX) => {
+                let ahead = "the journal ends in the future, so it may have ended long ago; correct \
+                             the clock of the server or of this machine";
+                verdict.faults.push(ahead.to_owned());
+            }
             (false, Some(_)) => verdict.faults.extend(age.and_then(doubt_if_old)),
             (false, None) => verdict.limits.extend(age.and_then(doubt_if_old)),
             (true, Some(live)) if age > Some(live.interval + BACKUP_LATENESS_MAX) => {
@@ -151,9 +163,8 @@ fn failure_of_leader(server: &Server) -> Option<String> {
     let cause = match server.ask(request::ListNodeConditions {}) {
         Ok(reply) => {
             let mut conditions = reply.conditions.into_iter();
-            conditions
-                .find(|found| names.contains(&found.name.as_str()))?
-                .cause
+            let found = conditions.find(|found| names.contains(&found.name.as_str()))?;
+            format!("{}: {}", found.node.unwrap_or_default(), found.cause)
         }
         Err(error) => error.to_string(),
     };

@@ -2,6 +2,7 @@ use super::*;
 
 const MINUTE: Duration = Duration::from_mins(1);
 const DAY: Duration = Duration::from_hours(24);
+const END: UnixMillis = UnixMillis(0);
 
 #[test]
 fn every_doubt_fails_a_check_except_the_age_of_a_copy_and_an_accepted_lack_of_a_journal() {
@@ -36,11 +37,25 @@ fn every_doubt_fails_a_check_except_the_age_of_a_copy_and_an_accepted_lack_of_a_
                 (Some(_), Some(_)) => (faults + 1, limits),
                 (Some(_), None) => (faults, limits + 1),
             };
-            let verdict = Subject { live, uncopied }.judge(doubt.as_slice(), age);
+            let (end, now) = (age.map(|_| END), END.plus(age.unwrap_or_default()));
+            let verdict = Subject { live, uncopied }.judge(doubt.as_slice(), end, now);
             let found = (verdict.faults.len(), verdict.limits.len());
             assert_eq!(found, expected, "row {row}");
             let passes = verdict.check(&mut Findings::new(true, 0)).is_ok();
             assert_eq!(passes, expected.0 == 0, "row {row}");
         }
+    }
+}
+
+#[test]
+fn a_live_journal_that_ends_in_the_future_fails_a_check() {
+    for (lead, faults) in [(MINUTE, 0), (DAY, 1)] {
+        let live = Some(LiveTarget {
+            interval: DAY,
+            accepts_no_journal: false,
+        });
+        let uncopied = None;
+        let verdict = Subject { live, uncopied }.judge(&[], Some(END.plus(lead)), END);
+        assert_eq!(verdict.faults.len(), faults);
     }
 }
