@@ -4,6 +4,7 @@ import contextlib
 import pathlib
 from collections.abc import Iterator
 
+import pytest
 from journal_site import (
     Site,
     copy_of,
@@ -15,7 +16,8 @@ from journal_site import (
     wait_for_copy,
     wait_for_digest_key,
 )
-from snapshots import revert, take_snapshot
+from snapshots import key_state, revert, take_snapshot
+from standbys import create_standby, promote
 
 
 @contextlib.contextmanager
@@ -49,6 +51,43 @@ def test_an_unreadable_record_does_not_make_a_test_copy_live(site: Site) -> None
         assert record.name in main.reports("journal_failing")["cause"]
     wait(main, lambda: not main.status()["restrictions"])
     assert live_journals(main) == [own]
+
+
+@pytest.mark.parametrize("condition", ["superseded", "store_behind"])
+def test_an_unreadable_record_does_not_hide_a_successor(site: Site, condition: str) -> None:
+    main, successor = site.begin(site.single("a")), site.single("b")
+    key = new_key(main)
+    wait_for_digest_key(main)
+    wait_for_copy(main)
+    if condition == "superseded":
+        create_standby(successor)
+        main.kill()
+        promote(successor)
+    else:
+        main.stop()
+        recovery(successor)
+        successor.start()
+    successor.connect("kms").disable_key(KeyId=key)
+    with unreadable(site, max(records(site).iterdir())):
+        main.spawn()
+        main.reports(condition)
+        assert not main.is_ready()
+
+
+def test_an_unreadable_record_stops_neither_the_live_journal_nor_a_recovery(site: Site) -> None:
+    site.begin(site.single("a")).stop()
+    recovery(main := site.single("b"))
+    main.start()
+    wait_for_copy(main)
+    name = journal(main)["name"]
+    main.stop()
+    with unreadable(site, max(records(site).iterdir())):
+        main.start()
+        key = new_key(main)
+        main.kill()
+        recovery(later := site.single("c"), "--journal", name, "--keep", "store")
+        later.start()
+        assert key_state(later, key) == "Enabled"
 
 
 def test_a_reverted_store_serves_nothing_although_the_records_cannot_be_listed(site: Site) -> None:

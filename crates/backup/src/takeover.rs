@@ -168,8 +168,7 @@ impl Backups {
             }
             store = self.describe_closed_store().await?;
         }
-        // The writer records that a standby has taken over, unless the server is on hold.
-        let may_be_superseded = !store.is_held || self.takes_place_of_original(&store);
+        let may_be_superseded = self.may_be_superseded(&store);
         if own.end.is_some() && may_be_superseded {
             self.report().has_found_promotion = true;
             return Ok(None);
@@ -210,6 +209,11 @@ impl Backups {
         Ok(Some(step))
     }
 
+    /// The writer records that a standby has taken over, unless the server is on hold.
+    fn may_be_superseded(&self, store: &Subject) -> bool {
+        !store.is_held || self.takes_place_of_original(store)
+    }
+
     /// Holds a store that is behind the readable part of its `own` journal. It cannot catch up, because
     /// `fault` may hide the end.
     async fn compare_with_part(
@@ -218,7 +222,12 @@ impl Backups {
         own: History,
         fault: Fault,
     ) -> Result<Option<Step>, Fault> {
-        if own.tip.as_ref().is_none_or(|tip| store.has_file(tip)) {
+        if own.end.is_some() && self.may_be_superseded(store) {
+            self.report().has_found_promotion = true;
+            return Ok(None);
+        }
+        let tip = store.continued(&own).tip.as_ref();
+        if tip.is_none_or(|tip| store.has_file(tip)) {
             return Err(fault);
         }
         let others = Vec::new();

@@ -68,13 +68,13 @@ impl LiveRecord {
             .ok_or_else(|| folder.flawed(number, Flaw::Damaged))
     }
 
-    /// As [`Self::read`], but a damaged file counts as no record. One that cannot be read may be intact.
+    /// As [`Self::read`], but a bad file counts as no record, so that it keeps nobody from a journal.
     pub(crate) fn read_if_sound(
         archive: &Archive,
         keys: Option<&SealedStore>,
     ) -> Result<Option<Self>, Fault> {
         match Self::read(archive, keys) {
-            Err(fault) if fault.is_damage() => Ok(None),
+            Err(fault) if fault.is_of_one_file() => Ok(None),
             read => read,
         }
     }

@@ -183,7 +183,7 @@ impl Backups {
         let (clock, mut others) = (&*self.site.env.clock, Vec::new());
         let mut archives = own.run(|own| own.others().map_err(Fault::Target)).await?;
         if !archives.is_empty()
-            && let Some(record) = self.sound_record(own).await?
+            && let Some(record) = self.readable_record(own).await?
         {
             archives.retain(|archive| !record.copies.contains(&archive.id()));
         }

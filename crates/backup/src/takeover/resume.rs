@@ -35,8 +35,8 @@ const IS_CONTESTED: &str = "another server still writes the live history; if thi
                             stop that, and run `strongroom resume --keep store` again";
 const ORIGINAL_RUNS: &str = "the original server is running, or one that has replaced it; stop it, and run \
                              `strongroom resume --keep store`";
-const SUCCESSOR_RUNS: &str = "the server that has replaced this one is running; stop it, and run \
-                              `strongroom resume --keep journal` again";
+const SUCCESSOR_RUNS: &str = "the server that has gone on without this one is running; to let this one \
+                              take over, stop that, and run `strongroom resume --keep journal` again";
 const UNAUDITED: &str = "the audit log did not take the record of this choice; check its disk";
 
 /// How long `resume` waits for the first journal file or backup.

@@ -271,7 +271,7 @@ impl Backups {
         if others.iter().all(|other| other.archive.id() < id) {
             return Ok(false);
         }
-        let record = self.sound_record(own).await?;
+        let record = self.readable_record(own).await?;
         Ok(record.is_some_and(|record| is_replaced_in(&record, id)))
     }
 
@@ -294,15 +294,30 @@ impl Backups {
             .await?)
     }
 
-    /// Returns the authentic record, if there is one.
+    /// Returns the authentic record, if there is one. Whoever replaces the record or lets a store serve
+    /// by it must use this, because a file that cannot be read may be intact.
     pub(crate) async fn sound_record(
         &self,
         archive: &Archive,
     ) -> Result<Option<LiveRecord>, Fault> {
         let keys = self.site.store().await?;
-        archive
-            .run(move |archive| LiveRecord::read_if_sound(archive, Some(&keys)))
-            .await
+        let read = move |archive: &Archive| LiveRecord::read(archive, Some(&keys));
+        match archive.run(read).await {
+            Err(fault) if fault.is_damage() => Ok(None),
+            read => read,
+        }
+    }
+
+    /// As [`Self::sound_record`], but an unreadable file counts as no record, so that it stops no
+    /// journal and hides none.
+    pub(crate) async fn readable_record(
+        &self,
+        archive: &Archive,
+    ) -> Result<Option<LiveRecord>, Fault> {
+        match self.sound_record(archive).await {
+            Err(fault) if fault.is_of_one_file() => Ok(None),
+            read => read,
+        }
     }
 
     pub(crate) async fn write_record(
