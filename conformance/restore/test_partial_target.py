@@ -74,6 +74,20 @@ def test_an_unreadable_record_does_not_hide_a_successor(site: Site, condition: s
         assert not main.is_ready()
 
 
+def test_an_unreadable_record_does_not_hide_the_successor_of_a_paused_server(site: Site) -> None:
+    main, successor = site.begin(site.single("a")), site.single("b")
+    key = new_key(main)
+    wait_for_digest_key(main)
+    wait_for_copy(main)
+    with contextlib.ExitStack() as stack:
+        with main.paused():
+            recovery(successor)
+            successor.start()
+            successor.connect("kms").disable_key(KeyId=key)
+            stack.enter_context(unreadable(site, max(records(site).iterdir())))
+        main.reports("store_behind")
+
+
 def test_an_unreadable_record_stops_neither_the_live_journal_nor_a_recovery(site: Site) -> None:
     site.begin(site.single("a")).stop()
     recovery(main := site.single("b"))

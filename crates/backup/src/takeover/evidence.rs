@@ -182,10 +182,13 @@ impl Backups {
     ) -> Result<Vec<History>, Fault> {
         let (clock, mut others) = (&*self.site.env.clock, Vec::new());
         let mut archives = own.run(|own| own.others().map_err(Fault::Target)).await?;
-        if !archives.is_empty()
-            && let Some(record) = self.readable_record(own).await?
-        {
-            archives.retain(|archive| !record.copies.contains(&archive.id()));
+        if !archives.is_empty() {
+            match self.sound_record(own).await {
+                Ok(Some(record)) => archives.retain(|it| !record.copies.contains(&it.id())),
+                // An unreadable record must neither stop a journal nor hide one.
+                Err(fault) if !fault.is_of_one_file() => return Err(fault),
+                Ok(None) | Err(_) => {}
+            }
         }
         for archive in archives {
             // Many histories take long even in a fast target, and no file can be written meanwhile.

@@ -261,7 +261,7 @@ impl Backups {
         archive.unless_stalled(2 * WAIT_MAX, taking).await
     }
 
-    /// Returns whether one of `others` has become live after the history `own`, which has not contested that.
+    /// Returns whether one of `others` may have become live after the history `own`, which has not contested that.
     pub(crate) async fn is_replaced(
         &self,
         own: &Archive,
@@ -271,8 +271,11 @@ impl Backups {
         if others.iter().all(|other| other.archive.id() < id) {
             return Ok(false);
         }
-        let record = self.readable_record(own).await?;
-        Ok(record.is_some_and(|record| is_replaced_in(&record, id)))
+        match self.sound_record(own).await {
+            // The comparison that follows stops the store only if the journals show that it is behind.
+            Err(fault) if fault.is_of_one_file() => Ok(true),
+            record => Ok(record?.is_some_and(|record| is_replaced_in(&record, id))),
+        }
     }
 
     /// Returns whether a recovery would not take the history of `store`.
@@ -304,18 +307,6 @@ impl Backups {
         let read = move |archive: &Archive| LiveRecord::read(archive, Some(&keys));
         match archive.run(read).await {
             Err(fault) if fault.is_damage() => Ok(None),
-            read => read,
-        }
-    }
-
-    /// As [`Self::sound_record`], but an unreadable file counts as no record, so that it stops no
-    /// journal and hides none.
-    pub(crate) async fn readable_record(
-        &self,
-        archive: &Archive,
-    ) -> Result<Option<LiveRecord>, Fault> {
-        match self.sound_record(archive).await {
-            Err(fault) if fault.is_of_one_file() => Ok(None),
             read => read,
         }
     }
