@@ -74,6 +74,9 @@ pub struct History {
     /// The latest time that can be restored.
     #[serde(skip)]
     pub reach: Option<UnixMillis>,
+    /// The time of the last file of its journal.
+    #[serde(skip)]
+    pub journal_end: Option<UnixMillis>,
 }
 
 /// The files that a server on hold has written after the end of a journal.
@@ -339,6 +342,7 @@ impl Contents {
             is_ended: survey.is_ended,
             moved_to: relocation::new_target(archive, survey.listed)?,
             reach: end.reach(),
+            journal_end: end.last.as_ref().map(|file| file.summary.made),
         });
         let held_faults = held.iter().flat_map(|(held, _)| &held.faults);
         let faults = survey.faults.iter().chain(held_faults);

@@ -112,7 +112,9 @@ fn verify_target(
         Some(_) => newest.doubts.clone(),
         None => vec![Doubt::NoJournal],
     };
-    let verdict = subject.judge(&doubts, Some(reach), start);
+    // A backup that was made by a wrong clock must not hide the age of the journal.
+    let end = newest.journal_end.unwrap_or(reach);
+    let verdict = subject.judge(&doubts, Some(start.since(end)), end.since(env.clock.now()));
     object_backup::copies::verify(out, &target)?;
     verdict.show_limits(out)?;
     verdict.check(out)

@@ -117,8 +117,9 @@ impl<'s> Source<'s> {
         if doubts.contains(&Doubt::Unshared) && !accepts_risk {
             return Err(format!("{}\n  {UNSHARED_REMEDY}", Doubt::Unshared).into());
         }
-        let end = is_at_end.then_some(summary.made);
-        Ok((summary, self.subject.judge(&doubts, end, start)))
+        let age = is_at_end.then(|| start.since(summary.made));
+        let lead = summary.made.since(Env::system().clock.now());
+        Ok((summary, self.subject.judge(&doubts, age, lead)))
     }
 }
 

@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use strongroom_admin::socket::request;
 use strongroom_backup::journal::Doubt;
-use strongroom_base::{Env, UnixMillis};
+use strongroom_base::Env;
 use strongroom_core::restriction::Activity;
 use strongroom_health::Condition;
 
@@ -63,14 +63,10 @@ impl Subject {
         self.live.is_some()
     }
 
-    /// `end` is the time of the restored state, unless the operator has asked for an earlier one.
-    pub(crate) fn judge(
-        self,
-        doubts: &[Doubt],
-        end: Option<UnixMillis>,
-        now: UnixMillis,
-    ) -> Verdict {
-        let (mut verdict, age) = (Verdict::default(), end.map(|end| now.since(end)));
+    /// `age` is that of the restored state when the check began, and `lead` how far that state is ahead
+    /// of the clock now. The first is absent if the operator has asked for an earlier state.
+    pub(crate) fn judge(self, doubts: &[Doubt], age: Option<Duration>, lead: Duration) -> Verdict {
+        let mut verdict = Verdict::default();
         let needs_journal = self.live.is_some_and(|live| !live.accepts_no_journal);
         for doubt in doubts {
             match *doubt != Doubt::NoJournal || needs_journal {
@@ -79,7 +75,7 @@ impl Subject {
             }
         }
         match (doubts.contains(&Doubt::NoJournal), self.live) {
-            (false, Some(_)) if end.is_some_and(|end| end.since(now) > CLOCK_LEAD_MAX) => {
+            (false, Some(_)) if age.is_some() && lead > CLOCK_LEAD_MAX => {
                 let ahead = "the journal ends in the future, so it may have ended long ago; correct \
                              the clock of the server or of this machine";
                 verdict.faults.push(ahead.to_owned());

@@ -2,7 +2,6 @@ use super::*;
 
 const MINUTE: Duration = Duration::from_mins(1);
 const DAY: Duration = Duration::from_hours(24);
-const END: UnixMillis = UnixMillis(0);
 
 #[test]
 fn every_doubt_fails_a_check_except_the_age_of_a_copy_and_an_accepted_lack_of_a_journal() {
@@ -37,8 +36,7 @@ fn every_doubt_fails_a_check_except_the_age_of_a_copy_and_an_accepted_lack_of_a_
                 (Some(_), Some(_)) => (faults + 1, limits),
                 (Some(_), None) => (faults, limits + 1),
             };
-            let (end, now) = (age.map(|_| END), END.plus(age.unwrap_or_default()));
-            let verdict = Subject { live, uncopied }.judge(doubt.as_slice(), end, now);
+            let verdict = Subject { live, uncopied }.judge(doubt.as_slice(), age, Duration::ZERO);
             let found = (verdict.faults.len(), verdict.limits.len());
             assert_eq!(found, expected, "row {row}");
             let passes = verdict.check(&mut Findings::new(true, 0)).is_ok();
@@ -55,7 +53,7 @@ fn a_live_journal_that_ends_in_the_future_fails_a_check() {
             accepts_no_journal: false,
         });
         let uncopied = None;
-        let verdict = Subject { live, uncopied }.judge(&[], Some(END.plus(lead)), END);
+        let verdict = Subject { live, uncopied }.judge(&[], Some(Duration::ZERO), lead);
         assert_eq!(verdict.faults.len(), faults);
     }
 }
