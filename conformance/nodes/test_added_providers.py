@@ -40,6 +40,12 @@ def test_a_change_on_one_node_applies_on_all_when_it_returns(tmp_path: Path) -> 
         check("b")
         second.command("provider", "remove", issuer.host, "--yes")
         check("")
+        fetched.keys = ["second"]
+        first.command("provider", "remove", fetched.host, "--yes")
+        first.command("provider", "add", *options, "--discovery-url", f"http://{fetched.host}{METADATA}")
+        for node in cluster:
+            assert assume(node.endpoint, role, fetched.token("first")) != "OK"
+            assert assume(node.endpoint, role, fetched.token("second")) == "OK"
 
 
 def test_the_last_node_that_drops_a_table_ends_the_remaining_sessions(tmp_path: Path) -> None:

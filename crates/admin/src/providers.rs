@@ -127,7 +127,7 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
         return Err(refuse(format!(
             "the provider is already trusted in this way, so no session was ended\n  to end its \
              sessions and forget the keys that were fetched, run `strongroom provider remove \
-             {issuer}`, and add it again"
+             {issuer}` or remove its [[oidc]] table, and add it again with its audiences"
         )));
     }
     let mut ended = None;
@@ -138,7 +138,9 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
             ("audiences", audiences.as_str()),
             ("keys", keys.as_str()),
         ];
-        let changes = Changes::default().put(name, expect, &record);
+        // A routine renewal keeps them, so that it succeeds through an outage of the provider.
+        let replaced = before.filter(|it| new.trusts_unrelated_keys || it.keys != record.keys);
+        let changes = forget_keys(kms, replaced, Changes::default().put(name, expect, &record))?;
         if new.trusts_unrelated_keys && effect == Effect::Renewed {
             ended = commit_and_end(kms, issuer, changes, "AddIdentityProvider", &details).await?;
         } else {
@@ -169,16 +171,33 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnd
             false => "no provider has this issuer; see `strongroom provider list`".to_owned(),
         }));
     };
-    let mut changes = Changes::default().delete(name, version);
-    // If it is added again, a failed fetch must not bring a leaked key back.
-    if let Some(ProviderKeys::Discovery(url)) = record.map(|record| record.keys) {
-        let name = key_set_name(issuer, &url);
-        if let (Expect::At(version), _) = kms.records.read_replaceable::<OidcKeySetRecord>(&name)? {
-            changes = changes.delete(name, version);
-        }
-    }
+    let changes = forget_keys(kms, record, Changes::default().delete(name, version))?;
     let details = [("issuer", issuer)];
     Ok(commit_and_end(kms, issuer, changes, "RemoveIdentityProvider", &details).await?)
+}
+
+/// Adds the deletion of the keys that were fetched for `provider` to `changes`. Otherwise a failed fetch
+/// could bring a leaked key back later.
+fn forget_keys(
+    kms: &Kms,
+    provider: Option<AddedProviderRecord>,
+    changes: Changes,
+) -> Result<Changes, Failure> {
+    let Some(AddedProviderRecord {
+        issuer,
+        keys: ProviderKeys::Discovery(url),
+        ..
+    }) = provider
+    else {
+        return Ok(changes);
+    };
+    let name = key_set_name(&issuer, &url);
+    Ok(
+        match kms.records.read_replaceable::<OidcKeySetRecord>(&name)? {
+            (Expect::At(version), _) => changes.delete(name, version),
+            _ => changes,
+        },
+    )
 }
 
 impl NewProvider {

@@ -17,7 +17,7 @@ use crate::{Failed, files, input, json, output};
 
 const GITHUB: &str = "https://token.actions.githubusercontent.com";
 const CLONE: &str = "If this is another cluster, such as a clone, each can assume the other's roles: \
-                     give it an issuer and signing keys of its own, and add both with --replace.";
+                     give it an issuer and signing keys of its own, and add it under that issuer.";
 const FORMER_SESSIONS: &str = "Open sessions stay valid. If a former key has leaked or belongs to \
                                another cluster, end them: run `strongroom provider remove`, and add \
                                the provider again with its audiences.";
@@ -141,7 +141,7 @@ fn add(arguments: &Add) -> Result<(), Failed> {
         output::note(&format!(
             "strongroom: warning: these keys are also trusted for {other}, so each can assume the \
              other's roles\n  if that is another cluster, give each its own signing keys, and run \
-             this command for both with --trust-unrelated-keys"
+             this command with --trust-unrelated-keys for each whose keys have changed"
         ));
     }
     output::note(&match trusted.effect {

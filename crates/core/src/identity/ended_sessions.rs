@@ -200,6 +200,14 @@ pub fn was_ended(
     }))
 }
 
+/// Returns the mark of the last end of `source`, until the sessions that it has ended have expired.
+pub(crate) fn last_mark(
+    records: &Repository,
+    source: Source<'_>,
+) -> Result<Option<Millis>, Failure> {
+    Ok(read(records, &source.name())?.map(|record| record.mark))
+}
+
 /// Returns whether a token from before stored version 5 can still be valid.
 pub fn may_have_earlier_tokens(records: &Repository) -> Result<bool, Failure> {
     Ok(MarksRecord::read(records)?.forgotten == NO_MARK)

@@ -13,10 +13,11 @@ use tokio::runtime::Handle;
 
 use super::Kms;
 use super::provider_keys::{self, Refresher};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Failure, Unreadable, skip_damage};
+use crate::identity::ended_sessions::{self, Source};
 use crate::identity::oidc::discovery::Discovery;
 use crate::identity::oidc::{Providers, Unverified, host_of};
-use crate::storage::records::AddedProviderRecord;
+use crate::storage::records::{AddedProviderRecord, Millis};
 use crate::threads::sharded::locked;
 
 /// A provider that the server trusts.
@@ -39,9 +40,17 @@ pub struct ListedProvider {
 struct Loaded {
     /// Where the tasks that fetch keys run. Absent until the server's jobs start.
     owner: OnceLock<(Weak<Kms>, Handle)>,
-    by_issuer: Mutex<BTreeMap<String, (AddedProviderRecord, Arc<Providers>)>>,
+    by_issuer: Mutex<BTreeMap<String, (Origin, Arc<Providers>)>>,
     /// Those of the standby whose promotion has opened these records, until their successors start.
     predecessors: Mutex<Vec<Arc<Discovery>>>,
+}
+
+/// What a provider was loaded from.
+struct Origin {
+    record: AddedProviderRecord,
+    /// The last end of its sessions. After a later one, as by a removal that this node has not
+    /// noticed, the keys that it has fetched may have leaked.
+    ended: Option<Millis>,
 }
 
 /// Starts to fetch the keys of the configured and the stored providers.
@@ -178,7 +187,10 @@ impl Kms {
         let loaded = self.extensions.get::<Loaded>();
         locked(&loaded.by_issuer)
             .retain(|issuer, _| records.iter().any(|record| record.issuer == *issuer));
-        records.into_iter().map(|it| loaded.parse(it)).collect()
+        records
+            .into_iter()
+            .map(|it| loaded.parse(self, it))
+            .collect()
     }
 
     fn added_provider(&self, issuer: &str) -> Result<Option<Arc<Providers>>, Failure> {
@@ -187,7 +199,7 @@ impl Kms {
             locked(&loaded.by_issuer).remove(issuer);
             return Ok(None);
         };
-        loaded.parse(record).map(Some)
+        loaded.parse(self, record).map(Some)
     }
 }
 
@@ -199,10 +211,14 @@ impl Loaded {
         locked(&self.predecessors).iter().find(is_same).cloned()
     }
 
-    fn parse(&self, record: AddedProviderRecord) -> Result<Arc<Providers>, Failure> {
+    fn parse(&self, kms: &Kms, record: AddedProviderRecord) -> Result<Arc<Providers>, Failure> {
+        let source = Source::Provider(host_of(&record.issuer));
+        // A damaged record refuses the provider's sessions by itself.
+        let ended = skip_damage(ended_sessions::last_mark(&kms.records, source))?.flatten();
         let mut by_issuer = locked(&self.by_issuer);
         if let Some((known, providers)) = by_issuer.get(&record.issuer)
-            && *known == record
+            && known.record == record
+            && known.ended >= ended
         {
             return Ok(Arc::clone(providers));
         }
@@ -219,7 +235,10 @@ impl Loaded {
                 );
             }
         }
-        by_issuer.insert(record.issuer.clone(), (record, Arc::clone(&providers)));
+        by_issuer.insert(
+            record.issuer.clone(),
+            (Origin { record, ended }, Arc::clone(&providers)),
+        );
         Ok(providers)
     }
 }
