@@ -162,16 +162,10 @@ impl<'c> Change<'c> {
         }
         let old = holder.access_policy().ok_or_else(|| {
             // IAM deletes a policy without settling the shares of the owners that it has made.
-            let shares = match goal {
-                Goal::Access => "",
-                Goal::NoAccess => {
-                    " If it gave 'share', then run `strongroom revoke` with --revoke-shared in either \
-                     case, because deleting it does not end what was shared."
-                }
-            };
             let message = format!(
                 "The inline policy {ACCESS_POLICY} of {} was edited by hand, so nothing was changed. \
-                 {EDITED_REMEDY}{shares}",
+                 {EDITED_REMEDY} Deleting it does not end what was shared, so if it gave 'share', \
+                 then run `strongroom revoke` with --revoke-shared.",
                 holder.label()
             );
             refuse_with(KmsException::Conflict, message)
