@@ -181,7 +181,7 @@ def test_evicted_segments_that_are_lost_become_an_accepted_gap(
     node = server.node
     server.evict(site, is_recovered=is_recovered)
     with site.outage():
-        status, notes = attempt(node, "audit", "accept-gaps")
+        status, notes = attempt(node, "audit", "accept-gaps", "--lost-segments")
         assert (status, "no segment counts as lost" in notes) == (1, True), notes
     server.assert_complete()
 
@@ -189,9 +189,17 @@ def test_evicted_segments_that_are_lost_become_an_accepted_gap(
     [archive] = site.target.glob("audit-*")
     shutil.rmtree(archive)
     server.start_with_target(site.folder / "new-target")
-    node.reports("audit_gap", "lacks segments", "strongroom audit accept-gaps")
+    node.reports("audit_gap", "lacks segments", "strongroom audit accept-gaps --lost-segments")
+    states = site.folder / "new-target" / archive.name / "logs"
+    wait(node, lambda: len(list(states.glob("?" * 32))) >= (2 if is_recovered else 1))
+    descriptors = server.evicted("copies/*/*.log" if is_recovered else "*.log")
+    status, notes = attempt(node, "audit", "accept-gaps")
+    assert (status, "--lost-segments" in notes, str(archive) in notes) == (1, True, True), notes
+    assert descriptors
+    assert all(path.exists() for path in descriptors)
+    assert "audit_gap" in server.conditions()
     # The command refuses until the server has sent the rest of the log.
-    wait(node, lambda: attempt(node, "audit", "accept-gaps")[0] == 0)
+    wait(node, lambda: attempt(node, "audit", "accept-gaps", "--lost-segments")[0] == 0)
     node.ends("audit_gap")
     assert attempt(node, "audit", "list", "--key", server.key, "--output", "partial")[0] == 1
     node.command("backup", "whole")

@@ -10,6 +10,7 @@ mod piece;
 mod room;
 mod upload;
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, Read};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak, mpsc};
@@ -69,6 +70,8 @@ pub struct AuditArchive {
     fetches: Arc<Semaphore>,
     /// Present while a bucket refuses the filler.
     refused: Arc<Mutex<Option<Refusal>>>,
+    /// The evicted segments that were read back since it was last complete.
+    verified: Arc<Mutex<BTreeSet<(LogId, Piece)>>>,
     /// The same archive in the former targets that this server can address, the latest first.
     former: Arc<[AuditArchive]>,
 }
@@ -153,6 +156,7 @@ impl Backups {
             name: format!("{PREFIX}{}", hex::encode(&[a, b, c, d])),
             fetches: Arc::new(Semaphore::new(FETCHES_MAX)),
             refused: Arc::default(),
+            verified: Arc::default(),
             former: Arc::new([]),
         };
         Some(archive.with_former_targets())
@@ -367,7 +371,9 @@ impl SegmentSource for AuditArchive {
         let copy = self.copy_of(segment).or_else(|error| {
             let mut copies = self.former.iter().map(|former| former.copy_of(segment));
             match error.kind() {
-                ErrorKind::NotFound => copies.find_map(Result::ok).ok_or(error),
+                ErrorKind::NotFound | ErrorKind::InvalidData => {
+                    copies.find_map(Result::ok).ok_or(error)
+                }
                 _ => Err(error),
             }
         });

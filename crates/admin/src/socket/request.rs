@@ -175,7 +175,11 @@ requests! {
         pub issuer: String,
     } -> Option<SessionsEnded>, Leader, accounts::remove_provider;
     /// Stop reporting the audit records that were lost with former nodes.
-    AcceptAuditGaps {} -> AuditGapsAccepted, Here, audit::accept_gaps;
+    AcceptAuditGaps {
+        /// Whether to give up the evicted segments that no backup target has.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub lost_segments: bool,
+    } -> AuditGapsAccepted, Here, audit::accept_gaps;
     /// Stop waiting for the reports of a serving standby that is gone.
     AcceptSilentStandby {
         /// Its name in the condition `standby_silent`.

@@ -1,4 +1,4 @@
-//! Compares the evicted segments of all logs in a data folder with the archive. It changes nothing.
+//! Compares the evicted segments of all logs in a data folder with the archive.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use strongroom_core::audit::copies::COPIES_FOLDER;
 use strongroom_core::audit::log::content::{SegmentId, StoredSegment};
 use strongroom_core::audit::log::segments;
+use strongroom_core::threads::sharded::locked;
 
 use super::former::FormerCopies;
 use super::piece::Piece;
@@ -53,16 +54,24 @@ impl Evicted {
 
 impl AuditArchive {
     /// Returns those of the `evicted` segments that it lacks, unless their writer has pruned them.
-    /// It fails if the target may be unmounted, and does not use it if there is no segment.
+    /// Until it is noted as complete, it reads each copy back once, and a damaged one counts too.
+    /// It fails if the target is empty, and does not use it if there is no segment.
     pub fn lacking(&self, evicted: &[Evicted]) -> io::Result<Vec<Evicted>> {
-        let mut lacking = Vec::new();
+        let (mut lacking, was_complete) = (Vec::new(), self.was_complete());
         for (log, segments) in Evicted::by_log(evicted) {
             let pieces = self.pieces(log)?;
-            let is_absent = |segment: &&Evicted| {
-                let piece = Piece::of_segment(segment.id);
-                pieces.binary_search(&piece).is_err()
-            };
-            let absent = Vec::from_iter(segments.iter().filter(is_absent).cloned());
+            if !was_complete {
+                // On a sealed server, this fails before a large file is fetched in vain.
+                self.intact_state(log)?;
+            }
+            let mut absent = Vec::new();
+            for segment in segments {
+                let is_listed = pieces.binary_search(&Piece::of_segment(segment.id)).is_ok();
+                let is_present = is_listed && (was_complete || self.is_intact(segment.id)?);
+                if !is_present {
+                    absent.push(segment.clone());
+                }
+            }
             if !absent.is_empty() {
                 self.check_mounted()?;
                 let first = self.intact_state(log)?.map_or(0, |state| state.first);
@@ -72,10 +81,26 @@ impl AuditArchive {
         Ok(lacking)
     }
 
-    /// Returns those of the `evicted` segments that neither it nor a readable former target has.
+    /// Replaces the damaged copies of the `lacking` segments with those of a former target. An
+    /// upload sends the absent ones.
+    pub fn mend_from_former(&self, lacking: &[Evicted]) -> io::Result<()> {
+        for (log, segments) in Evicted::by_log(lacking) {
+            let (pieces, mut former) = (self.pieces(log)?, FormerCopies::of(self, log));
+            for Evicted { id, .. } in segments {
+                if pieces.binary_search(&Piece::of_segment(*id)).is_ok()
+                    && let Some(stored) = former.read(*id)
+                {
+                    self.mend(*id, stored)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns those of the `evicted` segments that neither it nor a former target has, and that an
+    /// upload has passed. It fails if a former target cannot be listed.
     ///
-    /// INVARIANT: a segment counts only if the state of its log shows that an upload has passed it.
-    /// That proves that the target is the right one, and that the sender had no copy either.
+    /// An unmounted target looks the same, so only an operator can say that they are lost.
     pub fn lost(&self, evicted: &[Evicted]) -> io::Result<Vec<Evicted>> {
         let mut lost = Vec::new();
         for (log, segments) in Evicted::by_log(evicted) {
@@ -87,7 +112,7 @@ impl AuditArchive {
             if lacking.is_empty() {
                 continue;
             }
-            let former = FormerCopies::of(self, log);
+            let former = FormerCopies::of_all(self, log)?;
             let is_passed = |number| {
                 let is_last = number == state.end.segment;
                 number < state.copied_segment || is_last && number == state.copied_segment
@@ -96,6 +121,24 @@ impl AuditArchive {
             lost.extend(lacking.into_iter().filter(is_lost));
         }
         Ok(lost)
+    }
+
+    /// Reads the copy of `segment` back, unless it has been found intact before.
+    fn is_intact(&self, segment: SegmentId) -> io::Result<bool> {
+        let key = (segment.log, Piece::of_segment(segment));
+        if locked(&self.verified).contains(&key) {
+            return Ok(true);
+        }
+        match self.copy_of(segment) {
+            Ok(_) => {
+                locked(&self.verified).insert(key);
+                Ok(true)
+            }
+            Err(error) if matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::NotFound) => {
+                Ok(false)
+            }
+            Err(error) => Err(error),
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
 use strongroom_core::audit::log::content::SegmentId;
+use strongroom_core::threads::sharded::locked;
 use strongroom_store::{read_file, replace_file};
 use tokio::sync::Semaphore;
 
@@ -53,6 +54,9 @@ impl AuditArchive {
 
     /// Notes in the data folder whether it has all evicted segments, for the next start.
     pub fn note_completeness(&self, is_complete: bool) -> io::Result<()> {
+        if is_complete {
+            locked(&self.verified).clear();
+        }
         let (noted, mut targets) = self.targets();
         targets.is_complete = is_complete;
         if targets == noted {
@@ -76,7 +80,15 @@ impl AuditArchive {
             ),
             None => by_hand,
         };
-        format!("{remedy}; if they are lost for good, run `strongroom audit accept-gaps`")
+        format!(
+            "{remedy}; if they are lost for good, first mount every present and former target, and then run `strongroom audit accept-gaps --lost-segments`"
+        )
+    }
+
+    /// Returns its address and those in the former targets that it can address, for messages.
+    pub fn addresses(&self) -> String {
+        let archives = [self].into_iter().chain(self.former.iter());
+        Vec::from_iter(archives.map(Self::address)).join(", ")
     }
 
     /// Returns the targets as the data folder has them, and as they are now.
@@ -121,6 +133,23 @@ impl FormerCopies {
             Some((former.clone(), pieces.ok()?))
         };
         Self(archive.former.iter().filter_map(list).collect())
+    }
+
+    /// As [`Self::of`], but it fails if a former target that exists cannot be listed.
+    pub(super) fn of_all(archive: &AuditArchive, log: LogId) -> io::Result<Self> {
+        let mut listings = Vec::new();
+        for former in archive.former.iter() {
+            match former.in_time(move |former| former.pieces(log)) {
+                Ok(pieces) => listings.push((former.clone(), pieces)),
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => {
+                    let address = former.address();
+                    let cause = format!("the former target {address} cannot be listed: {error}");
+                    return Err(io::Error::new(error.kind(), cause));
+                }
+            }
+        }
+        Ok(Self(listings))
     }
 
     /// Returns whether one of them lists `segment`.

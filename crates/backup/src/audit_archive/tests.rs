@@ -104,6 +104,7 @@ fn archive() -> (TempDir, AuditArchive) {
         name: "audit-0".to_owned(),
         fetches: Arc::new(Semaphore::new(FETCHES_MAX)),
         refused: Arc::default(),
+        verified: Arc::default(),
         former: Arc::new([]),
     };
     (folder, archive)
@@ -436,10 +437,34 @@ fn a_segment_is_lost_only_if_a_working_target_and_the_former_ones_lack_it() {
 
     log.send(&mut Upload::begin(&new, LOG).unwrap());
     assert_eq!(numbers(new.lost(&evicted)), [1, 2]);
+    std::os::unix::fs::symlink(&folder, &folder).unwrap();
+    let refusal = new.lost(&evicted).unwrap_err().to_string();
+    assert!(refusal.contains(&former.address()), "{refusal}");
+    fs::remove_file(&folder).unwrap();
     fs::rename(&away, &folder).unwrap();
     assert!(numbers(new.lost(&evicted)).is_empty());
     former.prune(LOG, 2).unwrap();
     assert_eq!(numbers(new.lost(&evicted)), [1]);
+}
+
+#[test]
+fn a_damaged_copy_in_a_new_target_is_lacking_until_it_is_mended() {
+    let data = tempfile::tempdir().unwrap();
+    let ((_former, former), (target, new)) = (archive(), archive());
+    let log = evicted_log(&start(&data, &former), 2);
+    let (evicted, new) = (Evicted::list(log.path()).unwrap(), start(&data, &new));
+    log.send(&mut Upload::begin(&new, LOG).unwrap());
+    let first = evicted[0].id;
+    let path = new.path(&Piece::of_segment(first).path(LOG));
+    fs::write(target.path().join(path), b"cut").unwrap();
+
+    assert_eq!(lacking(&new, log.path()), [1]);
+    assert!(numbers(new.lost(&evicted)).is_empty());
+    assert_eq!(new.fetch(first), Ok(former.copy_of(first).unwrap()));
+    new.mend_from_former(&new.lacking(&evicted).unwrap())
+        .unwrap();
+    assert!(lacking(&new, log.path()).is_empty());
+    assert_eq!(new.copy_of(first).unwrap(), former.copy_of(first).unwrap());
 }
 
 #[test]

@@ -78,6 +78,10 @@ enum Action {
         /// Stop waiting for the last uses of this serving standby instead. Stop it for good first
         #[arg(long, value_name = "NAME")]
         standby: Option<String>,
+        /// Also give up, for good, the moved segments that no backup target has. Mount every present
+        /// and former target first
+        #[arg(long, conflicts_with = "standby")]
+        lost_segments: bool,
         #[command(flatten)]
         server: Server,
     },
@@ -88,7 +92,11 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Action::List(arguments) => list::run(arguments),
         Action::Checkpoint { server, json } => checkpoint::run(server, *json),
         Action::Key { server, json } => keys::run(server, *json),
-        Action::AcceptGaps { standby, server } => accept_gaps::run(server, standby.clone()),
+        Action::AcceptGaps {
+            standby,
+            lost_segments,
+            server,
+        } => accept_gaps::run(server, standby.clone(), *lost_segments),
         Action::Prune(arguments) => prune::run(arguments),
         Action::Verify(arguments) => return verified(verify::run(arguments)),
     };

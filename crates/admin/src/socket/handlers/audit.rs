@@ -23,11 +23,11 @@ pub(in crate::socket) async fn set_strict(
 
 pub(in crate::socket) async fn accept_gaps(
     context: &Context<'_>,
-    _: request::AcceptAuditGaps,
+    request: request::AcceptAuditGaps,
 ) -> Outcome<AuditGapsAccepted> {
     let gaps = context
         .server
-        .accept_audit_gaps()
+        .accept_audit_gaps(request.lost_segments)
         .await
         .map_err(Refusal::Refused)?;
     Ok(AuditGapsAccepted { gaps })

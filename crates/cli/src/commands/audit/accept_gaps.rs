@@ -9,10 +9,14 @@ use crate::Failed;
 use crate::operator::Server;
 use crate::output::Standard;
 
-pub(super) fn run(server: &Server, standby: Option<String>) -> Result<(), Failed> {
+pub(super) fn run(
+    server: &Server,
+    standby: Option<String>,
+    lost_segments: bool,
+) -> Result<(), Failed> {
     let AuditGapsAccepted { gaps } = match standby {
         Some(name) => server.ask(request::AcceptSilentStandby { name })?,
-        None => server.ask(request::AcceptAuditGaps {})?,
+        None => server.ask(request::AcceptAuditGaps { lost_segments })?,
     };
     if gaps.is_empty() {
         writeln!(Standard, "There is no gap to accept.")?;

@@ -36,7 +36,11 @@ impl Worker for EvictedWatch {
         let Some(archive) = server.retention.archive() else {
             return Next::Stop;
         };
-        if let Err(error) = server.check_evicted(archive).await {
+        let compared = match server.check_evicted(archive).await {
+            Ok(lacking) => server.mend_evicted(archive, lacking).await,
+            Err(error) => Err(error),
+        };
+        if let Err(error) = &compared {
             // A target that fails has conditions of its own.
             tracing::debug!(%error, "cannot look for the evicted audit segments in the backup target");
         }
@@ -45,7 +49,7 @@ impl Worker for EvictedWatch {
         if let Err(error) = noted.await {
             tracing::warn!(%error, "cannot note the backup target in the data folder");
         }
-        Next::After(match lacks_evicted {
+        Next::After(match lacks_evicted || compared.is_err() {
             true => archive.interval(),
             false => CHECK_INTERVAL,
         })
@@ -59,13 +63,11 @@ impl Server {
         let Some(archive) = self.retention.archive() else {
             return Ok(Vec::new());
         };
-        let unreadable = |error: io::Error| {
-            let (address, remedy) = (archive.address(), archive.remedy(&error));
-            format!("{address} cannot be read, so no segment counts as lost: {error}; {remedy}")
-        };
         let folder = self.audit.folder().to_owned();
         let search = archive.run(move |archive| archive.lost(&Evicted::list(&folder)?));
-        let lost = in_time(search).await.map_err(unreadable)?;
+        let lost = in_time(search)
+            .await
+            .map_err(|error| unreadable(archive, &error))?;
         let (registry, mut accepted) = (self.registry(), Vec::new());
         let logs = Vec::from_iter(Evicted::by_log(&lost));
         for (log, segments) in logs {
@@ -84,34 +86,59 @@ impl Server {
             let node = node.filter(|name| name != SINGLE_NAME);
             accepted.push((node.unwrap_or_default(), cause));
         }
-        let checked = in_time(self.check_evicted(archive)).await;
-        if !accepted.is_empty() {
-            return Ok(accepted);
-        }
-        checked.map_err(unreadable)?;
-        match self.retention.lacks_evicted() {
-            true => Err(format!(
-                "{} lacks segments that may still arrive, from a former target or another server; try again in a minute, and unmount a former target that cannot be read",
-                archive.address()
-            )),
-            false => Ok(accepted),
-        }
+        Ok(accepted)
     }
 
-    /// Compares the evicted segments with the archive. An error leaves the report as it is.
-    async fn check_evicted(&self, archive: &AuditArchive) -> io::Result<()> {
+    /// Fails unless the target has all evicted segments. The error is for the operator.
+    pub(super) async fn require_evicted(&self, was_giving_up: bool) -> Result<(), String> {
+        let Some(archive) = self.retention.archive() else {
+            return Ok(());
+        };
+        let checked = in_time(self.check_evicted(archive)).await;
+        let lacking = checked.map_err(|error| unreadable(archive, &error))?;
+        if lacking.is_empty() {
+            return Ok(());
+        }
+        let remedy = match was_giving_up {
+            true => "they may still arrive from a former target or another server, so try again in a minute; if a former target has only damaged copies of them, move those away".to_owned(),
+            false => archive.remedy_for_evicted(),
+        };
+        Err(format!(
+            "{} lacks {} of the segments that were moved off this server's disk (the server looks for them in {}); {remedy}",
+            archive.address(),
+            lacking.len(),
+            archive.addresses()
+        ))
+    }
+
+    /// Replaces damaged copies, unless this server may be a copy. The next comparison verifies them.
+    async fn mend_evicted(&self, archive: &AuditArchive, lacking: Vec<Evicted>) -> io::Result<()> {
+        let may_write = self
+            .answering()
+            .is_some_and(|kms| self.backups.may_archive_audit_log(&kms));
+        if lacking.is_empty() || !may_write {
+            return Ok(());
+        }
+        archive
+            .run(move |archive| archive.mend_from_former(&lacking))
+            .await
+    }
+
+    /// Returns and reports the evicted segments that the archive lacks. An error leaves the report
+    /// as it is.
+    async fn check_evicted(&self, archive: &AuditArchive) -> io::Result<Vec<Evicted>> {
         let folder = self.audit.folder().to_owned();
         let lacking = archive.run(move |archive| archive.lacking(&Evicted::list(&folder)?));
-        let lacking = lacking.await?;
+        let mut lacking = lacking.await?;
         // Pruning may have overtaken the comparison.
         let registry = self.registry();
-        let lacks_evicted = lacking.iter().any(|Evicted { id, .. }| {
+        lacking.retain(|Evicted { id, .. }| {
             let listed = registry.get(id.log);
             listed.is_none_or(|log| log.first <= id.number)
         });
         let report = &self.retention.lacks_evicted;
-        report.store(lacks_evicted, Ordering::Relaxed);
-        Ok(())
+        report.store(!lacking.is_empty(), Ordering::Relaxed);
+        Ok(lacking)
     }
 
     /// The upkeep of the copies reports a list that cannot be read.
@@ -134,6 +161,13 @@ pub(super) fn finding(archive: &AuditArchive) -> Finding {
             archive.address()
         ),
         archive.remedy_for_evicted(),
+    )
+}
+
+fn unreadable(archive: &AuditArchive, error: &io::Error) -> String {
+    let (addresses, remedy) = (archive.addresses(), archive.remedy(error));
+    format!(
+        "the search for moved segments in {addresses} failed, so no segment counts as lost: {error}; {remedy}"
     )
 }
 

@@ -31,7 +31,13 @@ const CHAIN_CHECK: &str = "the check for missing audit segments";
 impl Server {
     /// Ends the reports of lost records. Returns the node and the cause of each gap. A log that is
     /// this server's own has no node.
-    pub async fn accept_audit_gaps(&self) -> Result<Vec<(String, String)>, String> {
+    ///
+    /// Evicted segments are given up only with `gives_up_lost`, because an unmounted target looks
+    /// like a loss. If any remain lacking, it fails after it has accepted the other gaps.
+    pub async fn accept_audit_gaps(
+        &self,
+        gives_up_lost: bool,
+    ) -> Result<Vec<(String, String)>, String> {
         let failed =
             |failure: Failure| format!("{failure}; check `strongroom status`, and try again");
         let sealed = "the server is sealed; run `strongroom unseal` first";
@@ -39,7 +45,11 @@ impl Server {
             return Err(sealed.to_owned());
         }
         // A backup target that fails must not keep other gaps from being accepted.
-        let (mut accepted, obstacle) = match self.give_up_lost_segments().await {
+        let given_up = match gives_up_lost {
+            true => self.give_up_lost_segments().await,
+            false => Ok(Vec::new()),
+        };
+        let (mut accepted, obstacle) = match given_up {
             Ok(given_up) => (given_up, None),
             Err(obstacle) => (Vec::new(), Some(obstacle)),
         };
@@ -52,9 +62,21 @@ impl Server {
         }
         let own = self.accept_own_gaps().await.map_err(failed)?;
         accepted.extend(own.into_iter().map(|cause| (String::new(), cause)));
-        obstacle
-            .filter(|_| accepted.is_empty())
-            .map_or(Ok(accepted), Err)
+        let obstacle = match obstacle {
+            None => self.require_evicted(gives_up_lost).await.err(),
+            found => found,
+        };
+        match obstacle {
+            None => Ok(accepted),
+            Some(obstacle) if accepted.is_empty() => Err(obstacle),
+            Some(obstacle) => {
+                let causes = Vec::from_iter(accepted.into_iter().map(|(_, cause)| cause));
+                let causes = causes.join("; ");
+                Err(format!(
+                    "other gaps were accepted ({causes}), but {obstacle}"
+                ))
+            }
+        }
     }
 
     /// Records durably that an operator has accepted a gap in `log`.
