@@ -50,6 +50,9 @@ use crate::locks::Locks;
 const OWN_PREFIX: &str = ".strongroom/";
 /// The object that binds a bucket to its server.
 const BINDING_KEY: &str = ".strongroom/bucket";
+/// The object that marks a bucket whose earlier objects can be in another store. It is no part of the
+/// binding, because a gateway of 0.7.0 would drop it when it rewrites that.
+const PARTIAL_KEY: &str = ".strongroom/partial";
 /// Bodies up to this size are buffered and verified before they are sent. Some stores keep the
 /// beginning of an interrupted body as the object.
 const BUFFERED_BYTES_MAX: u64 = 1 << 20;
@@ -143,7 +146,7 @@ impl Remote {
     ///
     /// If the bucket does not exist or cannot be written.
     pub async fn bind(&self, bucket: &str, binding: Binding) -> Result<(), StoreError> {
-        buckets::put_binding(&self.0, bucket, binding).await
+        buckets::adopt(&self.0, bucket, binding).await
     }
 
     /// Returns the versioning state that the store reports for a bucket.

@@ -17,7 +17,9 @@ use super::query::Kind;
 use super::response::parse;
 use super::scan::{self, Scan};
 use super::target::Target;
-use super::{BINDING_KEY, Inner, OWN_PREFIX, cleanup, leftovers, path_like, versioning_state};
+use super::{
+    BINDING_KEY, Inner, OWN_PREFIX, PARTIAL_KEY, cleanup, leftovers, path_like, versioning_state,
+};
 use crate::store::{Binding, StoreError, StoreFuture};
 use crate::xml::Xml;
 
@@ -166,11 +168,7 @@ async fn write_binding(
     put_binding(inner, &bucket.name, binding(bucket, versioning)).await
 }
 
-pub(super) async fn put_binding(
-    inner: &Inner,
-    name: &str,
-    binding: Binding,
-) -> Result<(), StoreError> {
+async fn put_binding(inner: &Inner, name: &str, binding: Binding) -> Result<(), StoreError> {
     let record = serde_json::to_vec(&Record::V1(binding));
     let record = record.map_err(|error| failed(&error))?;
     inner
@@ -216,9 +214,43 @@ pub(super) async fn ensure(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), St
     if let Err(StoreError::NoSuchBucket) = read_binding(inner, &bucket.name).await {
         inner.buckets.remove(&bucket.name);
         create_in_store(inner, &bucket.name).await?;
+        mark_partial(inner, &bucket.name).await?;
         write_binding(inner, bucket, Versioning::Never).await?;
     }
     verify(inner, bucket).await
+}
+
+/// Binds a bucket of the store to one that the server already has.
+pub(super) async fn adopt(
+    inner: &Arc<Inner>,
+    name: &str,
+    binding: Binding,
+) -> Result<(), StoreError> {
+    // An empty one may have been created in place of the original.
+    if !scan::has_client_keys(inner, Kind::Objects, name, "").await? {
+        mark_partial(inner, name).await?;
+    }
+    put_binding(inner, name, binding).await
+}
+
+/// Must precede the binding, so that no count finds that without the mark.
+async fn mark_partial(inner: &Inner, name: &str) -> Result<(), StoreError> {
+    let text = b"This bucket was not created in this store, so it may lack some objects.\n";
+    let target = Target::new(name, PARTIAL_KEY);
+    inner.client.put_document(&target, text.to_vec()).await
+}
+
+/// Fails if the bucket is marked as partial.
+pub(super) async fn require_whole(inner: &Inner, name: &str) -> Result<(), StoreError> {
+    let target = Target::new(name, PARTIAL_KEY);
+    match inner.client.call(Method::GET, &target).await {
+        Err(StoreError::NoSuchObject) => Ok(()),
+        Err(error) => Err(error),
+        Ok(_) => Err(failed(&format!(
+            "the bucket was not created in this store, so it may lack some objects; use the \
+             store that has them, or restore them all and then delete {PARTIAL_KEY}"
+        ))),
+    }
 }
 
 /// Creates the bucket in the store's Region, which is unrelated to its Region on the server.

@@ -9,7 +9,7 @@ use super::query::{Kind, Row};
 use super::response::version_id;
 use super::scan::Scan;
 use super::target::Target;
-use super::{Inner, OWN_PREFIX, attributes, concurrently};
+use super::{Inner, OWN_PREFIX, attributes, buckets, concurrently};
 use crate::store::{StoreError, Tally};
 
 /// What the store returns for a listed object or version.
@@ -25,6 +25,7 @@ pub(super) async fn count(
     bucket: &str,
     tally: &mut Tally,
 ) -> Result<(), StoreError> {
+    buckets::require_whole(inner, bucket).await?;
     let has_versions = may_have_versions(inner, bucket).await?;
     if has_versions && is_path_like(inner, bucket).await? {
         return Err(failed(

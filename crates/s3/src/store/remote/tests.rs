@@ -1,6 +1,7 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
+use http::Method;
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::{Env, Secret};
@@ -10,10 +11,12 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::query::{Kind, Row};
-use super::{Remote, RemoteOptions, listing, writes};
+use super::target::Target;
+use super::{PARTIAL_KEY, Remote, RemoteOptions, listing, writes};
 use crate::Gateway;
 use crate::Options;
 use crate::Service;
+use crate::counting::count;
 use crate::http::{Listener, serve};
 use crate::store::contract::{Subject, all, bucket, counts};
 use crate::store::folder::Folder;
@@ -70,8 +73,26 @@ async fn a_remote_store_satisfies_the_contract() {
     })
     .await;
     let (store, counted) = (remote(address), bucket("counted", Versioning::Never));
+    let created = store.create_bucket(&counted.name, Box::pin(async { Ok(counted.clone()) }));
+    created.await.unwrap();
     store.ensure_bucket(&counted).await.unwrap();
     counts(&store, &counted).await;
+    Box::pin(a_replaced_bucket_is_not_counted(address)).await;
+}
+
+async fn a_replaced_bucket_is_not_counted(address: SocketAddr) {
+    let (store, moved) = (remote(address), bucket("moved", Versioning::Never));
+    let is_counted = async || count(&remote(address), &moved, Vec::new()).await.is_ok();
+    store.ensure_bucket(&moved).await.unwrap();
+    assert!(!is_counted().await);
+
+    let mark = Target::new(&moved.name, PARTIAL_KEY);
+    store.0.client.call(Method::DELETE, &mark).await.unwrap();
+    assert!(is_counted().await);
+
+    let binding = store.binding(&moved.name).await.unwrap().unwrap();
+    store.bind(&moved.name, binding).await.unwrap();
+    assert!(!is_counted().await);
 }
 
 #[tokio::test(start_paused = true)]
