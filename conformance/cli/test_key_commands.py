@@ -167,20 +167,6 @@ def test_a_secret_changes_its_key_and_reports_the_versions_that_stay_behind(me: 
     assert "2 of the 3" in me.notes("secret change-key s --key aws/secretsmanager")
 
 
-def test_a_parameter_gets_a_version_under_the_new_key(me: Workstation) -> None:
-    for name in ("old", "new"):
-        me.run(f"key create --alias {name}")
-    for value in (b"first", b"second"):
-        me.run("parameter put /p --key old", value)
-    me.refused("parameter change-key /p:1 --key new")
-    assert me.json("parameter change-key /p --key new")["Version"] == 3
-    me.run("key disable old")
-    assert me.run("parameter get /p") == b"second"
-    me.refused("parameter get /p:2")
-    me.run("parameter put /plain --type String", b"text")
-    assert "only a SecureString" in me.refused("parameter change-key /plain --key new")
-
-
 def test_secret_keys_are_imported(me: Workstation) -> None:
     material, kms = os.urandom(32), me.client("kms")
     me.run("key import - --encoding hex --spec hmac-256 --alias mac", f"{material.hex()}\r\n".encode())

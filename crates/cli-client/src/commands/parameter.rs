@@ -1,7 +1,5 @@
 //! `strongroom parameter`.
 
-mod change_key;
-
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -19,7 +17,7 @@ use crate::json::{self, member, text};
 use crate::secrets::masks::Masking;
 use crate::secrets::{Content, TOKENS, transfer};
 use crate::table::{printable, table};
-use crate::{Failed, help, input, output, platform};
+use crate::{Failed, input, output, platform};
 
 const SECURE: &str = "SecureString";
 const TYPES: [&str; 3] = [SECURE, "String", "StringList"];
@@ -45,12 +43,6 @@ enum Action {
     /// As `put`, but fails if the parameter exists
     #[command(hide = true)]
     Create(Put),
-    /// Store the current value of a SecureString again, under another KMS key
-    ///
-    /// The value becomes a new version, and later versions use the same key. Earlier versions and
-    /// their labels keep their keys.
-    #[command(after_help = help::examples(&["strongroom parameter change-key /shop/db/password --key shop-2"]))]
-    ChangeKey(change_key::Arguments),
     /// List the parameters of a Region, without their values
     List(List),
     /// Delete a parameter with all its versions
@@ -121,7 +113,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Action::Get(arguments) => get(arguments),
         Action::Put(arguments) => put(arguments, Existing::IsReplaced),
         Action::Create(arguments) => put(arguments, Existing::Stays),
-        Action::ChangeKey(arguments) => change_key::run(arguments),
         Action::List(arguments) => list(arguments),
         Action::Delete(arguments) => delete(arguments),
     }
