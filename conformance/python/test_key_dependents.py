@@ -262,6 +262,9 @@ def test_a_missing_permission_is_named_and_hides_its_dependents(server: ConsoleS
     whole = {"secret": ["moved"], "bucket": ["invoices"], "trail": ["main"], "grant": ["job"]}
     session = account.client("sts", auditor(account)).get_session_token()["Credentials"]
     assert dependents(account, session, key) == (whole, "")
+    of_root = account.client("sts").get_session_token()["Credentials"]
+    used = AccessApi(server.endpoint, of_root).list_key_dependents(key)["Use"]
+    assert (used["Callers"], "GetSessionToken" in " ".join(used["IncompleteReasons"])) == ([], True)
     for action, hidden in {
         "secretsmanager:ListSecrets": "secret",
         "secretsmanager:ListSecretVersionIds": "secret",

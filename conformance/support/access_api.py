@@ -1,6 +1,7 @@
 """A client for Strongroom's own API, which has no model in botocore."""
 
 import json
+import time
 import urllib.error
 import urllib.request
 from typing import Any
@@ -38,6 +39,13 @@ class AccessApi:
         return self._call("ListIssuedCertificates", request)
 
     def list_key_dependents(self, key: str) -> dict[str, Any]:
+        """Like the product's clients, it repeats a call that exceeds the account's searches per second."""
+        try:
+            return self._call("ListKeyDependents", {"KeyId": key})
+        except ClientError as error:
+            if error.response["Error"]["Code"] != "ThrottlingException":
+                raise
+        time.sleep(1)
         return self._call("ListKeyDependents", {"KeyId": key})
 
     def search_events(self, **request: object) -> dict[str, Any]:

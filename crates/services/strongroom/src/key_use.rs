@@ -143,6 +143,13 @@ async fn add_callers(
         add_reason(page, reason);
         return Ok(());
     }
+    // SearchEvents refuses these sessions.
+    if call.caller.is_user_session() {
+        let reason = "The callers are unknown to a session from GetSessionToken or \
+                      GetFederationToken without MFA. Use an access key, a role or MFA.";
+        add_reason(page, reason.to_owned());
+        return Ok(());
+    }
     let start = UnixMillis(position.start_seconds * 1000);
     loop {
         let filter = SearchEventsRequest {
@@ -220,14 +227,20 @@ fn note_failure(
     consequence: &str,
     failure: Failure,
 ) -> Result<(), Failure> {
-    // The others ask for another attempt of the whole call.
-    if !matches!(failure, Failure::Refused(_) | Failure::Internal(_)) {
+    if needs_another_attempt(&failure) {
         return Err(failure);
     }
     log_failure(&failure, call.request_id, call.op.name);
     let cause = failure.refusal().message.unwrap_or_default();
     add_reason(page, format!("{consequence} {cause}"));
     Ok(())
+}
+
+/// Returns whether the server, or a throttled client, repeats the whole call after `failure`.
+fn needs_another_attempt(failure: &Failure) -> bool {
+    // Each service has its own exception of this name.
+    !matches!(failure, Failure::Refused(_) | Failure::Internal(_))
+        || failure.refusal().exception.name() == KmsException::Throttling.name()
 }
 
 fn add_reason(page: &mut KeyUse, reason: String) {

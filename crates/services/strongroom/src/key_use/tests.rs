@@ -1,6 +1,8 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strongroom_aws::error::CloudTrailException;
+use strongroom_core::failure::Cause;
 use strongroom_core::identity::Caller;
 
 use super::*;
@@ -99,6 +101,16 @@ async fn a_marker_is_checked_and_gives_no_permission() {
     assert!(answer["Use"].to_string().contains(READ_EVENTS));
     assert_eq!(answer["Use"]["Callers"], json!([]));
     assert_ne!(answer["IncompleteReasons"], json!([]));
+}
+
+#[test]
+fn throttling_reaches_the_client_and_a_lasting_failure_becomes_a_reason() {
+    let throttled = refuse_with(CloudTrailException::Throttling, "Rate exceeded");
+    assert!(needs_another_attempt(&throttled));
+    assert!(needs_another_attempt(&Failure::Internal(Cause::Contention)));
+    assert!(!needs_another_attempt(&Failure::Internal(
+        Cause::Unreadable
+    )));
 }
 
 #[test]
