@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn a_name_has_fixed_bits() {
         let mut block = Block::EMPTY;
-        block.add_name(Item::Text(b"alias/A"));
+        block.add_name(Item::Text(b"A"));
         let set = (0..).zip(block.names).filter(|(_, bits)| *bits != 0);
         assert_eq!(Vec::from_iter(set), [(37, 16), (48, 32), (114, 1)]);
     }
