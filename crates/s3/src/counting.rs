@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use strongroom_aws::s3::admission::{Bucket, CountTask, ExchangeCounts, ObjectCounts};
+use strongroom_aws::s3::admission::{CountTask, ExchangeCounts, ObjectCounts};
 use strongroom_base::hex;
 use tokio::task::JoinSet;
 
 use crate::gateway::Gateway;
-use crate::store::{Entry, ListOptions, PAGE_ENTRIES_MAX, Store, StoreError, Tally};
+use crate::store::{Store, count};
 
 /// How often the service is asked for tasks.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -62,36 +62,4 @@ async fn run(store: Arc<dyn Store>, task: CountTask) -> (String, Option<ObjectCo
         tracing::warn!(%error, bucket, "cannot count the objects under a KMS key");
     }
     (task.id, counts.ok())
-}
-
-/// Counts the uploads and versions of a bucket. Fails unless it has read all of them.
-pub(crate) async fn count(
-    store: &dyn Store,
-    bucket: &Bucket,
-    key_arns: Vec<String>,
-) -> Result<ObjectCounts, StoreError> {
-    store.find_bucket(bucket).await?;
-    let mut tally = Tally::new(key_arns);
-    // Uploads come first, so that one that is completed meanwhile is found as an object.
-    let mut options = ListOptions {
-        bucket: bucket.name.clone(),
-        max: PAGE_ENTRIES_MAX,
-        ..ListOptions::default()
-    };
-    let mut upload_after = String::new();
-    loop {
-        let page = store.list_uploads(options.clone(), upload_after).await?;
-        for entry in page.entries {
-            if let Entry::Item(upload) = entry {
-                tally.add_upload(&upload.attributes.envelope);
-            }
-        }
-        let Some(next) = page.next else {
-            break;
-        };
-        options.after = next;
-        upload_after = page.next_id.unwrap_or_default();
-    }
-    store.count_versions(bucket, &mut tally).await?;
-    Ok(tally.finish())
 }

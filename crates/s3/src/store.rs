@@ -30,6 +30,7 @@ pub use self::listing::{
     Entry, ListOptions, ListedObject, ListedVersion, PAGE_ENTRIES_MAX, Page, PageMarker,
 };
 pub use self::tally::Tally;
+pub(crate) use self::tally::count;
 
 /// The version ID of an object that was written while versioning was not enabled.
 const NULL_VERSION: &str = "null";

@@ -12,8 +12,8 @@ use super::{
     ListOptions, Lookup, NewObject, PageMarker, SealedStream, Store, StoreError, StoreFuture,
     Summary, Upload, WriteResult,
 };
-use crate::counting::count;
 use crate::object::{Envelope, ObjectName, Wrapped, content_bytes, stored_bytes};
+use crate::store::count;
 
 /// A store under test, and its capabilities.
 pub(crate) struct Subject {

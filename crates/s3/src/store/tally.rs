@@ -1,7 +1,8 @@
 //! Counts envelopes by their KMS key.
 
-use strongroom_aws::s3::admission::{KeyCount, ObjectCounts};
+use strongroom_aws::s3::admission::{Bucket, KeyCount, ObjectCounts};
 
+use super::{Entry, ListOptions, PAGE_ENTRIES_MAX, Store, StoreError};
 use crate::object::{Envelope, Wrapped};
 
 /// A count in progress.
@@ -48,4 +49,36 @@ impl Tally {
             Wrapped::Owned { .. } | Wrapped::Customer { .. } => None,
         }
     }
+}
+
+/// Counts the uploads and versions of a bucket. Fails unless it has read all of them.
+pub(crate) async fn count(
+    store: &dyn Store,
+    bucket: &Bucket,
+    key_arns: Vec<String>,
+) -> Result<ObjectCounts, StoreError> {
+    store.find_bucket(bucket).await?;
+    let mut tally = Tally::new(key_arns);
+    // Uploads come first, so that one that is completed meanwhile is found as an object.
+    let mut options = ListOptions {
+        bucket: bucket.name.clone(),
+        max: PAGE_ENTRIES_MAX,
+        ..ListOptions::default()
+    };
+    let mut upload_after = String::new();
+    loop {
+        let page = store.list_uploads(options.clone(), upload_after).await?;
+        for entry in page.entries {
+            if let Entry::Item(upload) = entry {
+                tally.add_upload(&upload.attributes.envelope);
+            }
+        }
+        let Some(next) = page.next else {
+            break;
+        };
+        options.after = next;
+        upload_after = page.next_id.unwrap_or_default();
+    }
+    store.count_versions(bucket, &mut tally).await?;
+    Ok(tally.finish())
 }

@@ -5,10 +5,10 @@ use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_base::Env;
 
 use super::{Folder, OpenError};
-use crate::counting::count;
 use crate::store::contract::{
     Subject, all, bucket, counted, counts, new_object, piece, put, put_under, read,
 };
+use crate::store::count;
 use crate::store::{DeleteCondition, DeleteRequest, Lookup, PAGE_ENTRIES_MAX, Store, Summary};
 
 fn open(path: &Path) -> Arc<Folder> {

@@ -16,9 +16,9 @@ use super::{PARTIAL_KEY, Remote, RemoteOptions, listing, writes};
 use crate::Gateway;
 use crate::Options;
 use crate::Service;
-use crate::counting::count;
 use crate::http::{Listener, serve};
 use crate::store::contract::{Subject, all, bucket, counts};
+use crate::store::count;
 use crate::store::folder::Folder;
 use crate::store::{
     Attributes, Condition, DeleteCondition, DeleteRequest, Entry, ListOptions, NewObject, Page,
