@@ -203,6 +203,9 @@ def test_the_sessions_of_a_removed_table_end_for_good(tmp_path_factory: pytest.T
     with dev_server.running(folder) as endpoint:
         eventually(lambda: not is_valid(session))
     with dev_server.running(folder, "--oidc", table) as endpoint:
+        assert [is_valid(session), is_valid(session := start())] == [False, True]
+    with dev_server.running(folder) as endpoint:
+        Workstation(folder, endpoint).run(add(issuer), keys(issuer, "a"))
         assert [is_valid(session), is_valid(start())] == [False, True]
 
 

@@ -13,6 +13,7 @@ use strongroom_core::identity::ended_sessions::{self, End, Source};
 use strongroom_core::identity::oidc::{PROVIDERS_MAX, Providers, Summary, host_of};
 use strongroom_core::kms::Kms;
 use strongroom_core::kms::provider_keys::key_set_name;
+use strongroom_core::kms::removed_providers;
 use strongroom_core::storage::records::{AddedProviderRecord, OidcKeySetRecord, ProviderKeys};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::oidc_providers::added_provider_name;
@@ -95,6 +96,8 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
     kms.check_reserve()?;
     let turn = kms.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
+    // Once it is stored, the sessions of a table that was just removed would count as its own.
+    removed_providers::end_sessions(kms).await?;
     let (issuer, name) = (&new.issuer, added_provider_name(&new.issuer));
     let (expect, before) = kms.records.read_replaceable::<AddedProviderRecord>(&name)?;
     let record = new.record(before.as_ref())?;
@@ -127,7 +130,8 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
         return Err(refuse(format!(
             "the provider is already trusted in this way, so no session was ended\n  to end its \
              sessions and forget the keys that were fetched, run `strongroom provider remove \
-             {issuer}` or remove its [[oidc]] table, and add it again with its audiences"
+             {issuer}`, or remove its [[oidc]] table and restart each node; then repeat this command \
+             with all its audiences"
         )));
     }
     let mut ended = None;
@@ -138,9 +142,12 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
             ("audiences", audiences.as_str()),
             ("keys", keys.as_str()),
         ];
-        // A routine renewal keeps them, so that it succeeds through an outage of the provider.
-        let replaced = before.filter(|it| new.trusts_unrelated_keys || it.keys != record.keys);
-        let changes = forget_keys(kms, replaced, Changes::default().put(name, expect, &record))?;
+        let is_routine =
+            before.is_some_and(|it| it.keys == record.keys) && !new.trusts_unrelated_keys;
+        let mut changes = Changes::default().put(name, expect, &record);
+        if !is_routine {
+            changes = forget_keys(kms, Some(record), changes)?;
+        }
         if new.trusts_unrelated_keys && effect == Effect::Renewed {
             ended = commit_and_end(kms, issuer, changes, "AddIdentityProvider", &details).await?;
         } else {

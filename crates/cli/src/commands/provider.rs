@@ -17,7 +17,8 @@ use crate::{Failed, files, input, json, output};
 
 const GITHUB: &str = "https://token.actions.githubusercontent.com";
 const CLONE: &str = "If this is another cluster, such as a clone, each can assume the other's roles: \
-                     give it an issuer and signing keys of its own, and add it under that issuer.";
+                     give it an issuer and signing keys of its own, and add it under that issuer. Then \
+                     repeat this command for the original cluster with --trust-unrelated-keys.";
 const FORMER_SESSIONS: &str = "Open sessions stay valid. If a former key has leaked or belongs to \
                                another cluster, end them: run `strongroom provider remove`, and add \
                                the provider again with its audiences.";
@@ -141,7 +142,7 @@ fn add(arguments: &Add) -> Result<(), Failed> {
         output::note(&format!(
             "strongroom: warning: these keys are also trusted for {other}, so each can assume the \
              other's roles\n  if that is another cluster, give each its own signing keys, and run \
-             this command with --trust-unrelated-keys for each whose keys have changed"
+             this command with --trust-unrelated-keys for each that is trusted with keys that are not its own"
         ));
     }
     output::note(&match trusted.effect {
