@@ -161,11 +161,9 @@ impl<'c> Change<'c> {
             holder.require(&iam, SIMULATE)?;
         }
         let old = holder.access_policy().ok_or_else(|| {
-            // IAM deletes a policy without settling the shares of the owners that it has made.
             let message = format!(
                 "The inline policy {ACCESS_POLICY} of {} was edited by hand, so nothing was changed. \
-                 {EDITED_REMEDY} Deleting it does not end what was shared, so if it gave 'share', \
-                 then run `strongroom revoke` with --revoke-shared.",
+                 {EDITED_REMEDY}",
                 holder.label()
             );
             refuse_with(KmsException::Conflict, message)

@@ -24,7 +24,9 @@ pub(super) const SHARED_BY: &str = "SharedBy";
 /// The way out of a policy that was edited by hand. It must not advise to copy or repeat a permission,
 /// because a share would then outlast its owner.
 pub(super) const EDITED_REMEDY: &str = "Undo the edit, and put any statements that you added into a \
-    policy with another name. If you cannot, delete that policy, which ends all its permissions.";
+    policy with another name. If you cannot, delete that policy, which ends all its permissions. \
+    That ends nothing that its holder has shared: run `strongroom revoke` with --revoke-shared for each \
+    resource on which it gave 'share'.";
 
 /// A right on the resources whose ARNs match a pattern.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
