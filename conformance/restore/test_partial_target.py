@@ -2,6 +2,7 @@
 
 import contextlib
 import pathlib
+import time
 from collections.abc import Iterator
 
 import pytest
@@ -86,6 +87,23 @@ def test_an_unreadable_record_does_not_hide_the_successor_of_a_paused_server(sit
             successor.connect("kms").disable_key(KeyId=key)
             stack.enter_context(unreadable(site, max(records(site).iterdir())))
         main.reports("store_behind")
+
+
+def test_an_unreadable_record_does_not_turn_a_known_copy_into_a_successor(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    copy = site.restored("copy")
+    copy.command("resume", "--yes")
+    new_key(copy)
+    copy.stop()
+    main.stop()
+    main.start()
+    wait_for_copy(main)
+    with unreadable(site, record := max(records(site).iterdir())):
+        # After a pause, the server looks at the other histories at once.
+        with main.paused():
+            time.sleep(4.5)
+        assert record.name in main.reports("journal_failing")["cause"]
+        new_key(main)
 
 
 def test_an_unreadable_record_stops_neither_the_live_journal_nor_a_recovery(site: Site) -> None:

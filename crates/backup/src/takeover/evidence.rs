@@ -184,11 +184,13 @@ impl Backups {
         let mut archives = own.run(|own| own.others().map_err(Fault::Target)).await?;
         if !archives.is_empty() {
             match self.sound_record(own).await {
-                Ok(Some(record)) => archives.retain(|it| !record.copies.contains(&it.id())),
-                // An unreadable record must neither stop a journal nor hide one.
-                Err(fault) if !fault.is_of_one_file() => return Err(fault),
-                Ok(None) | Err(_) => {}
+                Ok(record) => self.report().known_copies = record.unwrap_or_default().copies,
+                // An unreadable record must hide no journal, and turn no copy into a successor.
+                Err(fault) if fault.is_of_one_file() => {}
+                Err(fault) => return Err(fault),
             }
+            let copies = self.report().known_copies.clone();
+            archives.retain(|archive| !copies.contains(&archive.id()));
         }
         for archive in archives {
             // Many histories take long even in a fast target, and no file can be written meanwhile.
