@@ -27,6 +27,19 @@ def verifies(node: Node) -> bool:
     return subprocess.run(command, cwd=node.folder, capture_output=True, check=False).returncode == 0
 
 
+def test_a_journal_that_ends_in_the_future_fails_the_check_of_a_promotion(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    standby = create_standby(site.single("b"))
+    main.stop()
+    clock = MovedClock(main.folder)
+    main.program = clock.program
+    clock.set_ahead(3600)
+    main.start()
+    wait_for_copy(main)
+    main.kill()
+    assert "ends in the future" in standby.command("promote", "--dry-run", status=1)
+
+
 def test_age_fails_a_check_only_of_the_live_target(site: Site) -> None:
     site.begin(site.single("a")).stop()
     copy, late = str(shutil.copytree(site.target, site.folder / "copy")), site.single("b")

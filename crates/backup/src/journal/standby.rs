@@ -63,6 +63,9 @@ pub struct Lag {
     pub time: String,
     /// Its age.
     pub seconds: u64,
+    /// How far its time is ahead of the standby's clock.
+    #[serde(default)]
+    pub lead_seconds: u64,
     /// Why the journal may have later changes.
     pub problem: Option<String>,
     /// Why a forced promotion could not end the journal, or why a promotion now could not.
@@ -273,12 +276,13 @@ impl Standby {
     }
 
     fn lag(&self, backups: &Backups, problem: Option<String>, not_ended: Option<String>) -> Lag {
-        let (file, time) = self.follower.position();
+        let ((file, time), now) = (self.follower.position(), backups.site.env.clock.now());
         Lag {
             journal: self.follower.archive().name,
             file,
             time: iso8601(time),
-            seconds: backups.site.env.clock.now().since(time).as_secs(),
+            seconds: now.since(time).as_secs(),
+            lead_seconds: time.since(now).as_secs(),
             problem,
             not_ended,
         }

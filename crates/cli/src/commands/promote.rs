@@ -57,6 +57,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                         .into(),
                 );
             }
+            if restore::doubt_if_ahead(Duration::from_secs(lag.lead_seconds)).is_some() {
+                return Err("keys may be missing; correct the clocks, and check again".into());
+            }
             return Ok(writeln!(Standard, "The server remains a standby.")?);
         }
         CONFIRMATION.require()?;
@@ -91,6 +94,11 @@ fn ask_and_show(server: &Server, question: impl Request<Reply = Lag>) -> Result<
         "Applied {} up to file {}, of {}: a lag of {} seconds.",
         lag.journal, lag.file, lag.time, lag.seconds
     )?;
+    if let Some(doubt) = restore::doubt_if_ahead(Duration::from_secs(lag.lead_seconds)) {
+        output::note(&format!(
+            "strongroom: warning: {doubt}; the times shown are by the clock of its server"
+        ));
+    }
     match &lag.problem {
         Some(cause) => output::note(&format!(
             "strongroom: warning: later changes may be missing: {cause}"

@@ -17,7 +17,8 @@ use crate::progress::Progress;
 use crate::{Failed, data_folder, files, object_backup, output, ownership};
 
 pub(crate) use journal::{
-    JournalPoint, Scheduled, ask_target, doubt_if_old, find_scheduled, target, warn_if_old,
+    JournalPoint, Scheduled, ask_target, doubt_if_ahead, doubt_if_old, find_scheduled, target,
+    warn_if_old,
 };
 
 #[derive(clap::Args)]

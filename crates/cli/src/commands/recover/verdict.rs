@@ -11,15 +11,13 @@ use strongroom_core::restriction::Activity;
 use strongroom_health::Condition;
 
 use crate::Failed;
-use crate::commands::restore::doubt_if_old;
+use crate::commands::restore::{doubt_if_ahead, doubt_if_old};
 use crate::config::{self, Config};
 use crate::findings::Findings;
 use crate::operator::Server;
 
 /// A server reports `backup_overdue` at the latest this long after a backup was due.
 const BACKUP_LATENESS_MAX: Duration = Duration::from_hours(1);
-/// How far the server's clock may be ahead of that of the machine that checks.
-const CLOCK_LEAD_MAX: Duration = Duration::from_mins(5);
 const REMEDY: &str = "if the server still exists, start and unseal it, and follow `strongroom \
                       status`; otherwise look for a later copy or target";
 
@@ -75,12 +73,10 @@ impl Subject {
             }
         }
         match (doubts.contains(&Doubt::NoJournal), self.live) {
-            (false, Some(_)) if age.is_some() && lead > CLOCK_LEAD_MAX => {
-                let ahead = "the journal ends in the future, so it may have ended long ago; correct \
-                             the clock of the server or of this machine";
-                verdict.faults.push(ahead.to_owned());
+            (false, Some(_)) => {
+                let ahead = age.and(doubt_if_ahead(lead)).map(str::to_owned);
+                verdict.faults.extend(age.and_then(doubt_if_old).or(ahead));
             }
-            (false, Some(_)) => verdict.faults.extend(age.and_then(doubt_if_old)),
             (false, None) => verdict.limits.extend(age.and_then(doubt_if_old)),
             (true, Some(live)) if age > Some(live.interval + BACKUP_LATENESS_MAX) => {
                 let overdue = "the newest backup is older than its schedule allows";

@@ -125,6 +125,14 @@ pub(crate) fn warn_if_old(age: Duration) {
     }
 }
 
+/// Describes a journal that ends `lead` ahead of this clock, unless clocks usually differ that much.
+pub(crate) fn doubt_if_ahead(lead: Duration) -> Option<&'static str> {
+    (lead > END_AGE_MAX).then_some(
+        "the journal ends in the future, so it may have ended long ago; correct the clock of its \
+         server or of this machine",
+    )
+}
+
 /// Describes a journal that ended `age` ago, unless a running server could have written it.
 pub(crate) fn doubt_if_old(age: Duration) -> Option<String> {
     if age <= END_AGE_MAX {
