@@ -369,6 +369,9 @@ impl AuditArchive {
 impl SegmentSource for AuditArchive {
     fn fetch(&self, segment: SegmentId) -> Result<Vec<u8>, String> {
         let copy = self.copy_of(segment).or_else(|error| {
+            if error.kind() == ErrorKind::InvalidData {
+                self.ask_for_read_back();
+            }
             let mut copies = self.former.iter().map(|former| former.copy_of(segment));
             match error.kind() {
                 ErrorKind::NotFound | ErrorKind::InvalidData => {
@@ -389,6 +392,9 @@ impl SegmentSource for AuditArchive {
                 segment.number,
                 self.remedy_for_evicted()
             ),
+            ErrorKind::InvalidData => {
+                format!("it cannot be read: {error}; {}", self.remedy_for_evicted())
+            }
             _ => format!("it cannot be read: {error}; {}", self.remedy(&error)),
         })
     }

@@ -54,16 +54,23 @@ impl AuditArchive {
 
     /// Notes in the data folder whether it has all evicted segments, for the next start.
     pub fn note_completeness(&self, is_complete: bool) -> io::Result<()> {
+        let (noted, mut targets) = self.targets();
+        targets.is_complete = is_complete;
+        if targets != noted {
+            let bytes = minicbor::to_vec(targets).map_err(|_| ErrorKind::InvalidData)?;
+            replace_file(&self.data, TARGETS_FILE, &bytes)?;
+        }
         if is_complete {
             locked(&self.verified).clear();
         }
-        let (noted, mut targets) = self.targets();
-        targets.is_complete = is_complete;
-        if targets == noted {
-            return Ok(());
+        Ok(())
+    }
+
+    /// Makes the next comparison read all copies back, because one of them is damaged.
+    pub(super) fn ask_for_read_back(&self) {
+        if let Err(error) = self.note_completeness(false) {
+            tracing::warn!(%error, "cannot note the backup target in the data folder");
         }
-        let bytes = minicbor::to_vec(targets).map_err(|_| ErrorKind::InvalidData)?;
-        replace_file(&self.data, TARGETS_FILE, &bytes)
     }
 
     /// Returns what an operator can do while it lacks evicted segments.
@@ -144,7 +151,10 @@ impl FormerCopies {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => {
                     let address = former.address();
-                    let cause = format!("the former target {address} cannot be listed: {error}");
+                    let cause = format!(
+                        "the former target {address} cannot be listed ({error}); if it is gone for \
+                         good, delete the file {TARGETS_FILE} in the data folder, and restart"
+                    );
                     return Err(io::Error::new(error.kind(), cause));
                 }
             }

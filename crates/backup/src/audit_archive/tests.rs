@@ -440,6 +440,8 @@ fn a_segment_is_lost_only_if_a_working_target_and_the_former_ones_lack_it() {
     std::os::unix::fs::symlink(&folder, &folder).unwrap();
     let refusal = new.lost(&evicted).unwrap_err().to_string();
     assert!(refusal.contains(&former.address()), "{refusal}");
+    let forgetful = start(&tempfile::tempdir().unwrap(), &new);
+    assert_eq!(numbers(forgetful.lost(&evicted)), [1, 2]);
     fs::remove_file(&folder).unwrap();
     fs::rename(&away, &folder).unwrap();
     assert!(numbers(new.lost(&evicted)).is_empty());
@@ -465,6 +467,22 @@ fn a_damaged_copy_in_a_new_target_is_lacking_until_it_is_mended() {
         .unwrap();
     assert!(lacking(&new, log.path()).is_empty());
     assert_eq!(new.copy_of(first).unwrap(), former.copy_of(first).unwrap());
+}
+
+#[test]
+fn a_copy_that_a_reader_finds_damaged_is_lacking_and_can_be_given_up() {
+    let (data, (target, present)) = (tempfile::tempdir().unwrap(), archive());
+    let present = start(&data, &present);
+    let log = evicted_log(&present, 2);
+    let evicted = Evicted::list(log.path()).unwrap();
+    present.note_completeness(true).unwrap();
+    let path = present.path(&Piece::of_segment(evicted[0].id).path(LOG));
+    fs::write(target.path().join(path), b"cut").unwrap();
+
+    let refusal = present.fetch(evicted[0].id).unwrap_err();
+    assert!(refusal.contains("--lost-segments"), "{refusal}");
+    assert_eq!(lacking(&present, log.path()), [1]);
+    assert_eq!(numbers(present.lost(&evicted)), [1]);
 }
 
 #[test]

@@ -45,8 +45,10 @@ impl Worker for EvictedWatch {
             tracing::debug!(%error, "cannot look for the evicted audit segments in the backup target");
         }
         let lacks_evicted = server.retention.lacks_evicted();
-        let noted = archive.run(move |archive| archive.note_completeness(!lacks_evicted));
-        if let Err(error) = noted.await {
+        // Only a comparison that has succeeded shows that the target is complete.
+        if (lacks_evicted || compared.is_ok())
+            && let Err(error) = (archive.run(move |it| it.note_completeness(!lacks_evicted))).await
+        {
             tracing::warn!(%error, "cannot note the backup target in the data folder");
         }
         Next::After(match lacks_evicted || compared.is_err() {
