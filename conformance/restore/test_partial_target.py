@@ -2,7 +2,7 @@
 
 import contextlib
 import pathlib
-import time
+import shutil
 from collections.abc import Iterator
 
 import pytest
@@ -89,21 +89,27 @@ def test_an_unreadable_record_does_not_hide_the_successor_of_a_paused_server(sit
         main.reports("store_behind")
 
 
-def test_an_unreadable_record_does_not_turn_a_known_copy_into_a_successor(site: Site) -> None:
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_without_the_record_a_test_copy_stops_its_original_until_that_is_chosen(site: Site, is_lost: bool) -> None:
     main = site.begin(site.single("a"))
+    key = new_key(main)
+    wait_for_digest_key(main)
+    wait_for_copy(main)
     copy = site.restored("copy")
     copy.command("resume", "--yes")
-    new_key(copy)
+    copy.connect("kms").disable_key(KeyId=key)
     copy.stop()
     main.stop()
-    main.start()
-    wait_for_copy(main)
-    with unreadable(site, record := max(records(site).iterdir())):
-        # After a pause, the server looks at the other histories at once.
-        with main.paused():
-            time.sleep(4.5)
-        assert record.name in main.reports("journal_failing")["cause"]
-        new_key(main)
+    with contextlib.ExitStack() as stack:
+        if is_lost:
+            shutil.rmtree(records(site))
+        else:
+            stack.enter_context(unreadable(site, max(records(site).iterdir())))
+        main.spawn()
+        main.reports("store_behind")
+    main.command("resume", "--keep", "store", "--yes")
+    assert key_state(main, key) == "Enabled"
+    assert not recovery(main, "--drill")["may_lack_keys"]
 
 
 def test_an_unreadable_record_stops_neither_the_live_journal_nor_a_recovery(site: Site) -> None:

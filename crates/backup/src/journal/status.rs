@@ -67,8 +67,6 @@ pub(crate) struct Report {
     /// Reports that a node which does not lead cannot use the target.
     pub(crate) probe: Option<Finding>,
     pub(crate) read_back: ReadBack,
-    /// The histories that the last readable record has listed as copies.
-    pub(crate) known_copies: Vec<[u8; 8]>,
     /// Whether the last unsealing found that a standby was promoted.
     pub(crate) has_found_promotion: bool,
     /// Keeps the next opening from catching up, because another server is writing the journal.

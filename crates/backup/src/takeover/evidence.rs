@@ -184,13 +184,11 @@ impl Backups {
         let mut archives = own.run(|own| own.others().map_err(Fault::Target)).await?;
         if !archives.is_empty() {
             match self.sound_record(own).await {
-                Ok(record) => self.report().known_copies = record.unwrap_or_default().copies,
-                // An unreadable record must hide no journal, and turn no copy into a successor.
-                Err(fault) if fault.is_of_one_file() => {}
-                Err(fault) => return Err(fault),
+                Ok(Some(record)) => archives.retain(|it| !record.copies.contains(&it.id())),
+                // An unreadable record may have made any copy live, so none is left out.
+                Err(fault) if !fault.is_of_one_file() => return Err(fault),
+                Ok(None) | Err(_) => {}
             }
-            let copies = self.report().known_copies.clone();
-            archives.retain(|archive| !copies.contains(&archive.id()));
         }
         for archive in archives {
             // Many histories take long even in a fast target, and no file can be written meanwhile.
