@@ -127,11 +127,18 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
         }
     };
     if effect == Effect::Unchanged && new.trusts_unrelated_keys {
+        // A table can have settings that a stored provider cannot, such as those of single sign-on.
+        let remedy = match expect {
+            Expect::Absent => {
+                "restart each node without its [[oidc]] table, and then with it again".to_owned()
+            }
+            _ => format!(
+                "run `strongroom provider remove {issuer}`, and then repeat this command with all its audiences"
+            ),
+        };
         return Err(refuse(format!(
             "the provider is already trusted in this way, so no session was ended\n  to end its \
-             sessions and forget the keys that were fetched, run `strongroom provider remove \
-             {issuer}`, or remove its [[oidc]] table and restart each node; then repeat this command \
-             with all its audiences"
+             sessions, {remedy}"
         )));
     }
     let mut ended = None;
@@ -142,10 +149,12 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
             ("audiences", audiences.as_str()),
             ("keys", keys.as_str()),
         ];
-        let is_routine =
-            before.is_some_and(|it| it.keys == record.keys) && !new.trusts_unrelated_keys;
         let mut changes = Changes::default().put(name, expect, &record);
-        if !is_routine {
+        let keeps_source = before.as_ref().is_some_and(|it| it.keys == record.keys);
+        if !keeps_source {
+            changes = forget_keys(kms, before, changes)?;
+        }
+        if !keeps_source || new.trusts_unrelated_keys {
             changes = forget_keys(kms, Some(record), changes)?;
         }
         if new.trusts_unrelated_keys && effect == Effect::Renewed {

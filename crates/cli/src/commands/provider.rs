@@ -147,6 +147,9 @@ fn add(arguments: &Add) -> Result<(), Failed> {
     }
     output::note(&match trusted.effect {
         Effect::Added => format!("Added the provider. {next}"),
+        Effect::Renewed if arguments.trust_unrelated_keys => {
+            "Renewed the provider's keys and audiences.".to_owned()
+        }
         Effect::Renewed => format!("Renewed the provider's keys and audiences. {CLONE}"),
         Effect::Unchanged => {
             format!("A provider with this issuer and these keys is already trusted. {CLONE}")
