@@ -26,7 +26,7 @@ pub(super) const SHARED_BY: &str = "SharedBy";
 pub(super) const EDITED_REMEDY: &str = "Undo the edit, and put any statements that you added into a \
     policy with another name. If you cannot, delete that policy, which ends all its permissions. \
     That ends nothing that its holder has shared: run `strongroom revoke` with --revoke-shared for each \
-    resource on which it gave 'share'.";
+    resource that it names. `strongroom access --unused 1d` lists the shares that remain.";
 
 /// A right on the resources whose ARNs match a pattern.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
