@@ -68,6 +68,7 @@ impl AuditArchive {
 
     /// Makes the next comparison read all copies back, because one of them is damaged.
     pub(super) fn ask_for_read_back(&self) {
+        locked(&self.verified).clear();
         if let Err(error) = self.note_completeness(false) {
             tracing::warn!(%error, "cannot note the backup target in the data folder");
         }
