@@ -210,6 +210,7 @@ def test_evicted_segments_that_are_lost_become_an_accepted_gap(
 
 
 @pytest.mark.long
+@pytest.mark.timeout(1800)
 def test_a_year_s_load_stops_no_call(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     """The records are twice as large as the disk, even when they are compressed."""
     server = Server(site, monkeypatch, disk_mib=128)
