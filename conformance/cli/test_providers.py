@@ -203,10 +203,11 @@ def test_the_sessions_of_a_removed_table_end_for_good(tmp_path_factory: pytest.T
     with dev_server.running(folder) as endpoint:
         eventually(lambda: not is_valid(session))
     with dev_server.running(folder, "--oidc", table) as endpoint:
-        assert [is_valid(session), is_valid(session := start())] == [False, True]
+        later = start()
+        assert [is_valid(session), is_valid(later)] == [False, True]
     with dev_server.running(folder) as endpoint:
         Workstation(folder, endpoint).run(add(issuer), keys(issuer, "a"))
-        assert [is_valid(session), is_valid(start())] == [False, True]
+        assert [is_valid(later), is_valid(start())] == [False, True]
 
 
 def test_neither_the_command_nor_a_table_replaces_the_trust_that_the_other_gave(
