@@ -75,7 +75,8 @@ def test_an_unreadable_record_does_not_hide_a_successor(site: Site, condition: s
         assert not main.is_ready()
 
 
-def test_an_unreadable_record_does_not_hide_the_successor_of_a_paused_server(site: Site) -> None:
+@pytest.mark.parametrize("fault", ["file", "folder", "lost"])
+def test_a_woken_server_finds_its_successor_without_the_record(site: Site, fault: str) -> None:
     main, successor = site.begin(site.single("a")), site.single("b")
     key = new_key(main)
     wait_for_digest_key(main)
@@ -85,7 +86,15 @@ def test_an_unreadable_record_does_not_hide_the_successor_of_a_paused_server(sit
             recovery(successor)
             successor.start()
             successor.connect("kms").disable_key(KeyId=key)
-            stack.enter_context(unreadable(site, max(records(site).iterdir())))
+            successor.stop()
+            if fault == "lost":
+                shutil.rmtree(records(site))
+            else:
+                path = records(site) if fault == "folder" else max(records(site).iterdir())
+                stack.enter_context(unreadable(site, path))
+        main.reports("store_behind")
+        main.stop()
+        main.spawn()
         main.reports("store_behind")
 
 
@@ -128,21 +137,19 @@ def test_an_unreadable_record_stops_neither_the_live_journal_nor_a_recovery(site
         assert key_state(later, key) == "Enabled"
 
 
-def test_a_reverted_store_serves_nothing_although_the_records_cannot_be_listed(site: Site) -> None:
-    (main := site.begin(site.single("a"))).stop()
-    (main.data / "restore-hold").touch()
-    main.start()
-    main.command("resume", "--yes")
+def test_a_reverted_store_serves_nothing_although_the_end_of_its_journal_is_unreadable(site: Site) -> None:
+    main = site.begin(site.single("a"))
     key = new_key(main)
     take_snapshot(main)
     main.connect("kms").disable_key(KeyId=key)
+    new_key(main)
     revert(main)
-    with unreadable(site, records(site)):
+    with unreadable(site, site.files()[-1]):
         main.spawn()
         main.reports("store_behind")
         assert not main.is_ready()
     main.command("resume", "--yes")
-    assert main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "Disabled"
+    assert key_state(main, key) == "Disabled"
 
 
 def test_a_clone_is_not_resumed_on_an_empty_mount_point(site: Site) -> None:

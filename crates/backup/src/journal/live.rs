@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
+use rustix::io::Errno;
 use strongroom_base::UnixMillis;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::SealedStore;
@@ -13,6 +14,7 @@ use super::archive::Archive;
 use super::fault::{Fault, Flaw};
 use super::numbering;
 use crate::link::Link;
+use crate::schedule::unreadable::Obstacle;
 
 const TITLE: &[u8] = b"strongroom-live 1\n";
 const FILE_BYTES_MAX: u32 = 1 << 20;
@@ -56,7 +58,10 @@ impl LiveRecord {
         keys: Option<&SealedStore>,
     ) -> Result<Option<Self>, Fault> {
         let folder = archive.beside("live");
-        let Some(number) = folder.numbers(1)?.pop() else {
+        let listing = folder
+            .numbers(1)
+            .map_err(|fault| of_listing(&folder, fault));
+        let Some(number) = listing?.pop() else {
             return Ok(None);
         };
         let mut bytes = Vec::new();
@@ -120,6 +125,21 @@ impl LiveRecord {
             keys.open_value(&[TITLE, &digest].concat(), &proof)?;
         }
         minicbor::decode(&body).ok().filter(|_| *stated == digest)
+    }
+}
+
+/// If only the `folder` of the records cannot be listed, as with a wrong owner, the record is unreadable.
+fn of_listing(folder: &Archive, fault: Fault) -> Fault {
+    let errno = match &fault {
+        Fault::Target(error) => Errno::from_io_error(error),
+        _ => None,
+    };
+    match errno.filter(|errno| matches!(*errno, Errno::ACCESS | Errno::LOOP)) {
+        Some(errno) if folder.others().is_ok() => Fault::File(
+            folder.name.clone(),
+            Flaw::Unreadable(Obstacle::System(errno)),
+        ),
+        _ => fault,
     }
 }
 

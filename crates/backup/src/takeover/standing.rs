@@ -271,10 +271,10 @@ impl Backups {
         if others.iter().all(|other| other.archive.id() < id) {
             return Ok(false);
         }
+        // Without the record, the comparison that follows decides by the journals alone.
         match self.sound_record(own).await {
-            // The comparison that follows stops the store only if the journals show that it is behind.
             Err(fault) if fault.is_of_one_file() => Ok(true),
-            record => Ok(record?.is_some_and(|record| is_replaced_in(&record, id))),
+            record => Ok(record?.is_none_or(|record| is_replaced_in(&record, id))),
         }
     }
 
