@@ -203,6 +203,8 @@ def test_evicted_segments_that_are_lost_become_an_accepted_gap(
     node.ends("audit_gap")
     assert attempt(node, "audit", "list", "--key", server.key, "--output", "partial")[0] == 1
     node.command("backup", "whole")
+    # Pruning passes a gap once the records after it are due. The gap can reach up to the last day.
+    server.pass_day(calls=1, context_bytes=1)
     node.command("domain", "confirm-clock")
     before = server.clock.now() - datetime.timedelta(hours=1)
     node.command("audit", "prune", "--before", f"{before:%Y-%m-%dT%H:%M:%SZ}", "--accept-fault")
