@@ -46,6 +46,7 @@ def test_an_unreadable_record_does_not_make_a_test_copy_live(site: Site) -> None
     own, copy = journal(main)["name"], site.restored("copy")
     copy.command("resume", "--yes")
     copy.stop()
+    new_key(main)
     main.stop()
     with unreadable(site, record := max(records(site).iterdir())):
         main.start()
@@ -75,8 +76,8 @@ def test_an_unreadable_record_does_not_hide_a_successor(site: Site, condition: s
         assert not main.is_ready()
 
 
-@pytest.mark.parametrize("fault", ["file", "folder", "lost"])
-def test_a_woken_server_finds_its_successor_without_the_record(site: Site, fault: str) -> None:
+@pytest.mark.parametrize(("fault", "has_change"), [("file", True), ("folder", True), ("lost", True), ("lost", False)])
+def test_a_woken_server_finds_its_successor_without_the_record(site: Site, fault: str, has_change: bool) -> None:
     main, successor = site.begin(site.single("a")), site.single("b")
     key = new_key(main)
     wait_for_digest_key(main)
@@ -85,7 +86,9 @@ def test_a_woken_server_finds_its_successor_without_the_record(site: Site, fault
         with main.paused():
             recovery(successor)
             successor.start()
-            successor.connect("kms").disable_key(KeyId=key)
+            if has_change:
+                successor.connect("kms").disable_key(KeyId=key)
+            wait_for_copy(successor)
             successor.stop()
             if fault == "lost":
                 shutil.rmtree(records(site))

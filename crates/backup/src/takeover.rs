@@ -261,7 +261,8 @@ impl Backups {
                 Err(fault) => faults.push((own, fault)),
             }
         }
-        let standing = recorded_standing(record.as_ref(), store);
+        let (standing, lacks_record) =
+            (recorded_standing(record.as_ref(), store), record.is_none());
         // A known copy is expected to lack the later changes of its original.
         if standing == Some(Standing::Copy) {
             histories.retain(|history| history.archive.id() == own);
@@ -271,9 +272,10 @@ impl Backups {
         let is_known_replaced = role == Role::Newcomer
             && has_later
             && record.is_some_and(|record| is_replaced_in(&record, own));
+        let may_be_replaced = is_known_replaced || (role == Role::Newcomer && lacks_record);
         let successor = store
             .newest_later(&evidence.others)
-            .filter(|_| is_known_replaced && !store.is_held && store.copy_of().is_none());
+            .filter(|_| may_be_replaced && !store.is_held && store.copy_of().is_none());
         let is_replaced = successor.is_some()
             || (role == Role::Newcomer && histories.iter().any(|it| replaces(it.archive.id())));
         if is_known_replaced {
