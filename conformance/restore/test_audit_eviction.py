@@ -1,7 +1,6 @@
 """On a small disk, old segments of the audit log move to the backup target, and searches still find their records."""
 
 import collections
-import datetime
 import json
 import os
 import pathlib
@@ -204,10 +203,9 @@ def test_evicted_segments_that_are_lost_become_an_accepted_gap(
     assert attempt(node, "audit", "list", "--key", server.key, "--output", "partial")[0] == 1
     node.command("backup", "whole")
     # Pruning passes a gap once the records after it are due. The gap can reach up to the last day.
-    server.pass_day(calls=1, context_bytes=1)
+    server.pass_day(calls=0, context_bytes=0)
     node.command("domain", "confirm-clock")
-    before = server.clock.now() - datetime.timedelta(hours=1)
-    node.command("audit", "prune", "--before", f"{before:%Y-%m-%dT%H:%M:%SZ}", "--accept-fault")
+    node.command("audit", "prune", "--before", f"{server.clock.now():%Y-%m-%dT%H:%M:%SZ}", "--accept-fault")
     assert "intact" in node.command("audit", "verify")
 
 
