@@ -72,27 +72,25 @@ async fn a_remote_store_satisfies_the_contract() {
         has_exact_write_times: false,
     })
     .await;
-    let (store, counted) = (remote(address), bucket("counted", Versioning::Never));
-    let created = store.create_bucket(&counted.name, Box::pin(async { Ok(counted.clone()) }));
-    created.await.unwrap();
-    store.ensure_bucket(&counted).await.unwrap();
-    counts(&store, &counted).await;
-    Box::pin(a_replaced_bucket_is_not_counted(address)).await;
+    Box::pin(a_replaced_bucket_is_counted_only_without_its_mark(address)).await;
 }
 
-async fn a_replaced_bucket_is_not_counted(address: SocketAddr) {
-    let (store, moved) = (remote(address), bucket("moved", Versioning::Never));
-    let is_counted = async || count(&remote(address), &moved, Vec::new()).await.is_ok();
-    store.ensure_bucket(&moved).await.unwrap();
-    assert!(!is_counted().await);
-
-    let mark = Target::new(&moved.name, PARTIAL_KEY);
-    store.0.client.call(Method::DELETE, &mark).await.unwrap();
-    assert!(is_counted().await);
+async fn a_replaced_bucket_is_counted_only_without_its_mark(address: SocketAddr) {
+    let store = remote(address);
+    let [moved, restored] = ["moved", "restored"].map(|name| bucket(name, Versioning::Never));
+    let is_counted = async |bucket| count(&remote(address), bucket, Vec::new()).await.is_ok();
+    for bucket in [&moved, &restored] {
+        store.ensure_bucket(bucket).await.unwrap();
+        assert!(!is_counted(bucket).await);
+        let mark = Target::new(&bucket.name, PARTIAL_KEY);
+        store.0.client.call(Method::DELETE, &mark).await.unwrap();
+        assert!(is_counted(bucket).await);
+    }
+    counts(&store, &restored).await;
 
     let binding = store.binding(&moved.name).await.unwrap().unwrap();
     store.bind(&moved.name, binding).await.unwrap();
-    assert!(!is_counted().await);
+    assert!(!is_counted(&moved).await);
 }
 
 #[tokio::test(start_paused = true)]
