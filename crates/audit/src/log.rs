@@ -15,6 +15,7 @@ mod interner;
 mod reader;
 mod records;
 mod rollover;
+mod seen;
 mod sieve;
 mod statement;
 mod summary;

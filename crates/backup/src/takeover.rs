@@ -41,6 +41,7 @@ use crate::Backups;
 use crate::identity::{self, Provenance};
 use crate::journal::fault::Fault;
 use crate::journal::file::JournalFile;
+use crate::journal::live::LiveRecord;
 use crate::journal::replayed::apply_intents;
 use crate::journal::store_progress;
 use copy::JournalCopy;
@@ -261,23 +262,22 @@ impl Backups {
                 Err(fault) => faults.push((own, fault)),
             }
         }
-        let (standing, lacks_record) =
-            (recorded_standing(record.as_ref(), store), record.is_none());
+        let standing = recorded_standing(record.as_ref(), store);
         // A known copy is expected to lack the later changes of its original.
         if standing == Some(Standing::Copy) {
             histories.retain(|history| history.archive.id() == own);
         }
         // A server that contests has run beside the other, and reports that.
         let replaces = |id: [u8; 8]| id == own || (id > own && standing.is_none());
-        let is_known_replaced = role == Role::Newcomer
-            && has_later
-            && record.is_some_and(|record| is_replaced_in(&record, own));
-        let may_be_replaced = is_known_replaced || (role == Role::Newcomer && lacks_record);
+        let is_newcomer = role == Role::Newcomer;
+        let names_successor = |record: &LiveRecord| has_later && is_replaced_in(record, own);
+        let is_known_replaced = is_newcomer && record.as_ref().is_some_and(names_successor);
+        let may_be_replaced = is_newcomer && record.as_ref().is_none_or(names_successor);
         let successor = store
             .newest_later(&evidence.others)
             .filter(|_| may_be_replaced && !store.is_held && store.copy_of().is_none());
         let is_replaced = successor.is_some()
-            || (role == Role::Newcomer && histories.iter().any(|it| replaces(it.archive.id())));
+            || (is_newcomer && histories.iter().any(|it| replaces(it.archive.id())));
         if is_known_replaced {
             faults.extend(unread_ends(store, &evidence.others));
         }

@@ -34,7 +34,10 @@ pub(crate) const NAME_RULE: &str =
 /// Holds the number of a deleted version. It is not a JSON object, so the Vault port refuses it.
 pub(crate) const PLACEHOLDER: &str = "This version was deleted before the import.";
 pub(crate) const CURRENT: &str = "AWSCURRENT";
+pub(crate) const PENDING: &str = "AWSPENDING";
 pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
+/// The name of the key aws/secretsmanager in the KmsKeyIds of a version.
+pub(crate) const DEFAULT_VERSION_KEY: &str = "DefaultEncryptionKey";
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 pub(crate) const TOKENS: [&str; 2] = ["NextToken"; 2];
 const NOT_FOUND: &str = "ResourceNotFoundException";

@@ -7,6 +7,7 @@ use minicbor::{Decode, Encode};
 use strongroom_base::UnixMillis;
 
 use super::dictionary::Dictionary;
+use super::seen::Seen;
 use super::sieve::any_hash;
 use super::{PayloadKind, take_frame};
 use crate::Record;
@@ -32,12 +33,11 @@ pub struct Block {
     names: [u8; FILTER_BYTES],
 }
 
-/// What the blocks of one segment share while it is divided.
+/// Takes the blocks off a segment, one after another.
 struct Divider {
     dictionary: Dictionary,
-    /// Whether the current block has the word, or the entry of the dictionary, with each number.
-    words: Vec<bool>,
-    entries: Vec<bool>,
+    /// The words and entries of the current block.
+    seen: Seen,
 }
 
 impl Block {
@@ -57,11 +57,9 @@ impl Block {
 
     /// Divides the complete frames with which `segment` begins.
     pub fn divide(segment: &[u8]) -> Vec<Self> {
-        let numbers = usize::from(items::NUMBERS);
         let mut divider = Divider {
             dictionary: Dictionary::default(),
-            words: vec![false; numbers],
-            entries: vec![false; numbers],
+            seen: Seen::new(),
         };
         let mut rest = segment;
         Vec::from_iter(std::iter::from_fn(|| divider.take_block(&mut rest)))
@@ -95,8 +93,7 @@ impl Block {
 
 impl Divider {
     fn take_block(&mut self, rest: &mut &[u8]) -> Option<Block> {
-        self.words.fill(false);
-        self.entries.fill(false);
+        self.seen.clear();
         let (mut block, available) = (Block::EMPTY, rest.len());
         while available - rest.len() < BLOCK_BYTES
             && let Some(payload) = take_frame(rest)
@@ -122,15 +119,10 @@ impl Divider {
     fn add_record(&mut self, block: &mut Block, payload: &[u8]) -> Option<()> {
         let UnixMillis(time) = Record::time_in(payload)?;
         (block.oldest, block.newest) = (block.oldest.min(time), block.newest.max(time));
-        let is_repeated = |seen: &mut [bool], number: u16| {
-            let seen = seen.get_mut(usize::from(number));
-            seen.is_some_and(|seen| std::mem::replace(seen, true))
-        };
         let (_, mut rest) = split(payload)?;
         while !rest.is_empty() {
             match items::take(&mut rest)? {
-                Item::Word(number) if is_repeated(&mut self.words, number) => {}
-                Item::Entry(number) if is_repeated(&mut self.entries, number) => {}
+                item if self.seen.is_repeated(item) => {}
                 Item::Entry(number) => {
                     block.add_name(items::take(&mut self.dictionary.get(number)?)?);
                 }
@@ -159,5 +151,18 @@ mod tests {
         block.add_name(Item::Text(b"A"));
         let set = (0..).zip(block.names).filter(|(_, bits)| *bits != 0);
         assert_eq!(Vec::from_iter(set), [(37, 16), (48, 32), (114, 1)]);
+    }
+
+    #[test]
+    fn a_block_has_fixed_bytes() {
+        let block = Block {
+            length: 300,
+            oldest: 1,
+            newest: 2,
+            names: [7; FILTER_BYTES],
+        };
+        let head = [0x84, 0x19, 1, 44, 1, 2, 0x58, 128];
+        let bytes = [head.as_slice(), &[7; 128]].concat();
+        assert_eq!(minicbor::to_vec(&block).unwrap(), bytes);
     }
 }

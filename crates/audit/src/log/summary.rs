@@ -10,6 +10,7 @@ use strongroom_base::id::uuid_text;
 use strongroom_crypto::digest::sha256;
 
 use super::dictionary::Dictionary;
+use super::seen::Seen;
 use super::{PayloadKind, take_frame};
 use crate::cloudtrail::sessions::{STARTING_OPERATIONS, starter_hashes};
 use crate::name::{OBJECT_CONTEXT, bucket_of, hashes, is_unsearched};
@@ -54,20 +55,14 @@ impl Summary {
     /// times as much: a reader stops at damage, so it returns no record that this omits.
     pub fn of_segment(segment: &[u8]) -> Self {
         let (mut summary, mut dictionary) = (Self::default(), Dictionary::default());
-        let numbers = usize::from(items::NUMBERS);
-        let (mut words, mut entries) = (vec![false; numbers], vec![false; numbers]);
-        let is_repeated = |seen: &mut [bool], number: u16| {
-            let seen = seen.get_mut(usize::from(number));
-            seen.is_some_and(|seen| std::mem::replace(seen, true))
-        };
+        let mut seen = Seen::new();
         let mut rest = segment;
         while let Some(payload) = take_frame(&mut rest) {
             match PayloadKind::of(payload) {
                 Some(PayloadKind::Dictionary) => dictionary.take(payload).unwrap_or_default(),
                 Some(PayloadKind::Record) => {
                     summary.add_with(payload, &dictionary, |summary, item| match item {
-                        Item::Word(number) if is_repeated(&mut words, number) => {}
-                        Item::Entry(number) if is_repeated(&mut entries, number) => {}
+                        _ if seen.is_repeated(item) => {}
                         Item::Entry(number) => {
                             let mut entry = dictionary.get(number).unwrap_or_default();
                             summary.add_item(items::take(&mut entry).unwrap_or(item));

@@ -110,7 +110,7 @@ pub struct ObjectCounts {
     pub unreadable: u64,
 }
 
-/// What a bucket has under one KMS key.
+/// The versions and uploads of a bucket under one KMS key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyCount {
     /// The number of objects, with each version counted separately.

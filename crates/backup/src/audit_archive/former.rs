@@ -20,7 +20,7 @@ const TARGETS_FILE: &str = "audit-targets";
 const TARGETS_FILE_BYTES_MAX: u64 = 1 << 20;
 const TARGETS_MAX: usize = 8;
 
-/// What a server knows of its targets.
+/// The present and former targets of a server.
 #[derive(Default, PartialEq, Eq, Encode, Decode)]
 struct Targets {
     /// The present one comes first.
@@ -195,4 +195,21 @@ impl FormerCopies {
 /// The segment stays missing, which has a condition.
 fn note_failure(former: &AuditArchive, error: &io::Error) {
     tracing::debug!(%error, archive = %former.address(), "cannot read a former backup target");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_targets_have_fixed_bytes() {
+        let targets = Targets {
+            addresses: vec!["/b".to_owned(), "/a".to_owned()],
+            is_complete: true,
+        };
+        assert_eq!(
+            minicbor::to_vec(targets).unwrap(),
+            b"\x82\x82\x62/b\x62/a\xf5"
+        );
+    }
 }

@@ -45,7 +45,7 @@ struct Loaded {
     predecessors: Mutex<Vec<Arc<Discovery>>>,
 }
 
-/// What a provider was loaded from.
+/// The stored state from which a provider was loaded.
 struct Origin {
     record: AddedProviderRecord,
     /// The last end of its sessions. After a later one, as by a removal that this node has not

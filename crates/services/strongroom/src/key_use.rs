@@ -13,13 +13,15 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-use strongroom_core::access::authorize::{Requester, Thing, Verdict};
+use strongroom_core::access::authorize::Thing;
 use strongroom_core::call::Call;
 use strongroom_core::dependents::Group;
 use strongroom_core::failure::{Failure, log_failure, refuse_with};
 use strongroom_core::gathering;
 use strongroom_core::storage::key::Key;
 use strongroom_service_cloudtrail::search;
+
+use crate::permissions::{may, may_in_account};
 
 const READ_LAST_USE: &str = "kms:GetKeyLastUsage";
 const READ_EVENTS: &str = "cloudtrail:LookupEvents";
@@ -52,7 +54,6 @@ struct Position {
 /// Returns the last use and the newest callers. `dependents` are those that the caller may see.
 pub(crate) async fn first_page(
     call: &Call<'_>,
-    requester: &Requester<'_>,
     key: &Key,
     dependents: &[Group],
 ) -> Result<KeyUse, Failure> {
@@ -64,7 +65,7 @@ pub(crate) async fn first_page(
         let reason = "Only the key's own account can read its last use, and the callers of other \
                       accounts.";
         add_reason(&mut page, reason.to_owned());
-    } else if !may(requester, READ_LAST_USE, &Thing::Key(key))? {
+    } else if !may(call, READ_LAST_USE, &Thing::Key(key))? {
         let reason = format!("The last use is unknown without {READ_LAST_USE}.");
         add_reason(&mut page, reason);
     } else {
@@ -86,25 +87,20 @@ pub(crate) async fn first_page(
         outcome: EventOutcome::Success,
         marker: None,
     };
-    if let Err(failure) = add_callers(call, requester, key, position, &mut page).await {
+    if let Err(failure) = add_callers(call, key, position, &mut page).await {
         note_failure(call, &mut page, "Callers can be missing.", failure)?;
     }
     Ok(page)
 }
 
 /// Returns the callers in the next part of the log, which can repeat those of earlier pages.
-pub(crate) async fn next_page(
-    call: &Call<'_>,
-    requester: &Requester<'_>,
-    key: &Key,
-    marker: &str,
-) -> Result<KeyUse, Failure> {
+pub(crate) async fn next_page(call: &Call<'_>, key: &Key, marker: &str) -> Result<KeyUse, Failure> {
     let position = Position::parse(marker).ok_or_else(|| {
         let message = "Marker is not a NextMarker of ListKeyDependents.";
         refuse_with(KmsException::Validation, message)
     })?;
     let mut page = empty_page();
-    add_callers(call, requester, key, position, &mut page).await?;
+    add_callers(call, key, position, &mut page).await?;
     Ok(page)
 }
 
@@ -132,13 +128,12 @@ impl Position {
 /// Reads at most one page of each search, so that a busy key does not prolong a call.
 async fn add_callers(
     call: &Call<'_>,
-    requester: &Requester<'_>,
     key: &Key,
     mut position: Position,
     page: &mut KeyUse,
 ) -> Result<(), Failure> {
     // A marker proves nothing, so each page is authorized.
-    if !may(requester, READ_EVENTS, &Thing::Own("*", &[]))? {
+    if !may_in_account(call, READ_EVENTS)? {
         let reason = format!("The callers are unknown without {READ_EVENTS}.");
         add_reason(page, reason);
         return Ok(());
@@ -213,11 +208,6 @@ fn latest_calls(
         }
     }
     callers
-}
-
-fn may(requester: &Requester<'_>, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
-    let verdict = requester.decide(action, thing, &|_| {})?;
-    Ok(matches!(verdict, Verdict::Allowed))
 }
 
 /// Turns a failure into a reason, so that it does not hide the dependents too.

@@ -49,14 +49,14 @@ impl Operation for ListKeyDependents {
                 incomplete_reasons: text_list(["Only the first page lists the dependents."]),
                 not_checked: NOT_CHECKED.into(),
                 is_held: KeyHeld(false),
-                key_use: key_use::next_page(call, &requester, key, marker.as_str()).await?,
+                key_use: key_use::next_page(call, key, marker.as_str()).await?,
             });
         }
         let mut found = dependents::find(call.kms, Some(&requester), keys).await?;
         let found = found.remove(&key.arn).unwrap_or_default();
         let is_held =
             dependents::can_hold(call.kms, &key.record) && found.is_live_in(key.name.account);
-        let key_use = key_use::first_page(call, &requester, key, &found.groups).await?;
+        let key_use = key_use::first_page(call, key, &found.groups).await?;
         let mut groups: Vec<_> = found.groups.into_iter().map(describe).collect();
         let (mut gaps, mut not_checked) = (found.gaps, NOT_CHECKED);
         if key.name.account == call.caller.account {

@@ -8,14 +8,12 @@ use super::Target;
 use crate::customer::SECRETS_MANAGER;
 use crate::json::{items, text};
 use crate::secrets::replacement::has_label;
-use crate::secrets::{CURRENT, PREVIOUS};
+use crate::secrets::{CURRENT, DEFAULT_VERSION_KEY, PENDING, PREVIOUS};
 use crate::table::printable;
 use crate::{Failed, input};
 
 /// The labels of the versions that UpdateSecret re-encrypts.
-const RE_ENCRYPTED: [&str; 3] = [CURRENT, "AWSPENDING", PREVIOUS];
-/// The name of the key aws/secretsmanager in ListSecretVersionIds.
-const DEFAULT_KEY: &str = "DefaultEncryptionKey";
+const RE_ENCRYPTED: [&str; 3] = [CURRENT, PENDING, PREVIOUS];
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -69,7 +67,8 @@ fn left_behind<'v>(
     metadata: &Value,
 ) -> Result<Vec<&'v str>, NotReEncrypted> {
     let is_default = text(metadata, "KeyManager") == "AWS";
-    let is_new = |key: &str| key == text(metadata, "Arn") || is_default && key == DEFAULT_KEY;
+    let is_new =
+        |key: &str| key == text(metadata, "Arn") || is_default && key == DEFAULT_VERSION_KEY;
     let mut remaining = Vec::new();
     for version in versions {
         let mut keys = items(version, "KmsKeyIds").iter().filter_map(Value::as_str);

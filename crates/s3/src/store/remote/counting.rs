@@ -12,7 +12,7 @@ use super::target::Target;
 use super::{Inner, OWN_PREFIX, attributes, buckets, concurrently};
 use crate::store::{StoreError, Tally};
 
-/// What the store returns for a listed object or version.
+/// The result of reading the envelope of a listed object or version.
 enum Found {
     Envelope(Vec<u8>),
     /// It is gone, or no gateway wrote it.

@@ -32,7 +32,7 @@ pub(super) const RUN_RECORDS: usize = 1024;
 const PASSED_OVER: usize = 64;
 /// The bytes of a summary that count as one record.
 const SUMMARY_BYTES_PER_RECORD: usize = 64;
-/// How much older than the last record of the segment before it a first record can usually be.
+/// The usual limit of the time for which the record of a change waits in the outbox.
 const DISORDER_MAX: Duration = Duration::from_secs(15 * 60);
 /// How far a record can be from the first of its segment, in either direction, if the clock was set.
 const SPREAD_MAX: Duration = SegmentLimits::DEFAULT.span.saturating_add(DISORDER_MAX);

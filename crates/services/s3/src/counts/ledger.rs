@@ -53,7 +53,7 @@ pub(crate) struct Question {
     pub(crate) phase: Phase,
 }
 
-/// What a bucket had under a key.
+/// A finished count of one bucket under one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Count {
     pub(crate) found: KeyCount,

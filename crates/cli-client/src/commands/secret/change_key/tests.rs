@@ -1,6 +1,6 @@
 use serde_json::json;
 
-use super::{DEFAULT_KEY, NotReEncrypted, left_behind};
+use super::{DEFAULT_VERSION_KEY, NotReEncrypted, left_behind};
 
 #[test]
 fn only_a_version_that_is_not_re_encrypted_by_design_may_stay_behind() {
@@ -10,7 +10,7 @@ fn only_a_version_that_is_not_re_encrypted_by_design_may_stay_behind() {
         (
             "CUSTOMER",
             "AWSCURRENT",
-            ["old", DEFAULT_KEY],
+            ["old", DEFAULT_VERSION_KEY],
             Err(NotReEncrypted),
         ),
         (
@@ -25,7 +25,12 @@ fn only_a_version_that_is_not_re_encrypted_by_design_may_stay_behind() {
             ["old", "older"],
             Err(NotReEncrypted),
         ),
-        ("AWS", "AWSCURRENT", ["old", DEFAULT_KEY], Ok(vec![])),
+        (
+            "AWS",
+            "AWSCURRENT",
+            ["old", DEFAULT_VERSION_KEY],
+            Ok(vec![]),
+        ),
     ] {
         let versions = [json!({"VersionId": "1", "VersionStages": [label], "KmsKeyIds": keys})];
         let metadata = json!({"Arn": "new", "KeyManager": manager});

@@ -9,7 +9,7 @@ use super::batch::{
 use crate::Failed;
 use crate::json::{items, text};
 use crate::secrets::{
-    Content, NAME_RULE, PLACEHOLDER, Secrets, VALUE_BYTES_MAX, check_key, is_valid_name,
+    Content, NAME_RULE, PENDING, PLACEHOLDER, Secrets, VALUE_BYTES_MAX, check_key, is_valid_name,
     with_version,
 };
 
@@ -368,7 +368,7 @@ fn labels(item: &Item) -> impl Iterator<Item = &str> {
         .iter()
         .flat_map(|version| &version.labels)
         .map(String::as_str);
-    [TEMPORARY_LABEL, CURRENT, PREVIOUS, "AWSPENDING"]
+    [TEMPORARY_LABEL, CURRENT, PREVIOUS, PENDING]
         .into_iter()
         .chain(own)
 }

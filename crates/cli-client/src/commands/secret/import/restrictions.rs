@@ -12,11 +12,9 @@ use super::batch::Item;
 use crate::Failed;
 use crate::customer::{Customer, SECRETS_MANAGER};
 use crate::json::{items, member, text};
-use crate::secrets::Secrets;
+use crate::secrets::{DEFAULT_VERSION_KEY, Secrets};
 
 const DEFAULT_KEY: &str = "alias/aws/secretsmanager";
-/// The name of that key in the KmsKeyIds of a version.
-const DEFAULT_VERSION_KEY: &str = "DefaultEncryptionKey";
 
 /// The keys of the source that were examined, by the names that its secrets give them.
 #[derive(Default)]
