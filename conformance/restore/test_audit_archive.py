@@ -101,9 +101,19 @@ def wait_for_archive(site: Site, node: Node) -> None:
     """Waits until the folder has all that the node has written so far."""
     last = max(node.data.glob("audit/*.log"))
     length = last.stat().st_size
-    wait(
-        node, lambda: any(int(path.stem.split("-")[-2]) >= length for path in archived(site) if last.stem in path.name)
-    )
+
+    def is_stated(piece: pathlib.Path) -> bool:
+        # A recovery reads no segment that the state lacks, and the state is sent after the pieces.
+        state = piece.parent.with_name("logs") / piece.parent.name
+        try:
+            return state.stat().st_mtime_ns >= piece.stat().st_mtime_ns
+        except FileNotFoundError:
+            return False
+
+    def has_end(piece: pathlib.Path) -> bool:
+        return last.stem in piece.name and int(piece.stem.split("-")[-2]) >= length
+
+    wait(node, lambda: any(has_end(piece) and is_stated(piece) for piece in archived(site)))
 
 
 @pytest.mark.parametrize(("site", "names"), [("folder", ""), ("bucket", ""), ("folder", "ab")], indirect=["site"])
