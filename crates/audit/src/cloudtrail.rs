@@ -26,7 +26,7 @@ pub use facts::Fact;
 pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_denial, is_form_of};
 pub use lookup::Named;
 pub use sessions::{SessionQuery, started_session};
-pub use uses::Use;
+pub use uses::{KeyNaming, Use};
 
 pub use crate::name::{denied_resource, is_long_serial, session_name};
 pub use crate::synonyms::Synonyms;

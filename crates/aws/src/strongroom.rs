@@ -5,6 +5,7 @@ mod dependents;
 pub mod explanation;
 mod keys;
 mod providers;
+mod replacement;
 mod report;
 pub mod sign_in;
 mod status;
@@ -13,6 +14,7 @@ mod team;
 pub use dependents::*;
 pub use keys::*;
 pub use providers::*;
+pub use replacement::*;
 pub use report::*;
 pub use status::*;
 pub use team::*;
@@ -357,6 +359,8 @@ pub const OPERATIONS: &[OperationModel] = &[
         "ListIssuedCertificates",
     ),
     OperationModel::new::<ListKeyDependentsRequest, ListKeyDependentsResponse>("ListKeyDependents"),
+    OperationModel::new::<ReEncryptParameterRequest, ReEncryptResponse>("ReEncryptParameter"),
+    OperationModel::new::<ReplaceKeyRequest, ReplaceKeyResponse>("ReplaceKey"),
     OperationModel::new::<RemoveKeyDependentRequest, RemoveKeyDependentResponse>(
         "RemoveKeyDependent",
     ),

@@ -5,6 +5,10 @@ pub mod versions;
 
 /// The mount whose keys have aliases without a prefix.
 pub const DEFAULT_MOUNT: &str = "transit";
+/// Begins the tags that hold the settings of a transit key.
+pub const TAG_PREFIX: &str = "strongroom:transit-";
+/// The description of a key that a Vault client has created.
+pub const CREATED_DESCRIPTION: &str = "Created through the Vault API";
 /// The tag of a key that needs a context, if its value is `true`.
 pub const DERIVED_TAG: &str = "strongroom:transit-derived";
 /// The tag of a key that Vault clients may delete, if its value is `true`.

@@ -8,7 +8,7 @@ use strongroom_audit::cloudtrail::{DECISION, RESOURCE_ARNS, foreign_bucket_detai
 use strongroom_audit::record::RecordView;
 use strongroom_audit::{Outcome, Record, RecordError, Resource, Tls, Value};
 use strongroom_base::UnixMillis;
-use strongroom_base::id::{AccountId, Region, uuid};
+use strongroom_base::id::{AccountId, KeyId, Region, uuid};
 use strongroom_hsm_api::key::MaterialId;
 
 use crate::audit::recorded;
@@ -84,6 +84,9 @@ impl Via {
     }
 }
 
+/// See [`Call::precondition`].
+pub type Precondition<'p> = dyn Fn() -> Result<(), Failure> + Sync + 'p;
+
 /// An authenticated call.
 pub struct Call<'c> {
     /// The service.
@@ -107,6 +110,9 @@ pub struct Call<'c> {
     /// Decides in place of the caller's IAM permissions on a user, group or role. Only the call by
     /// which an owner shares a resource has one; no request can set it.
     pub delegation: Option<&'c (dyn Fn() -> Result<(), Failure> + Sync)>,
+    /// Runs before each commit. A call that writes back an edited document checks here that the stored
+    /// one is unchanged. The commit itself conflicts with any later change.
+    pub precondition: Option<&'c Precondition<'c>>,
     /// The version that a call of the Vault port uses of a key that is not symmetric.
     pub key_version: Option<u32>,
     /// The audiences that only the Vault port accepts, if the call is one of its logins.
@@ -173,6 +179,7 @@ impl<'c> Call<'c> {
             input,
             is_dry_run: false,
             delegation: None,
+            precondition: None,
             key_version: None,
             vault_audiences: None,
             web_identity: OnceLock::new(),
@@ -191,6 +198,13 @@ impl<'c> Call<'c> {
             // A call makes one thing.
             let _ = self.chosen.set(chosen);
         }
+    }
+
+    /// Makes CreateKey use an ID that the server has generated and recorded beforehand.
+    pub fn reserve_key_id(&self, id: KeyId) {
+        let chosen = ChosenKey::new(id, Vec::new(), None);
+        // A call makes one key.
+        let _ = self.chosen.set(Chosen::Key(Arc::new(chosen)));
     }
 
     /// What is chosen of the key that the call makes.
@@ -412,6 +426,7 @@ impl<'c> Call<'c> {
         let changes = self.kms.records.charge(account, changes, overdraft)?;
         let changes = self.kms.records.copy_key_material(changes).await?;
         let _guard = guard.await?;
+        self.precondition.map_or(Ok(()), |check| check())?;
         self.kms.records.commit(changes).await?;
         scope::note_commit();
         self.trail().committed = true;

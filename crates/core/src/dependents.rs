@@ -4,6 +4,9 @@
 //! INVARIANT: a search for a caller depends only on what that caller may read, and names each check
 //! that it omits. So test a permission before you compare a key.
 
+pub mod moving;
+pub mod policies;
+pub mod succession;
 pub mod used_keys;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,8 +14,9 @@ use std::sync::Arc;
 
 use strongroom_aws::text::SILENT_STANDBY;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_store::Table;
+use strongroom_store::{Cursor, Table};
 
+use self::moving::Remedy;
 use crate::access::authorize::{Requester, Thing, Verdict};
 use crate::access::resolve::{self, Naming, Reference};
 use crate::catalog::Task;
@@ -26,6 +30,8 @@ use crate::threads::aside::aside;
 
 /// The most resources that one group names.
 const RESOURCES_MAX: usize = 100;
+/// A [`Page`] ends with the first part of a table at which it has this many resources.
+const PAGE_RESOURCES: usize = 256;
 
 /// A kind of resource that can depend on a key.
 pub struct Kind {
@@ -39,6 +45,8 @@ pub struct Kind {
     pub can_use: fn(&Key) -> bool,
     /// Adds the resources to the search.
     pub find: for<'s> fn(&'s mut Search<'_>) -> Task<'s, Result<(), Failure>>,
+    /// How its resources stop depending on a key that is replaced.
+    pub remedy: Remedy,
 }
 
 /// A resource that depends on a key.
@@ -75,6 +83,8 @@ pub struct Dependents {
     pub groups: Vec<Group>,
     /// A sentence for each reason why some can be missing.
     pub gaps: BTreeSet<String>,
+    /// Whether a count is still running, so that a later search can find fewer.
+    pub is_counting: bool,
 }
 
 impl Dependents {
@@ -83,6 +93,34 @@ impl Dependents {
         let mut groups = self.groups.iter();
         groups.any(|group| group.live_accounts.contains(&account))
     }
+}
+
+/// A place in the search for one kind of dependents.
+#[derive(Clone, Default)]
+pub struct Position {
+    /// The number of tables that the search has finished.
+    pub tables: usize,
+    /// The last record that it has read of the next one.
+    pub after: Option<Cursor>,
+}
+
+/// A part of the dependents of one kind.
+#[derive(Default)]
+pub struct Page {
+    /// The resources, in no order.
+    pub resources: Vec<Dependent>,
+    /// A sentence for each reason why some can be missing.
+    pub gaps: BTreeSet<String>,
+    /// Where the next page begins, if there is one.
+    pub next: Option<Position>,
+}
+
+/// The state of a search that returns a [`Page`].
+struct Paging {
+    start: Position,
+    /// The number of tables that the search has begun.
+    tables: usize,
+    page: Page,
 }
 
 /// The search for one kind of dependents.
@@ -98,6 +136,48 @@ pub struct Search<'s> {
     kind: &'static Kind,
     found: &'s mut BTreeMap<String, Dependents>,
     gaps: BTreeSet<String>,
+    paging: Option<Paging>,
+}
+
+/// Returns all kinds of dependents, in the order of the catalog.
+pub fn kinds(kms: &Kms) -> Vec<&'static Kind> {
+    let definitions = kms.catalog.definitions();
+    definitions
+        .flat_map(|definition| definition.dependents)
+        .collect()
+}
+
+/// Returns the dependents of one kind in the caller's account, from `start` on. Unlike [`find`], it
+/// names every resource.
+pub async fn page(
+    kms: &Kms,
+    requester: &Requester<'_>,
+    key: &Key,
+    kind: &'static Kind,
+    start: Position,
+) -> Result<Page, Failure> {
+    let mut found = BTreeMap::from([(key.arn.clone(), Dependents::default())]);
+    let mut search = Search {
+        kms,
+        keys: &[key],
+        requester: Some(requester),
+        account: Some(requester.caller.account),
+        kind,
+        found: &mut found,
+        gaps: BTreeSet::new(),
+        paging: Some(Paging {
+            start,
+            tables: 0,
+            page: Page::default(),
+        }),
+    };
+    let result = (kind.find)(&mut search).await;
+    search.skip_damage(result)?;
+    let page = search.paging.map(|paging| paging.page);
+    Ok(Page {
+        gaps: search.gaps,
+        ..page.unwrap_or_default()
+    })
 }
 
 /// Returns the dependents of each of `keys`, by its ARN. It reads each resource of the caller's
@@ -145,12 +225,7 @@ async fn find_in(
         .iter()
         .map(|key| (key.arn.clone(), Dependents::default()))
         .collect();
-    let kinds: Vec<&Kind> = kms
-        .catalog
-        .definitions()
-        .flat_map(|definition| definition.dependents)
-        .collect();
-    for kind in kinds {
+    for kind in kinds(kms) {
         let keys: Vec<&Key> = keys
             .iter()
             .map(Arc::as_ref)
@@ -167,6 +242,7 @@ async fn find_in(
             kind,
             found: &mut found,
             gaps: BTreeSet::new(),
+            paging: None,
         };
         let result = (kind.find)(&mut search).await;
         search.skip_damage(result)?;
@@ -237,12 +313,20 @@ impl Search<'_> {
         list_action: &str,
         mut visit: impl FnMut(&mut Search<'_>, R) -> Result<(), Failure> + Send,
     ) -> Result<(), Failure> {
+        let mut after = None;
+        if let Some(paging) = &mut self.paging {
+            let table = paging.tables;
+            paging.tables += 1;
+            if table < paging.start.tables || paging.page.next.is_some() {
+                return Ok(());
+            }
+            after = paging.start.after.take();
+        }
         if !self.may(list_action, &Thing::Own("*", &[]))? {
             return Ok(());
         }
         let account = self.account;
         let leading = account.as_ref().map(|account| account.as_str().as_bytes());
-        let mut after = None;
         loop {
             aside().await;
             // A visit can read further records.
@@ -263,7 +347,19 @@ impl Search<'_> {
             if after.is_none() {
                 return Ok(());
             }
+            if let Some(Paging { tables, page, .. }) = &mut self.paging
+                && page.resources.len() >= PAGE_RESOURCES
+            {
+                let tables = *tables - 1;
+                page.next = Some(Position { tables, after });
+                return Ok(());
+            }
         }
+    }
+
+    /// Returns whether the resources are listed in order to move them, so that no note is shown.
+    pub fn is_for_moving(&self) -> bool {
+        self.paging.is_some()
     }
 
     /// Returns whether the keys are destroyed if this search finds nothing.
@@ -296,6 +392,9 @@ impl Search<'_> {
         let Some(Dependents { groups, .. }) = self.found.get_mut(key_arn) else {
             return;
         };
+        if let Some(paging) = &mut self.paging {
+            return paging.page.resources.push(dependent);
+        }
         let mut group = groups
             .pop_if(|group| group.kind.id == self.kind.id)
             .unwrap_or(Group {
@@ -314,6 +413,13 @@ impl Search<'_> {
         group.resources.insert(position, dependent);
         group.resources.truncate(RESOURCES_MAX);
         groups.push(group);
+    }
+
+    /// Notes that the data of a resource under `key_arn` is still being counted.
+    pub fn note_counting(&mut self, key_arn: &str) {
+        if let Some(dependents) = self.found.get_mut(key_arn) {
+            dependents.is_counting = true;
+        }
     }
 
     /// Turns the failure to read a damaged record into a gap.

@@ -2,6 +2,7 @@
 //! then the answer may leave. What is read before, who calls and which operation, is in `protocol`.
 
 mod attempts;
+pub mod direct;
 mod measurements;
 pub mod nested;
 mod scheduling;

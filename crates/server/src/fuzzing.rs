@@ -138,6 +138,7 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::restores::ALL,
     strongroom_core::usage::credentials::ALL,
     strongroom_core::dependents::used_keys::ALL,
+    strongroom_core::dependents::succession::ALL,
     strongroom_service_strongroom::records::ALL,
     strongroom_service_vault::revocation::ALL,
 ];

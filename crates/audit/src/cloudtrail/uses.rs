@@ -40,6 +40,24 @@ pub struct Use {
     /// The principal of the service that made the call for the caller, such as `s3.amazonaws.com`.
     #[n(6)]
     pub service: Option<String>,
+    /// How the caller itself named a KMS key, if it did.
+    #[n(7)]
+    pub key_naming: Option<KeyNaming>,
+}
+
+/// How a request names a KMS key, which decides whether it survives the key's replacement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[cbor(index_only)]
+pub enum KeyNaming {
+    /// By its ID or ARN.
+    #[n(0)]
+    Id,
+    /// By the name or ARN of an alias.
+    #[n(1)]
+    Alias,
+    /// By its name and a version, through Vault's transit API.
+    #[n(2)]
+    Transit,
 }
 
 impl Event<'_> {
@@ -96,9 +114,31 @@ impl Event<'_> {
                     through: through.map(str::to_owned),
                     person: self.person_in_role().map(str::to_owned),
                     service: self.identity().and(self.invoked_by()).map(str::to_owned),
+                    key_naming: self.key_naming(operation),
                 })
             })
             .collect()
+    }
+
+    fn key_naming(&self, operation: &str) -> Option<KeyNaming> {
+        if self.record.service != "kms" || self.invoked_by().is_some() {
+            return None;
+        }
+        let parameters = self.record.parameters.as_ref()?;
+        if parameters.get("keyVersion").is_some() {
+            return Some(KeyNaming::Transit);
+        }
+        let member = match operation {
+            "ReEncryptFrom" => "sourceKeyId",
+            "ReEncryptTo" => "destinationKeyId",
+            _ => "keyId",
+        };
+        Some(
+            match parameters.get(member)?.as_text()?.contains("alias/") {
+                true => KeyNaming::Alias,
+                false => KeyNaming::Id,
+            },
+        )
     }
 
     /// Returns the ARN on which the call for a secret that does not exist was authorized.

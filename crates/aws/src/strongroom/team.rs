@@ -410,9 +410,12 @@ structure! {
         through: Text = "Through";
         service: Text = "Service";
         person: Text = "Person";
+        key_naming: KeyNaming = "KeyNaming";
         time: EventTime = "Time", required;
     }
 }
+
+enumeration!(KeyNaming { Id = "id", Alias = "alias", Transit = "transit" });
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,6 +9,7 @@ mod import;
 mod list;
 mod material;
 mod recent_use;
+mod replace;
 mod source;
 pub(super) mod transit;
 
@@ -55,6 +56,15 @@ enum Action {
     Describe(Target),
     /// Give a key new material now, or set its rotation schedule
     Rotate(changes::Rotate),
+    /// Move a key's users, aliases and stored data to a new key
+    ///
+    /// It shows the plan, checks your permissions and asks before it changes anything. It never
+    /// deletes a key, and you can repeat it to continue.
+    #[command(after_help = crate::help::examples(&[
+        "strongroom key replace payments --dry-run",
+        "strongroom key replace payments --compromised",
+    ]))]
+    Replace(replace::Arguments),
     /// Enable a key
     Enable(Target),
     /// Disable a key, so that nobody can use it until you enable it
@@ -123,6 +133,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             target.json,
         )?),
         Action::Rotate(arguments) => changes::rotate(arguments),
+        Action::Replace(arguments) => replace::run(arguments),
         Action::Enable(target) => changes::apply(target, "EnableKey", None, "is enabled"),
         Action::Disable(target) => changes::apply(target, "DisableKey", None, "is disabled"),
         Action::Delete(arguments) => delete::run(arguments),

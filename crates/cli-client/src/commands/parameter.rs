@@ -5,10 +5,11 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 use strongroom_audit::cloudtrail::without_controls;
-use strongroom_aws::strongroom::AssetType;
-use strongroom_client::NotDone;
+use strongroom_aws::strongroom::{AssetType, ReEncryptParameterRequest, ReEncryptResponse};
+use strongroom_client::{NotDone, Service};
 
 use super::key::shown;
+use super::team;
 use crate::confirmation::Confirmation;
 use crate::customer::{Api, Asked, Customer};
 use crate::export::Destination;
@@ -45,6 +46,8 @@ enum Action {
     Create(Put),
     /// List the parameters of a Region, without their values
     List(List),
+    /// Encrypt all versions of a parameter under another KMS key
+    ChangeKey(ChangeKey),
     /// Delete a parameter with all its versions
     Delete(Delete),
 }
@@ -99,6 +102,15 @@ struct List {
 }
 
 #[derive(clap::Args)]
+struct ChangeKey {
+    /// The new KMS key
+    #[arg(short, long, value_parser = input::key)]
+    key: String,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(clap::Args)]
 struct Delete {
     /// Do not ask for confirmation
     #[arg(long)]
@@ -114,6 +126,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Action::Put(arguments) => put(arguments, Existing::IsReplaced),
         Action::Create(arguments) => put(arguments, Existing::Stays),
         Action::List(arguments) => list(arguments),
+        Action::ChangeKey(arguments) => change_key(arguments),
         Action::Delete(arguments) => delete(arguments),
     }
 }
@@ -235,6 +248,31 @@ fn list(List { path, api, json }: &List) -> Result<(), Failed> {
         ["NAME", "TYPE", "VERSION", "CHANGED"],
         &rows,
     ))?)
+}
+
+fn change_key(ChangeKey { key, target }: &ChangeKey) -> Result<(), Failed> {
+    let mut client = target.open()?;
+    client.switch_to(Service::STRONGROOM)?;
+    let request = ReEncryptParameterRequest {
+        name: target.name.as_str().into(),
+        key_id: key.as_str().into(),
+        source_key_arn: None,
+    };
+    let mut moved = 0;
+    loop {
+        let response: ReEncryptResponse = team::call(&mut client, "ReEncryptParameter", &request)
+            .map_err(|error| match moved {
+            0 => error,
+            _ => format!("{moved} versions have moved, but the others have not: {error}").into(),
+        })?;
+        moved += response.moved.0;
+        if response.remaining.0 == 0 {
+            break;
+        }
+    }
+    let response = json!({ "Name": target.name, "KeyId": key, "Moved": moved });
+    let outcome = format!("all encrypted versions are under {key}; {moved} had another key");
+    target.report(&response, &outcome)
 }
 
 fn delete(Delete { yes, target }: &Delete) -> Result<(), Failed> {

@@ -1,5 +1,5 @@
 //! What callers of a development server may choose where every other server draws it: id and material of a new key, id and
-//! secret of a new access key. In production nothing here is reached, and the tags that choose are ordinary ones.
+//! secret of a new access key. In production the tags that choose are ordinary ones, and only a key's replacement chooses an id.
 
 mod derived;
 mod private_keys;

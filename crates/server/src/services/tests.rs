@@ -24,6 +24,25 @@ fn the_tables_serve_exactly_the_shapes_there_are() {
 }
 
 #[test]
+fn a_service_that_encrypts_its_data_can_count_it_and_move_it() {
+    let encrypts = |action: &&str| {
+        action.starts_with("kms:Encrypt") || action.starts_with("kms:GenerateDataKey")
+    };
+    let mut without_transfer = Vec::new();
+    for definition in SERVICES {
+        let actions = definition.needs.kms_actions;
+        let mut kinds = definition.dependents.iter();
+        if actions.is_none_or(|actions| actions.iter().any(encrypts))
+            && !kinds.any(|kind| kind.remedy.transfer.is_some())
+        {
+            without_transfer.push(definition.service.name);
+        }
+    }
+    // ACM uses only its AWS managed key, which nobody can delete or replace.
+    assert_eq!(without_transfer, ["acm"]);
+}
+
+#[test]
 fn rows_are_sorted_unique_numbered_and_found() {
     for rows in SERVICES.iter().flat_map(|service| service.tables) {
         let names: Vec<&str> = rows.iter().map(|row| row.op.name).collect();
@@ -56,6 +75,10 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::Named(_), ["kms:DescribeKey"]) => {}
             // ConfirmKeyLoss completes a scheduled deletion.
             (ResourceKind::OwnKey, ["kms:ScheduleKeyDeletion"]) => {}
+            // Whoever can change a key's policy controls it. Each step needs its own action too.
+            (ResourceKind::OwnKey, ["kms:PutKeyPolicy"]) => {}
+            // ReEncryptParameter rewrites versions.
+            (ResourceKind::Named(_), ["ssm:PutParameter"]) => {}
             // ListIdentityProviders adds the issuers that every account trusts to that list.
             (ResourceKind::Account, ["iam:ListOpenIDConnectProviders"]) => {}
             // Whoever can delete an access key or deny a role everything can end its sessions.

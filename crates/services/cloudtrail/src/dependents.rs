@@ -1,11 +1,15 @@
 //! The trails that depend on a KMS key, which can be in another Region. Delivered files keep their
 //! key when the trail gets another, or is deleted.
 
+use serde_json::json;
+use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::Thing;
+use strongroom_core::dependents::moving::{Move, Progress, Remedy};
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::request::direct::{Request, require_unchanged};
 use strongroom_core::storage::records::{KeySpec, TrailRecord};
 use strongroom_core::storage::repository::TrailName;
 use strongroom_store::Table;
@@ -22,6 +26,12 @@ pub(crate) const TRAILS: Kind = Kind {
             search.scan(Table::Trails, LIST, visit_trail).await?;
             search.scan(Table::UsedKeys, LIST, visit_used_key).await
         })
+    },
+    remedy: Remedy {
+        redirect: Some(|step| Box::pin(redirect(step))),
+        transfer: None,
+        next_step: "Log files in a bucket of this server have moved with it. Once the others have \
+                    expired or are encrypted again, run `strongroom key dismiss KEY ARN`.",
     },
 };
 
@@ -64,7 +74,7 @@ fn visit_trail(search: &mut Search<'_>, trail: TrailRecord) -> Result<(), Failur
 }
 
 fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Failure> {
-    let Some(name) = trail_name(&used) else {
+    let Some(name) = trail_name(used.account, &used.resource_arn) else {
         return Ok(());
     };
     if !search.may(LIST, &Thing::OwnIn(&name.home))? || !search.wants(&used.key_arn) {
@@ -86,10 +96,30 @@ fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Fa
     Ok(())
 }
 
-fn trail_name(used: &UsedKeyRecord) -> Option<TrailName> {
-    let (scope, name) = used.resource_arn.split_once(":trail/")?;
+async fn redirect(step: Move<'_>) -> Result<Progress, Failure> {
+    let Some(name) = trail_name(step.call.caller.account, step.resource_arn) else {
+        return Ok(Progress::finished(0));
+    };
+    let has_source = || {
+        let trail = step.call.kms.records.trail(&name)?;
+        Ok(trail.is_some_and(|trail| trail.record.kms_key.as_ref() == Some(&step.source.arn)))
+    };
+    if has_source()? {
+        let input = json!({ "Name": step.resource_arn, "KmsKeyId": step.destination.arn });
+        let request = Request {
+            region: Some(name.home.clone()),
+            precondition: Some(&|| has_source().and_then(require_unchanged)),
+            ..Request::new("cloudtrail", "UpdateTrail", input)
+        };
+        request.send(step.call, step.is_rehearsal).await?;
+    }
+    Ok(Progress::finished(0))
+}
+
+fn trail_name(account: AccountId, arn: &str) -> Option<TrailName> {
+    let (scope, name) = arn.split_once(":trail/")?;
     Some(TrailName {
-        account: used.account,
+        account,
         home: scope.split(':').nth(3)?.parse().ok()?,
         name: name.to_owned(),
     })

@@ -12,11 +12,13 @@ mod starts;
 use std::collections::BTreeSet;
 use std::mem::take;
 
-use strongroom_audit::cloudtrail::{Fact, Filter, OutcomeFilter, SessionQuery, Synonyms};
+use strongroom_audit::cloudtrail::{
+    Fact, Filter, KeyNaming, OutcomeFilter, SessionQuery, Synonyms,
+};
 use strongroom_aws::cloudtrail::EventsList;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{
-    EventOutcome, EventPageSize, EventTime, IsIncomplete, RecordCount, ResourceUse,
+    self as wire, EventOutcome, EventPageSize, EventTime, IsIncomplete, RecordCount, ResourceUse,
     ResourceUseList, SearchEventsRequest, SearchEventsResponse, SessionCount, TextList,
 };
 use strongroom_aws::text::cloudtrail as text;
@@ -369,6 +371,11 @@ impl Search<'_> {
             through: used.through.map(Into::into),
             service: used.service.map(Into::into),
             person: used.person.map(Into::into),
+            key_naming: used.key_naming.map(|naming| match naming {
+                KeyNaming::Id => wire::KeyNaming::Id,
+                KeyNaming::Alias => wire::KeyNaming::Alias,
+                KeyNaming::Transit => wire::KeyNaming::Transit,
+            }),
             time: EventTime(time.into()),
         });
         let regions = TextList(uses.regions.into_iter().map(Into::into).collect());

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use strongroom_core::access::authorize::Thing;
+use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::Key;
@@ -18,6 +19,7 @@ pub const DISKS: Kind = Kind {
     consequence: "These disks no longer unlock at boot, and need their recovery passphrase.",
     can_use: |key| is_for(key, KeyUsage::KeyAgreement),
     find: |search| Box::pin(disks(search)),
+    remedy: Remedy::manual("Add the machine again with a new key, and bind its disks to that."),
 };
 
 /// The advertisements that the signing key signs.
@@ -27,6 +29,7 @@ pub const BINDINGS: Kind = Kind {
     consequence: "No disk can be bound any more, because this key signs the advertisements.",
     can_use: |key| is_for(key, KeyUsage::SignVerify),
     find: |search| Box::pin(bindings(search)),
+    remedy: Remedy::manual("Delete its alias only once no more disks need to be bound."),
 };
 
 fn is_for(key: &Key, usage: KeyUsage) -> bool {

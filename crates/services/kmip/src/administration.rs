@@ -218,7 +218,7 @@ impl Operation for MoveObject {
     }
 }
 
-fn targets(reference: &Text) -> Vec<Target<'_>> {
+pub(crate) fn targets(reference: &Text) -> Vec<Target<'_>> {
     let object = Entity::Named(reference.as_str(), |call, reference| {
         let (space, id) = parse(call, reference)?;
         Ok(resource(call, &space, id))
@@ -290,7 +290,7 @@ fn rename(object: &mut ObjectRecord, name: &Text) -> Result<(), Failure> {
     attributes::check_names(object)
 }
 
-fn parse<'r>(call: &Call<'_>, reference: &'r str) -> Result<(Space, &'r str), Failure> {
+pub(crate) fn parse<'r>(call: &Call<'_>, reference: &'r str) -> Result<(Space, &'r str), Failure> {
     let (name, id) = reference
         .split_once('/')
         .ok_or_else(|| refuse_with(InvalidField, "Name the object as SPACE/ID."))?;

@@ -1,18 +1,32 @@
 //! The objects that depend on a KMS key.
 
+use strongroom_core::access::authorize::Thing;
+use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::KeySpec;
 
-use crate::records::ObjectRecord;
-use crate::tables;
+use crate::records::{ObjectRecord, Space};
+use crate::{members, queries, replacement, tables};
+
+const LIST: &str = "kmip:ListObjects";
 
 pub(crate) const OBJECTS: Kind = Kind {
     id: "kmip-object",
     title: "KMIP objects",
     consequence: "Clients can no longer get or use these objects, so their data stays locked.",
     can_use: |key| key.record.spec == KeySpec::SymmetricDefault,
-    find: |search| Box::pin(search.scan(tables::OBJECTS, "kmip:ListObjects", visit)),
+    find: |search| {
+        Box::pin(async {
+            search.scan(tables::OBJECTS, LIST, visit).await?;
+            add_spaces(search).await
+        })
+    },
+    remedy: Remedy {
+        redirect: Some(|step| Box::pin(replacement::redirect(step))),
+        transfer: Some(|step| Box::pin(replacement::transfer(step))),
+        next_step: "Remove the cause of each failure, and repeat the replacement.",
+    },
 };
 
 fn visit(search: &mut Search<'_>, object: ObjectRecord) -> Result<(), Failure> {
@@ -28,5 +42,33 @@ fn visit(search: &mut Search<'_>, object: ObjectRecord) -> Result<(), Failure> {
             .map(|_| "destroyed, but restorable".to_owned()),
     };
     search.add(&object.key_arn, dependent);
+    Ok(())
+}
+
+/// A space without objects holds no key, but its next object must get the new one.
+async fn add_spaces(search: &mut Search<'_>) -> Result<(), Failure> {
+    if !search.is_for_moving() || !search.may(LIST, &Thing::Own("*", &[]))? {
+        return Ok(());
+    }
+    let records = &search.kms.records;
+    for key in search.keys {
+        for name in members::spaces(records, key.name.account).await? {
+            let space = Space {
+                account: key.name.account,
+                region: key.name.region.clone(),
+                name,
+            };
+            if queries::space_key(records, &space)?.as_ref() == Some(&key.arn) {
+                let dependent = Dependent {
+                    account: space.account,
+                    arn: space.arn(replacement::WHOLE_SPACE),
+                    name: space.name,
+                    is_live: false,
+                    note: None,
+                };
+                search.add(&key.arn, dependent);
+            }
+        }
+    }
     Ok(())
 }

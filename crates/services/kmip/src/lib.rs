@@ -27,6 +27,7 @@ mod protection;
 mod queries;
 pub mod records;
 pub mod regions;
+mod replacement;
 mod retrieval;
 mod spaces;
 mod standard;

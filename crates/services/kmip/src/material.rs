@@ -24,6 +24,7 @@ use strongroom_crypto::hash::Hash;
 use strongroom_hsm_api::command::{AesMessage, PLAINTEXT_LENGTH_MAX};
 use strongroom_hsm_api::wire::Field;
 use strongroom_service_kms::data_key_use::{UseDataKey, UseDataKeyResponse};
+use strongroom_service_kms::uses;
 use zeroize::Zeroizing;
 
 use crate::parts;
@@ -163,19 +164,40 @@ pub(crate) async fn re_encrypt(
     let mut encrypted = Vec::new();
     for part in parts::split(&object.ciphertext)? {
         let blob = STANDARD.encode(part);
-        let members = vec![
-            ("CiphertextBlob", text(&blob)),
-            ("SourceKeyId", text(&object.key_arn)),
-            ("SourceEncryptionContext", context(object.arn())),
-            ("DestinationKeyId", text(key)),
-            ("DestinationEncryptionContext", context(object.arn())),
-        ];
+        let members = re_encryption(object, &blob, key);
         let response: ReEncryptResponse = send(call, "ReEncrypt", None, members).await?;
         encrypted.push(response.ciphertext_blob.ok_or(INCOMPLETE_RESPONSE)?.0);
     }
     object.key_arn = key.to_owned();
     object.ciphertext = parts::join(&encrypted);
     Ok(())
+}
+
+/// Checks that [`re_encrypt`] is allowed, without using either key.
+pub(crate) async fn require_re_encryption(
+    call: &Call<'_>,
+    object: &ObjectRecord,
+    key: &str,
+) -> Result<(), Failure> {
+    let request = kms_request("ReEncrypt", re_encryption(object, "AA==", key));
+    let input = request.input.clone();
+    let (inner, _) = request.prepare(call, call.request_id)?;
+    let result = uses::require_re_encryption(&inner, &input).await;
+    result.map_err(relay)
+}
+
+fn re_encryption<'r>(
+    object: &'r ObjectRecord,
+    blob: &'r str,
+    key: &'r str,
+) -> Vec<(&'static str, Json<'r>)> {
+    vec![
+        ("CiphertextBlob", text(blob)),
+        ("SourceKeyId", text(&object.key_arn)),
+        ("SourceEncryptionContext", context(object.arn())),
+        ("DestinationKeyId", text(key)),
+        ("DestinationEncryptionContext", context(object.arn())),
+    ]
 }
 
 /// Returns the ARN of `key`, if it can protect objects.

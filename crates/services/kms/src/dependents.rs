@@ -2,6 +2,7 @@
 
 use strongroom_core::access::authorize::Thing;
 use strongroom_core::access::grants::id_text;
+use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::Key;
@@ -14,6 +15,9 @@ pub(crate) const GRANTS: Kind = Kind {
     consequence: "The holders of its grants can no longer use it.",
     can_use: |_| true,
     find: |search| Box::pin(grants(search)),
+    remedy: Remedy::manual(
+        "The new key has copies of them, with other IDs. The originals end with the former key.",
+    ),
 };
 
 pub(crate) const REPLICAS: Kind = Kind {
@@ -22,6 +26,7 @@ pub(crate) const REPLICAS: Kind = Kind {
     consequence: "The key is not deleted until all its replicas are.",
     can_use: |key| !key.is_replica() && key.has_replicas(),
     find: |search| Box::pin(async { replicas(search) }),
+    remedy: Remedy::manual("Replace each replica in its own Region."),
 };
 
 async fn grants(search: &mut Search<'_>) -> Result<(), Failure> {

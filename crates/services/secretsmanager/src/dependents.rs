@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use strongroom_core::access::authorize::{Thing, Verdict, secrets};
+use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::storage::records::secrets::SecretRecord;
@@ -14,6 +15,7 @@ use strongroom_store::Table;
 
 use crate::deleted_versions::is_removed;
 use crate::queries::stored_value;
+use crate::re_encryption::transfer;
 
 pub(crate) const SECRETS: Kind = Kind {
     id: "secret",
@@ -21,6 +23,11 @@ pub(crate) const SECRETS: Kind = Kind {
     consequence: "Secrets that are encrypted only under this key can no longer be read.",
     can_use: |key| key.record.spec == KeySpec::SymmetricDefault,
     find: |search| Box::pin(search.scan(Table::Secrets, "secretsmanager:ListSecrets", visit)),
+    remedy: Remedy {
+        redirect: None,
+        transfer: Some(|step| Box::pin(transfer(step))),
+        next_step: "Remove the cause of each failure, and repeat the replacement.",
+    },
 };
 
 /// The action that reveals the keys of a secret's versions.

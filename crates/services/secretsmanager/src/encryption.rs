@@ -59,6 +59,14 @@ impl<'v> Plaintext<'v> {
         self.bytes == super::vault_settings::PLACEHOLDER.as_bytes()
     }
 
+    /// Returns `bytes`, which `stored` has decrypted to.
+    pub(super) fn of_stored(stored: &SecretValueRecord, bytes: &'v [u8]) -> Self {
+        Self {
+            is_binary: stored.is_binary,
+            bytes,
+        }
+    }
+
     /// Returns the value in a request, if it has one.
     pub(super) fn of(
         string: Option<&'v SecretStringType>,
@@ -347,6 +355,23 @@ impl Keyring<'_> {
         let result = uses::rehearse_encryption(&call, &input).await;
         self.call.adopt_denial(&call);
         result.map_err(|failure| self.key_error(Some(key_id), failure, encryption_failure))
+    }
+
+    /// Checks that the caller may encrypt the value of `version_id` under `key_id`, without using
+    /// the key.
+    pub(super) async fn require_data_keys(
+        self,
+        key_id: Option<&str>,
+        version_id: &str,
+    ) -> Result<(), Failure> {
+        let input = self.input(key_id, version_id, ("KeySpec", "AES_256"))?;
+        let request_id = uuid(&*self.call.kms.env.random);
+        let (call, _) = self
+            .request("GenerateDataKey", Json::Null)?
+            .prepare(self.call, &request_id)?;
+        let result = uses::require_data_keys(&call, &input).await;
+        self.call.adopt_denial(&call);
+        result.map(drop).map_err(encryption_failure)
     }
 
     /// Errors: those of KMS.

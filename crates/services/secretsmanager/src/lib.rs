@@ -34,6 +34,7 @@ pub mod overdue;
 mod passwords;
 mod policies;
 mod queries;
+mod re_encryption;
 mod reading;
 pub mod records;
 pub mod recovery;

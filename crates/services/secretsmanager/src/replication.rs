@@ -10,6 +10,7 @@ use std::sync::Arc;
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::require_on_secret;
 use strongroom_core::call::Call;
+use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::identity::Identity;
 use strongroom_core::kms::Kms;
@@ -233,7 +234,19 @@ fn has_key_changed(
     let key_arn = Keyring { call, arn }.key_arn(primary.kms_key_id.as_deref())?;
     // The AWS managed key does not exist before its first use.
     let is_default = is_default(primary.kms_key_id.as_deref());
-    Ok(key_arn.map_or(is_default, |key_arn| key_arn != replica.admitted_key_arn))
+    key_arn.map_or(Ok(is_default), |key_arn| {
+        let admitted = admitted_keys(&call.kms.records, replica)?;
+        Ok(!admitted.contains(&key_arn))
+    })
+}
+
+/// Returns the key that was checked when `replica` was added, and its successor, which has the same
+/// users. The secret's alias names that successor before the versions have moved to it.
+fn admitted_keys(records: &Repository, replica: &ReplicaRecord) -> Result<Vec<String>, Failure> {
+    let mut keys = vec![replica.admitted_key_arn.clone()];
+    let succession = Succession::from_key(records, &replica.admitted_key_arn)?;
+    keys.extend(succession.map(|stored| stored.record.successor.arn()));
+    Ok(keys)
 }
 
 /// Returns why `replica` must be added again, if it must.
@@ -334,14 +347,16 @@ fn may_copy(
     replica: &ReplicaRecord,
     version: &VersionRecord,
 ) -> Result<bool, Failure> {
+    let admitted = admitted_keys(records, replica)?;
     if let Some(new) = draft
         .new_version
         .as_ref()
         .filter(|new| new.id == version.id)
     {
-        return Ok(new.key_arn == replica.admitted_key_arn);
+        return Ok(admitted.contains(&new.key_arn));
     }
-    Ok(stored_value(records, draft, version)?.is_under(&replica.admitted_key_arn))
+    let value = stored_value(records, draft, version)?;
+    Ok(admitted.iter().any(|key_arn| value.is_under(key_arn)))
 }
 
 /// Encrypts the data key of `version` for `replica`, which then receives that version.
@@ -493,7 +508,7 @@ fn kept_versions(record: &SecretRecord) -> impl Iterator<Item = &VersionRecord> 
 }
 
 /// The id of a deleted version can be used again, but not its number.
-fn has_version(record: &SecretRecord, version: &VersionRecord) -> bool {
+pub(super) fn has_version(record: &SecretRecord, version: &VersionRecord) -> bool {
     let known = record.version(&version.id);
     known.is_some_and(|known| known.number == version.number)
 }

@@ -3,11 +3,13 @@
 //! ssm:DescribeParameters also reveals the keys of earlier versions here. The action that lists
 //! those returns their values too, which an auditor must not need.
 
+use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::KeySpec;
 
 use crate::queries;
+use crate::re_encryption::transfer;
 use crate::records::ParameterRecord;
 
 pub(crate) const PARAMETERS: Kind = Kind {
@@ -17,6 +19,11 @@ pub(crate) const PARAMETERS: Kind = Kind {
                   decrypted history that includes one.",
     can_use: |key| key.record.spec == KeySpec::SymmetricDefault,
     find: |search| Box::pin(search.scan(queries::PARAMETERS, "ssm:DescribeParameters", visit)),
+    remedy: Remedy {
+        redirect: None,
+        transfer: Some(|step| Box::pin(transfer(step))),
+        next_step: "Remove the cause of each failure, and repeat the replacement.",
+    },
 };
 
 fn visit(search: &mut Search<'_>, parameter: ParameterRecord) -> Result<(), Failure> {

@@ -15,6 +15,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, Unreadable, refuse_with};
 use strongroom_core::request::nested::Nested;
 use strongroom_envelope::{DataKey, Draft, EncryptedDataKey, Message, Suite};
+use strongroom_service_kms::uses;
 
 use crate::records::{Tier, Version};
 
@@ -24,6 +25,8 @@ pub(crate) const DEFAULT_KEY: &str = "alias/aws/ssm";
 /// KMS API, Encrypt: the longest Plaintext, and thus the longest standard value.
 pub(crate) const DIRECT_BYTES_MAX: usize = 4096;
 const PRINCIPAL: &str = "ssm.amazonaws.com";
+/// Stands for a plaintext or ciphertext, which no policy depends on.
+const PLACEHOLDER: &str = "AA==";
 /// The default of the Encryption SDK.
 const FRAME_BYTES: u32 = 4096;
 const INCOMPLETE_RESPONSE: Cause = Cause::Invariant("a KMS response lacks a member");
@@ -107,23 +110,57 @@ impl Keyring<'_> {
         Ok((key.into_string(), message))
     }
 
-    /// Calls KMS with one `member` besides the key and the context.
+    /// Checks that [`Self::encrypt`] is allowed, without using the key.
+    pub(crate) async fn require_encryption(&self, tier: Tier) -> Result<(), Failure> {
+        let result = match tier {
+            Tier::Standard => {
+                let input = self.input("Plaintext", PLACEHOLDER);
+                uses::require_encryption(&self.unsent("Encrypt")?, &input).await
+            }
+            Tier::Advanced => {
+                let (call, input) = (
+                    self.unsent("GenerateDataKey")?,
+                    self.input("KeySpec", "AES_256"),
+                );
+                uses::require_data_keys(&call, &input).await.map(drop)
+            }
+        };
+        result.map_err(|failure| relay(self.arn, failure))
+    }
+
+    /// Checks that [`Self::decrypt`] is allowed, without using the key.
+    pub(crate) async fn require_decryption(&self) -> Result<(), Failure> {
+        let input = self.input("CiphertextBlob", PLACEHOLDER);
+        let result = uses::require_decryption(&self.unsent("Decrypt")?, &input).await;
+        result.map(drop).map_err(|failure| relay(self.arn, failure))
+    }
+
+    fn unsent(&self, operation: &'static str) -> Result<Call<'_>, Failure> {
+        let request = Nested::kms(PRINCIPAL, operation, Json::Null);
+        let (call, _) = request.prepare(self.call, self.call.request_id)?;
+        Ok(call)
+    }
+
     async fn call_kms<Response: Shape>(
         &self,
         operation: &str,
         member: &str,
         value: &str,
     ) -> Result<Response, Failure> {
-        let context = vec![(CONTEXT_KEY.into(), Json::String(self.arn.into()))];
-        let input = Json::Object(vec![
-            ("KeyId".into(), Json::String(self.key_id.into())),
-            ("EncryptionContext".into(), Json::Object(context)),
-            (member.into(), Json::String(value.into())),
-        ]);
-        Nested::kms(PRINCIPAL, operation, input)
+        Nested::kms(PRINCIPAL, operation, self.input(member, value))
             .send(self.call)
             .await
             .map_err(|failure| relay(self.arn, failure))
+    }
+
+    /// Returns the input of a KMS call, with one `member` besides the key and the context.
+    fn input<'i>(&'i self, member: &'i str, value: &'i str) -> Json<'i> {
+        let context = vec![(CONTEXT_KEY.into(), Json::String(self.arn.into()))];
+        Json::Object(vec![
+            ("KeyId".into(), Json::String(self.key_id.into())),
+            ("EncryptionContext".into(), Json::Object(context)),
+            (member.into(), Json::String(value.into())),
+        ])
     }
 }
 

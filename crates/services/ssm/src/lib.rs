@@ -17,6 +17,7 @@ pub mod name;
 mod needs;
 mod paging;
 pub mod queries;
+pub mod re_encryption;
 mod reading;
 pub mod records;
 mod references;

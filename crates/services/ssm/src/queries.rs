@@ -151,6 +151,25 @@ pub(crate) fn update(
     )
 }
 
+/// Returns the changes that replace `old` with `new`, and its versions with those in `rewritten`,
+/// which must share a page.
+pub(crate) fn rewrite(
+    records: &Repository,
+    old: &Stored<ParameterRecord>,
+    new: &ParameterRecord,
+    rewritten: &[Version],
+) -> Result<Changes, Failure> {
+    let page = page_of(rewritten.first().ok_or(MISSING_VERSION)?.number);
+    let changes = put(Changes::default(), Expect::At(old.version), new)?.with_key_material();
+    edit_page(records, changes, page_row(new, page), |versions| {
+        for version in versions {
+            if let Some(new) = rewritten.iter().find(|new| new.number == version.number) {
+                version.clone_from(new);
+            }
+        }
+    })
+}
+
 /// Adds the deletion of a parameter and all its versions to `changes`.
 pub(crate) fn delete(
     records: &Repository,
@@ -191,7 +210,7 @@ fn edit_page(
     })
 }
 
-fn page_of(number: i64) -> i64 {
+pub(crate) fn page_of(number: i64) -> i64 {
     number / VERSIONS_PER_PAGE
 }
 

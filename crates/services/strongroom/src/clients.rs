@@ -4,6 +4,7 @@
 //! client and the principal, so that no caller can create records without limit.
 
 use strongroom_core::call::Call;
+use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
@@ -23,6 +24,10 @@ pub(crate) const CLIENTS: Kind = Kind {
     can_use: |key| key.record.usage == KeyUsage::EncryptDecrypt,
     // The names say who has used the key.
     find: |search| Box::pin(search.scan(Table::UsedKeys, "cloudtrail:LookupEvents", visit)),
+    remedy: Remedy::manual(
+        "Run `strongroom reencrypt` on files, and move volumes, Kubernetes and auto-unseal to the new \
+         key as their guides describe. Then run `strongroom key dismiss KEY ARN` for each.",
+    ),
 };
 
 const AGENT_PREFIX: &str = "strongroom/";

@@ -24,10 +24,10 @@ use strongroom_service_cloudtrail::search;
 use crate::permissions::{may, may_in_account};
 
 const READ_LAST_USE: &str = "kms:GetKeyLastUsage";
-const READ_EVENTS: &str = "cloudtrail:LookupEvents";
+pub(crate) const READ_EVENTS: &str = "cloudtrail:LookupEvents";
 /// The period in which callers are found. It ends with the key's last use, because a volume calls
 /// only when its machine boots.
-const PERIOD_SECONDS: i64 = 90 * 24 * 60 * 60;
+pub(crate) const PERIOD_SECONDS: i64 = 90 * 24 * 60 * 60;
 /// The beginnings of the operations that use a key, unlike those that manage it.
 const USES: [&str; 10] = [
     "Decapsulate",

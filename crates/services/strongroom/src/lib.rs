@@ -5,14 +5,17 @@ use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::strongroom as wire;
 use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::dependents::succession::SUCCESSIONS;
 use strongroom_core::dependents::used_keys;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
-use strongroom_core::table;
+use strongroom_core::storage_priority::StoragePriority::Ordinary;
+use strongroom_core::{harm, table};
 use strongroom_service_certificates::acm_pca::inventory;
 use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 use strongroom_service_disks::dependents as disks;
 use strongroom_service_notifications as notifications;
+use strongroom_service_ssm::re_encryption::ReEncryptParameter;
 
 mod access;
 mod check_policy;
@@ -36,6 +39,7 @@ mod permissions;
 mod question;
 pub mod records;
 mod remove_key_dependent;
+mod replacement;
 mod search_events;
 mod search_keys;
 mod team;
@@ -62,7 +66,8 @@ pub static DEFINITION: Definition = Definition {
     ],
     // Disks and notifications have no operations, and so no definition of their own.
     dependents: &[disks::DISKS, disks::BINDINGS, clients::CLIENTS],
-    store_tables: &[notifications::records::EVENTS],
+    store_tables: &[notifications::records::EVENTS, SUCCESSIONS],
+    priorities: &[("ReEncryptParameter", Ordinary), ("ReplaceKey", Ordinary)],
     records: notifications::records::ALL,
     events: harms::EVENTS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
@@ -112,9 +117,11 @@ table! {
     "ListPrincipals" json::<team::listing::ListPrincipals>, Named(OWNED) ["strongroom:ListPrincipals", "strongroom:ShareAccess"], Read;
     "ListResourceUses" json::<team::uses::ListResourceUses>, Named(OWNED) ["cloudtrail:LookupEvents", "strongroom:ShareAccess"], Read;
     "ListUnusedAccess" json::<team::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
+    "ReEncryptParameter" json::<ReEncryptParameter>, Named("the parameter") ["ssm:PutParameter"], Mutation => [harm::ROUTINE_REACH];
     "RemoveGroupMember" json::<team::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation => [harms::TAKEN];
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation => [];
     "RemovePrincipal" json::<team::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation => [harms::TAKEN];
+    "ReplaceKey" json::<replacement::ReplaceKey>, OwnKey ["kms:PutKeyPolicy"], Mutation => [];
     "RevokeAccess" json::<team::change::RevokeAccess>, Named(OWNED) ["strongroom:RevokeAccess", "strongroom:ShareAccess"], Mutation => [harms::TAKEN];
     "RevokeAccessKey" json::<team::sessions::revocation::RevokeAccessKey>, Named("the user") ["iam:DeleteAccessKey", "iam:UpdateAccessKey"], Mutation => [harms::TAKEN];
     "RevokeSessions" json::<team::sessions::revocation::RevokeSessions>, Named("the user; the role") ["iam:DeleteAccessKey", "iam:PutRolePolicy"], Mutation => [harms::TAKEN];
@@ -128,6 +135,8 @@ const NOT_IN_AWS: &str =
     "AWS has no such operation. See [Explain access decisions](../explain.md#api).";
 const OF_TEAMS: &str =
     "AWS has no such operation. See [Give access](../../operations/access.md#api).";
+const OF_REPLACEMENT: &str =
+    "AWS has no such operation. See [Replace a key](../../operations/replace-key.md#api).";
 const DIFFERENCES: &[(&str, &str)] = &[
     ("AddGroupMember", OF_TEAMS),
     ("AddPrincipal", OF_TEAMS),
@@ -174,12 +183,14 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("ListPrincipals", OF_TEAMS),
     ("ListResourceUses", OF_TEAMS),
     ("ListUnusedAccess", OF_TEAMS),
+    ("ReEncryptParameter", OF_REPLACEMENT),
     ("RemoveGroupMember", OF_TEAMS),
     (
         "RemoveKeyDependent",
         "AWS has no such operation. See [Dismiss a dependent](../../operations/key-inventory.md#dismiss-a-dependent).",
     ),
     ("RemovePrincipal", OF_TEAMS),
+    ("ReplaceKey", OF_REPLACEMENT),
     ("RevokeAccess", OF_TEAMS),
     ("RevokeAccessKey", OF_TEAMS),
     ("RevokeSessions", OF_TEAMS),

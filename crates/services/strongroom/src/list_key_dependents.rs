@@ -15,16 +15,14 @@ use crate::key_use;
 use crate::question::text_list;
 
 /// As [`NOT_CHECKED`], for the owner of the key.
-const NOT_CHECKED_FOR_OWNER: &str = "Not checked: S3 objects and log files under a key other than the \
-    default, if version 0.4.0 or another server wrote them, or if they are newer than a restored \
-    backup; volumes, Kubernetes and auto-unseal that have made no call since \
-    version 0.5.0; and data that applications encrypted themselves.";
+const NOT_CHECKED_FOR_OWNER: &str = "Not checked: data that applications encrypted themselves, and \
+    buckets, trails and volumes for which this server has no record of a use of the key, as after a \
+    restore.";
 
 /// The dependents that a search in one account omits.
-pub(crate) const NOT_CHECKED: &str = "Not checked: resources of other accounts; S3 objects and log \
-    files under a key other than the default, if version 0.4.0 or another server wrote them, or if \
-    they are newer than a restored backup; volumes, Kubernetes and auto-unseal that have made no call since \
-    version 0.5.0; and data that applications encrypted themselves.";
+pub(crate) const NOT_CHECKED: &str = "Not checked: resources of other accounts, data that \
+    applications encrypted themselves, and buckets, trails and volumes for which this server has no \
+    record of a use of the key, as after a restore.";
 
 pub(crate) struct ListKeyDependents;
 
@@ -78,7 +76,7 @@ impl Operation for ListKeyDependents {
 }
 
 /// Reveals only the kinds of the resources: no name, account or number.
-fn of_other_accounts(key: &Key, all: &[Group]) -> Option<DependentGroup> {
+pub(crate) fn of_other_accounts(key: &Key, all: &[Group]) -> Option<DependentGroup> {
     let is_foreign = |group: &&Group| {
         let listed = group.resources.iter().map(|resource| &resource.account);
         listed

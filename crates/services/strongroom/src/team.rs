@@ -12,6 +12,7 @@ pub(crate) mod effective;
 mod given;
 mod holder;
 mod iam;
+pub(crate) mod key_mentions;
 pub(crate) mod listing;
 pub(crate) mod membership;
 mod orphans;

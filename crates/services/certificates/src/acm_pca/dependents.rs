@@ -1,6 +1,7 @@
 //! The certificate authorities that sign with a KMS key.
 
 use strongroom_aws::acm_pca::CertificateAuthorityStatus as Status;
+use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::KeyUsage;
@@ -17,6 +18,7 @@ pub(super) const AUTHORITIES: Kind = Kind {
     consequence: "A certificate authority can no longer issue or renew certificates, or sign its CRL.",
     can_use: |key| key.record.usage == KeyUsage::SignVerify,
     find: |search| Box::pin(search.scan(Table::CertificateAuthorities, LIST, visit)),
+    remedy: Remedy::manual("Create a new authority, and move its certificates there."),
 };
 
 fn visit(search: &mut Search<'_>, authority: AuthorityRecord) -> Result<(), Failure> {

@@ -136,6 +136,7 @@ fn each_service_keeps_its_own_last_call() {
         resource: resource.into(),
         through: None,
         service: Some(service.into()),
+        key_naming: None,
         person: None,
         time: EventTime(UnixMillis(time)),
     };

@@ -8,7 +8,7 @@ use strongroom_aws::query::Form;
 use strongroom_aws::text::Where;
 use strongroom_base::id::{Region, uuid};
 use strongroom_core::access::authorize::{Requester, Thing};
-use strongroom_core::call::Call;
+use strongroom_core::call::{Call, Precondition};
 use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::identity::{Caller, Identity};
 use strongroom_core::operation::Input;
@@ -35,6 +35,8 @@ pub(super) struct Iam<'i> {
     /// The patterns that the caller may share, if it acts as their owner. An owner learns the names
     /// of all principals, and their access to those resources.
     pub owned: Option<Vec<String>>,
+    /// See [`Call::precondition`].
+    pub precondition: Option<&'i Precondition<'i>>,
 }
 
 impl<'i> Iam<'i> {
@@ -64,6 +66,7 @@ impl<'i> Iam<'i> {
             call,
             home,
             owned: None,
+            precondition: None,
         })
     }
 
@@ -145,6 +148,7 @@ impl<'i> Iam<'i> {
             Input::Form(form.clone()),
         );
         (inner.is_dry_run, inner.delegation) = (is_dry_run, delegation);
+        inner.precondition = self.precondition;
         let result = Box::pin(request::answer(&inner, row.run)).await;
         self.call.adopt_denial(&inner);
         result.map(drop)

@@ -159,7 +159,7 @@ async fn create_missing<'k>(
     let mut input = vec![
         ("KeySpec", text(kind.spec)),
         ("KeyUsage", text(kind.usage)),
-        ("Description", text("Created through the Vault API")),
+        ("Description", text(transit::CREATED_DESCRIPTION)),
         (ALIAS, text(alias)),
     ];
     if is_derived {

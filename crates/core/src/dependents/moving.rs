@@ -1,0 +1,67 @@
+//! How a service moves its resources from one key to another, for `strongroom key replace`.
+//!
+//! INVARIANT: a step uses only the permissions of the caller, can be repeated, and leaves every
+//! value readable if it is interrupted. Moved data always gets new data keys.
+
+use crate::call::Call;
+use crate::catalog::Task;
+use crate::failure::Failure;
+use crate::storage::key::Key;
+
+/// What a replacement does about one kind of dependents.
+pub struct Remedy {
+    /// Makes a resource use the new key for new data. All of these precede the transfers.
+    pub redirect: Option<Step>,
+    /// Encrypts the stored data of a resource under the new key.
+    pub transfer: Option<Step>,
+    /// A sentence that tells a person what to do about a resource that still depends on the key.
+    pub next_step: &'static str,
+}
+
+/// One step for one resource. It returns within seconds, and is repeated until it has finished.
+pub type Step = for<'m> fn(Move<'m>) -> Task<'m, Result<Progress, Failure>>;
+
+/// The move of one resource of the caller's account.
+#[derive(Clone, Copy)]
+pub struct Move<'m> {
+    /// The call on whose behalf it runs.
+    pub call: &'m Call<'m>,
+    /// The ARN of the [`Dependent`](super::Dependent). A caller can choose it, and it may be gone.
+    pub resource_arn: &'m str,
+    /// The former key.
+    pub source: &'m Key,
+    /// The new key. A rehearsal that precedes its creation has `source` here.
+    pub destination: &'m Key,
+    /// Whether to check the permissions only, and change nothing.
+    pub is_rehearsal: bool,
+}
+
+/// The result of a [`Step`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Progress {
+    /// The number of values or object versions that have moved since the last result.
+    pub moved: u64,
+    /// Whether nothing is left that this step can move.
+    pub is_finished: bool,
+}
+
+impl Remedy {
+    /// Returns the remedy for data that the server does not store.
+    pub const fn manual(next_step: &'static str) -> Self {
+        Self {
+            redirect: None,
+            transfer: None,
+            next_step,
+        }
+    }
+}
+
+impl Progress {
+    /// Returns the result of a step that has finished.
+    pub const fn finished(moved: u64) -> Self {
+        Self {
+            moved,
+            is_finished: true,
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Rewrites a policy that names a key, so that it says the same of the key's successor.
+//!
+//! The values of an element are alternatives, also under a negated operator. Adding the successor
+//! beside its predecessor therefore extends an Allow, a Deny and an exception alike.
+
+use serde_json::Value;
+use strongroom_policy::matches_pattern;
+
+use crate::storage::key::KeyName;
+
+/// Returns `document` with `successor` wherever it selects `former`, unless that changes nothing.
+pub fn extend_to_successor(
+    document: &str,
+    former: &KeyName,
+    successor: &KeyName,
+) -> Option<String> {
+    // Parsing is slow, and only these can select one key and not another.
+    if !document.contains(former.id.as_str()) && !document.contains("key/") {
+        return None;
+    }
+    let original: Value = serde_json::from_str(document).ok()?;
+    let mut extended = original.clone();
+    let statements = match extended.get_mut("Statement")? {
+        Value::Array(statements) => statements.as_mut_slice(),
+        statement => std::slice::from_mut(statement),
+    };
+    for (name, element) in statements.iter_mut().flat_map(members) {
+        match name {
+            "Resource" | "NotResource" => extend(element, former, successor),
+            "Condition" => {
+                let tests = members(element).flat_map(|(_, tests)| members(tests));
+                tests.for_each(|(_, values)| extend(values, former, successor));
+            }
+            _ => {}
+        }
+    }
+    (extended != original).then(|| extended.to_string())
+}
+
+fn members(object: &mut Value) -> impl Iterator<Item = (&str, &mut Value)> {
+    let members = object.as_object_mut().into_iter().flatten();
+    members.map(|(name, value)| (name.as_str(), value))
+}
+
+fn extend(element: &mut Value, former: &KeyName, successor: &KeyName) {
+    let values = match &*element {
+        Value::Array(values) => values.as_slice(),
+        value => std::slice::from_ref(value),
+    };
+    let texts = || values.iter().filter_map(Value::as_str);
+    // Substitution keeps wildcards and policy variables in the other parts of an ARN.
+    let twins = texts().map(|text| text.replace(former.id.as_str(), successor.id.as_str()));
+    let mut added = Vec::from_iter(twins.filter(|twin| texts().all(|text| text != twin)));
+    let selects = |key: &KeyName| texts().any(|pattern| matches_pattern(pattern, &key.arn()));
+    // A pattern can also select a key by a part of its ID.
+    if added.is_empty() && selects(former) && !selects(successor) {
+        added.push(successor.arn());
+    }
+    if !added.is_empty() {
+        let added = added.into_iter().map(Value::from);
+        *element = values.iter().cloned().chain(added).collect();
+    }
+}
+
+#[cfg(test)]
+mod tests;

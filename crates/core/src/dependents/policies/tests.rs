@@ -1,0 +1,57 @@
+use serde_json::{Value, json};
+
+use super::extend_to_successor;
+use crate::storage::key::KeyName;
+
+const OLD: &str = "11111111-1111-4111-8111-111111111111";
+const NEW: &str = "22222222-2222-4222-8222-222222222222";
+
+fn key(id: &str) -> KeyName {
+    KeyName {
+        account: "111122223333".parse().unwrap(),
+        region: "us-east-1".parse().unwrap(),
+        id: id.parse().unwrap(),
+    }
+}
+
+fn check(statement: &Value, expected: Option<Value>) {
+    let document = json!({ "Statement": statement }).to_string();
+    let extended = extend_to_successor(&document, &key(OLD), &key(NEW));
+    let parsed = extended.as_deref().map(|text| text.parse().unwrap());
+    assert_eq!(parsed, expected.map(|it| json!({ "Statement": it })));
+    let again = extended.and_then(|text| extend_to_successor(&text, &key(OLD), &key(NEW)));
+    assert_eq!(again, None);
+}
+
+#[test]
+fn the_successor_joins_its_predecessor_in_resources_and_conditions() {
+    let (old, new) = (key(OLD).arn(), key(NEW).arn());
+    for element in ["Resource", "NotResource"] {
+        check(
+            &json!({ element: old }),
+            Some(json!({ element: [old, new] })),
+        );
+    }
+    let anywhere = |id| format!("arn:aws:kms:*:${{aws:PrincipalAccount}}:key/{id}");
+    check(
+        &json!([{"Resource": ["other", anywhere(OLD)]}]),
+        Some(json!([{"Resource": ["other", anywhere(OLD), anywhere(NEW)]}])),
+    );
+    let partial = "arn:aws:kms:us-east-1:111122223333:key/1111*";
+    check(
+        &json!([{ "Resource": partial }]),
+        Some(json!([{"Resource": [partial, new]}])),
+    );
+    check(
+        &json!([{"Condition": {"StringNotEquals": {"key": OLD, "other": 1}}}]),
+        Some(json!([{"Condition": {"StringNotEquals": {"key": [OLD, NEW], "other": 1}}}])),
+    );
+}
+
+#[test]
+fn a_policy_that_treats_both_keys_alike_stays_as_it_is() {
+    let another = key("33333333-3333-4333-8333-333333333333").arn();
+    for resource in ["*", "arn:aws:kms:*:*:key/*", &another] {
+        check(&json!([{"Sid": OLD, "Resource": resource}]), None);
+    }
+}

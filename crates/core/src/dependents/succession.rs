@@ -1,0 +1,69 @@
+//! Records which key replaces which. It is no tag, because a tag could direct a replacement to a key
+//! that somebody else controls.
+
+use minicbor::{Decode, Encode};
+use strongroom_store::{Expect, Name, ServiceTable, Table};
+
+use crate::failure::Failure;
+use crate::storage::key::KeyName;
+use crate::storage::records::{Millis, Stored, records};
+use crate::storage::repository::{Changes, Repository};
+
+/// Each succession twice: by the ARN of either key, and the side that it is on. Since stored version 5.
+pub const SUCCESSIONS: Table = Table::Service(&ServiceTable {
+    number: 234,
+    name: "KeySuccessions",
+    holds: None,
+});
+
+/// The replacement of one key by another.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Succession {
+    /// The replaced key.
+    #[n(0)]
+    pub former: KeyName,
+    /// The new key. This record precedes its creation, so that no interruption leaves a stray key.
+    #[n(1)]
+    pub successor: KeyName,
+    /// When the replacement began.
+    #[n(2)]
+    pub began: Millis,
+    /// Whether the former key must no longer encrypt.
+    #[n(3)]
+    pub is_compromised: bool,
+    /// Whether the successor has got the access and the aliases. That happens only once, so that a
+    /// repetition undoes no later revocation.
+    #[n(4)]
+    pub has_taken_over: bool,
+}
+
+records!(Succession);
+
+impl Succession {
+    /// Returns the succession in which the key `arn` is replaced.
+    pub fn from_key(records: &Repository, arn: &str) -> Result<Option<Stored<Self>>, Failure> {
+        records.read(&row(arn, b"from"))
+    }
+
+    /// Returns the succession in which the key `arn` is the successor.
+    pub fn to_key(records: &Repository, arn: &str) -> Result<Option<Stored<Self>>, Failure> {
+        records.read(&row(arn, b"to"))
+    }
+
+    /// Returns the changes that store it.
+    pub fn changes(&self, records: &Repository) -> Result<Changes, Failure> {
+        let rows = [
+            row(&self.former.arn(), b"from"),
+            row(&self.successor.arn(), b"to"),
+        ];
+        rows.into_iter()
+            .try_fold(Changes::default(), |changes, row| {
+                let (expect, _): (Expect, Option<Self>) = records.read_replaceable(&row)?;
+                Ok(changes.put(row, expect, self))
+            })
+    }
+}
+
+fn row(arn: &str, side: &[u8]) -> Name {
+    Name::new(SUCCESSIONS, &[arn.as_bytes(), side])
+}

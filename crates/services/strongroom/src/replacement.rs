@@ -1,0 +1,242 @@
+//! ReplaceKey: moves a key's users, aliases and stored data to a new key (docs/design/key-replacement.md).
+//! Each call works for a few seconds, and the client repeats it with the marker.
+//!
+//! INVARIANT: every change is an ordinary call with the caller's permissions, and a marker only says
+//! where to go on. The stored [`Succession`] alone decides which key is the successor, and no data
+//! moves before that key has the same users.
+
+mod access;
+mod callers;
+mod conclusion;
+mod handover;
+mod keys;
+mod restriction;
+mod sweep;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_aws::error::KmsException;
+use strongroom_aws::strongroom::{
+    ReplaceKeyRequest, ReplaceKeyResponse, ReplacementFinding, ReplacementFindingList,
+    ReplacementFindingType as Type, ReplacementMarker, Switch, ValueCount,
+};
+use strongroom_base::Instant;
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::access::resolve::Naming;
+use strongroom_core::call::Call;
+use strongroom_core::dependents::succession::Succession;
+use strongroom_core::failure::{Cause, Failure, log_failure, refuse_with};
+use strongroom_core::storage::key::Key;
+use strongroom_store::StoreVersion;
+
+use self::restriction::Extent;
+use self::sweep::{Phase, Sweep};
+
+/// A call begins no further work after this time.
+const CALL_TIME: Duration = Duration::from_secs(2);
+/// The wait before work is repeated that a quota or a conflict has refused.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+pub(crate) struct ReplaceKey;
+
+/// The content of a marker. A dry run has the stages up to `Transfer`, and then `Callers`.
+#[derive(Encode, Decode)]
+enum Stage {
+    /// The number of changes that a dry run has checked.
+    #[n(0)]
+    Handover(#[n(0)] usize),
+    #[n(1)]
+    Redirect(#[n(0)] Sweep),
+    #[n(2)]
+    Transfer(#[n(0)] Sweep),
+    #[n(3)]
+    Callers(#[n(0)] callers::Position),
+    #[n(4)]
+    Conclusion,
+}
+
+/// The state of one call.
+struct Replacement<'r> {
+    call: &'r Call<'r>,
+    former: Arc<Key>,
+    /// The successor and its record, once that key exists.
+    successor: Option<(Arc<Key>, Succession)>,
+    is_compromised: bool,
+    is_rehearsal: bool,
+    started: Instant,
+    findings: Vec<ReplacementFinding>,
+    access_digest: Option<String>,
+    moved: u64,
+}
+
+impl Operation for ReplaceKey {
+    type Input = ReplaceKeyRequest;
+    type Output = ReplaceKeyResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![Target::Key {
+            reference: input.key_id.as_str(),
+            naming: Naming::KeyOrAlias,
+        }]
+    }
+
+    fn condition_keys<'i>(_: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        keys.one("kms:policyname", "default");
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ReplaceKeyResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let records = &call.kms.records;
+        records.require_version(StoreVersion::V5, "Replacing a key", invalid_state)?;
+        let is_on = |switch: Option<Switch>| switch.is_some_and(|switch| switch.0);
+        let is_compromised = is_on(input.is_compromised);
+        let former = keys::former(call, input.key_id.as_str(), request.key()?, is_compromised)?;
+        let successor = keys::successor(call, &former)?;
+        let mut replacement = Replacement {
+            is_compromised: is_compromised
+                || successor.as_ref().is_some_and(|(_, it)| it.is_compromised),
+            is_rehearsal: is_on(input.is_dry_run),
+            started: call.kms.env.clock.monotonic(),
+            findings: Vec::new(),
+            access_digest: None,
+            moved: 0,
+            call,
+            former,
+            successor,
+        };
+        let mut stage = Some(match &input.marker {
+            Some(marker) => minicbor::decode(&marker.0).map_err(|_| invalid_marker())?,
+            None => Stage::Handover(0),
+        });
+        let confirmed = input.access_digest.as_ref().map(|digest| digest.as_str());
+        while let Some(current) = stage.take_if(|_| replacement.has_time()) {
+            stage = Box::pin(replacement.advance(current, confirmed)).await?;
+        }
+        replacement.respond(stage)
+    }
+}
+
+impl Replacement<'_> {
+    /// Does a part of `stage`, and returns what is next.
+    async fn advance(
+        &mut self,
+        stage: Stage,
+        confirmed: Option<&str>,
+    ) -> Result<Option<Stage>, Failure> {
+        if !self.is_rehearsal && !self.is_handed_over() && !matches!(stage, Stage::Handover(_)) {
+            return Err(invalid_marker());
+        }
+        Ok(match stage {
+            Stage::Handover(checked) => handover::advance(self, checked, confirmed).await?,
+            Stage::Redirect(mut sweep) => match sweep.advance(self, Phase::Redirect).await? {
+                true => Some(Stage::Redirect(sweep)),
+                false => {
+                    restriction::apply(self, Extent::ExceptStoredValues).await?;
+                    Some(Stage::Transfer(Sweep::default()))
+                }
+            },
+            Stage::Transfer(mut sweep) => match sweep.advance(self, Phase::Transfer).await? {
+                true => Some(Stage::Transfer(sweep)),
+                false if self.is_rehearsal => Some(Stage::Callers(callers::begin(self).await?)),
+                false => {
+                    restriction::apply(self, Extent::Complete).await?;
+                    Some(Stage::Conclusion)
+                }
+            },
+            Stage::Callers(position) => callers::advance(self, position).await?.map(Stage::Callers),
+            Stage::Conclusion => {
+                (!conclusion::try_report(self).await?).then_some(Stage::Conclusion)
+            }
+        })
+    }
+
+    fn has_time(&self) -> bool {
+        self.call.kms.env.clock.monotonic().since(self.started) < CALL_TIME
+    }
+
+    /// Returns whether the successor has the access and the aliases, as confirmed if they had to be.
+    fn is_handed_over(&self) -> bool {
+        self.successor.as_ref().is_some_and(|(_, record)| {
+            record.has_taken_over && record.is_compromised == self.is_compromised
+        })
+    }
+
+    /// Returns the successor, or the former key while a dry run has to imagine it.
+    fn destination(&self) -> Arc<Key> {
+        Arc::clone(self.successor.as_ref().map_or(&self.former, |(key, _)| key))
+    }
+
+    fn add(&mut self, kind: Type, text: impl Into<String>) {
+        self.add_with(kind, text, None);
+    }
+
+    fn add_with(&mut self, kind: Type, text: impl Into<String>, next_step: Option<&str>) {
+        let finding = ReplacementFinding {
+            kind,
+            text: text.into().into(),
+            next_step: next_step.map(Into::into),
+        };
+        if self.findings.last() != Some(&finding) {
+            self.findings.push(finding);
+        }
+    }
+
+    /// Reports a problem, which in a dry run is an obstacle.
+    fn add_problem(&mut self, text: impl Into<String>) {
+        let kind = if self.is_rehearsal {
+            Type::Obstacle
+        } else {
+            Type::Unmoved
+        };
+        self.add(kind, text);
+    }
+
+    /// Reports that the change of `subject` has failed, unless another node must repeat the call.
+    fn add_failure(&mut self, subject: &str, failure: Failure) -> Result<(), Failure> {
+        if failure.is_not_leader() {
+            return Err(failure);
+        }
+        log_failure(&failure, self.call.request_id, self.call.op.name);
+        let refusal = failure.refusal();
+        let cause = refusal
+            .message
+            .as_deref()
+            .unwrap_or(refusal.exception.name());
+        self.add_problem(format!("{subject}: {cause}"));
+        Ok(())
+    }
+
+    fn respond(self, next: Option<Stage>) -> Result<ReplaceKeyResponse, Failure> {
+        let marker = next.map(minicbor::to_vec).transpose();
+        let marker = marker.map_err(|_| Cause::Encoding("the marker of a replacement"))?;
+        Ok(ReplaceKeyResponse {
+            key_arn: self.former.arn.as_str().into(),
+            successor_arn: self.successor.map(|(key, _)| key.arn.as_str().into()),
+            access_digest: self.access_digest.map(Into::into),
+            findings: ReplacementFindingList(self.findings),
+            moved: ValueCount(self.moved.try_into().unwrap_or(i32::MAX)),
+            next_marker: marker.map(ReplacementMarker),
+        })
+    }
+}
+
+/// Returns whether the same work may succeed in a moment.
+fn is_transient(failure: &Failure) -> bool {
+    // Each service has its own exception of this name.
+    matches!(failure, Failure::Conflict | Failure::Long)
+        || failure.refusal().exception.name() == KmsException::Throttling.name()
+}
+
+fn invalid_state(message: String) -> Failure {
+    refuse_with(KmsException::KmsInvalidState, message)
+}
+
+fn invalid_marker() -> Failure {
+    let message = "Marker is not a NextMarker of this replacement. Begin again without it.";
+    refuse_with(KmsException::Validation, message)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,275 @@
+//! Reads everything that gives access to a key by name, and describes it for confirmation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+use strongroom_base::hex;
+use strongroom_core::call::Call;
+use strongroom_core::dependents::policies::extend_to_successor;
+use strongroom_core::failure::{Failure, Unreadable};
+use strongroom_core::request::direct::Request;
+use strongroom_core::storage::key::{Key, KeyName};
+use strongroom_crypto::digest::sha256;
+use strongroom_policy::matches_pattern;
+
+use super::restriction;
+use crate::team::key_mentions::Mention;
+
+const ALIASES_KEY: &str = "kms:resourcealiases";
+/// The members that CreateGrant takes over from ListGrants.
+const GRANT_TERMS: [&str; 7] = [
+    "Constraints",
+    "GranteePrincipal",
+    "GranteeServicePrincipal",
+    "Name",
+    "Operations",
+    "RetiringPrincipal",
+    "RetiringServicePrincipal",
+];
+
+/// The access to a key that is about to be replaced.
+pub(super) struct Access {
+    /// Its key policy, without the restriction of an earlier replacement.
+    pub policy: Value,
+    pub grants: Grants,
+    pub aliases: Vec<String>,
+    /// The policies and tags that name either key, or select keys by alias, each with its label.
+    pub mentions: Vec<(String, Mention)>,
+    /// Whether the caller may not read some of those.
+    pub has_hidden_mentions: bool,
+}
+
+/// The IDs of a key's grants, by their terms as an input of CreateGrant in JSON.
+pub(super) type Grants = BTreeMap<String, Vec<String>>;
+
+impl Access {
+    pub(super) async fn read(
+        call: &Call<'_>,
+        former: &Key,
+        successor: &KeyName,
+    ) -> Result<Self, Failure> {
+        let aliases = list(call, "ListAliases", "Aliases", former).await?;
+        let aliases = Vec::from_iter(
+            aliases
+                .iter()
+                .flat_map(|alias| texts(alias, "AliasName"))
+                .map(str::to_owned),
+        );
+        let is_wanted = |text: &str| {
+            text.contains(former.name.id.as_str())
+                || text.contains(successor.id.as_str())
+                || extend_to_successor(text, &former.name, successor).is_some()
+                || selects_by_alias(text, &aliases)
+        };
+        let (mut mentions, mut has_hidden_mentions) = (Vec::new(), false);
+        for mention in Mention::all(call, &is_wanted).await? {
+            match mention.label(call)? {
+                Some(label) => mentions.push((label, mention)),
+                None => has_hidden_mentions = true,
+            }
+        }
+        Ok(Self {
+            policy: restriction::without(policy(call, former).await?),
+            grants: grants(call, former).await?,
+            aliases,
+            mentions,
+            has_hidden_mentions,
+        })
+    }
+
+    /// Returns a line for each statement and grant. The lines stay the same while they are copied.
+    pub(super) fn describe(&self, former: &KeyName, successor: &KeyName) -> BTreeSet<String> {
+        let of_key = statements(&self.policy).iter();
+        let mut lines =
+            BTreeSet::from_iter(of_key.map(|it| format!("the key policy: {}", in_words(it))));
+        for terms in self
+            .grants
+            .keys()
+            .filter_map(|terms| terms.parse::<Value>().ok())
+        {
+            let grantee =
+                ["GranteePrincipal", "GranteeServicePrincipal"].map(|name| joined(&terms, name));
+            let limit = terms
+                .get("Constraints")
+                .map(|limit| format!(", within {limit}"));
+            let operations = joined(&terms, "Operations");
+            lines.insert(format!(
+                "a grant: {operations} for {}{}",
+                grantee.concat(),
+                limit.unwrap_or_default()
+            ));
+        }
+        for (label, mention) in &self.mentions {
+            for statement in statements(&mention.text.parse().unwrap_or_default()) {
+                let text = json!({ "Statement": statement }).to_string();
+                if text.contains(former.id.as_str())
+                    || extend_to_successor(&text, former, successor).is_some()
+                {
+                    lines.insert(format!("{label}: {}", in_words(statement)));
+                } else if text.contains(successor.id.as_str()) {
+                    lines.insert(format!(
+                        "{label}, only on the new key: {}",
+                        in_words(statement)
+                    ));
+                }
+            }
+        }
+        lines
+    }
+
+    /// Returns the labels of the policies that stop applying to the key when its aliases move.
+    pub(super) fn by_alias(&self) -> Vec<&str> {
+        let mentions = self.mentions.iter();
+        let selecting =
+            mentions.filter(|(_, mention)| selects_by_alias(&mention.text, &self.aliases));
+        let own =
+            selects_by_alias(&self.policy.to_string(), &self.aliases).then_some("the key policy");
+        selecting
+            .map(|(label, _)| label.as_str())
+            .chain(own)
+            .collect()
+    }
+}
+
+/// Identifies the access that a person has seen.
+pub(super) fn digest(lines: &BTreeSet<String>) -> String {
+    hex::encode(&sha256(&[json!(lines).to_string().as_bytes()]))
+}
+
+pub(super) async fn policy(call: &Call<'_>, key: &Key) -> Result<Value, Failure> {
+    let response = read(call, "GetKeyPolicy", key).await?;
+    let document = texts(&response, "Policy").next().unwrap_or_default();
+    Ok(document.parse().map_err(|_| Unreadable)?)
+}
+
+/// Omits the grants of deleted principals, which allow nothing.
+pub(super) async fn grants(call: &Call<'_>, key: &Key) -> Result<Grants, Failure> {
+    let mut all = Grants::new();
+    for grant in list(call, "ListGrants", "Grants", key).await? {
+        let is_deleted = |name| {
+            texts(&grant, name)
+                .any(|principal| !principal.contains([':', '.']) || principal.starts_with("AROA"))
+        };
+        if is_deleted("GranteePrincipal") {
+            continue;
+        }
+        let members = GRANT_TERMS
+            .into_iter()
+            .filter(|name| *name != "RetiringPrincipal" || !is_deleted(name));
+        let terms =
+            Value::from_iter(members.filter_map(|name| Some((name, grant.get(name)?.clone()))));
+        let ids = texts(&grant, "GrantId").map(str::to_owned);
+        all.entry(terms.to_string()).or_default().extend(ids);
+    }
+    Ok(all)
+}
+
+/// Calls an operation of KMS that reads something of `key`.
+pub(super) async fn read(
+    call: &Call<'_>,
+    operation: &'static str,
+    key: &Key,
+) -> Result<Value, Failure> {
+    let request = Request::new("kms", operation, json!({ "KeyId": key.arn }));
+    request.send(call, false).await
+}
+
+/// As [`read`], for all pages of a list.
+pub(super) async fn list(
+    call: &Call<'_>,
+    operation: &'static str,
+    member: &str,
+    key: &Key,
+) -> Result<Vec<Value>, Failure> {
+    let (mut items, mut marker) = (Vec::new(), None);
+    loop {
+        let input = json!({ "KeyId": key.arn, "Marker": marker });
+        let page = Request::new("kms", operation, input)
+            .send(call, false)
+            .await?;
+        items.extend_from_slice(page.get(member).map_or(&[], as_list));
+        marker = page.get("NextMarker").cloned();
+        if marker.is_none() {
+            return Ok(items);
+        }
+    }
+}
+
+pub(super) fn statements(policy: &Value) -> &[Value] {
+    policy.get("Statement").map_or(&[], as_list)
+}
+
+fn selects_by_alias(document: &str, aliases: &[String]) -> bool {
+    if !document.to_ascii_lowercase().contains(ALIASES_KEY) {
+        return false;
+    }
+    let is_alias = |pattern: &str| aliases.iter().any(|alias| matches_pattern(pattern, alias));
+    let policy = document.parse().unwrap_or_default();
+    let mut tests = statements(&policy).iter().flat_map(conditions);
+    tests.any(|(key, values)| {
+        key.eq_ignore_ascii_case(ALIASES_KEY)
+            && as_list(values)
+                .iter()
+                .filter_map(Value::as_str)
+                .any(is_alias)
+    })
+}
+
+/// Returns a text such as `Allow kms:Decrypt for ARN, depending on kms:ViaService`.
+fn in_words(statement: &Value) -> String {
+    let mut words = joined(statement, "Effect");
+    let elements = [
+        ("Action", " "),
+        ("NotAction", " all actions except "),
+        ("Principal", " for "),
+        ("NotPrincipal", " for everybody except "),
+    ];
+    for (name, introduction) in elements
+        .into_iter()
+        .filter(|(name, _)| statement.get(name).is_some())
+    {
+        words += &format!("{introduction}{}", joined(statement, name));
+    }
+    if statement.get("NotResource").is_some() {
+        words += " on other keys";
+    }
+    let keys = Vec::from_iter(conditions(statement).map(|(key, _)| key.as_str()));
+    if !keys.is_empty() {
+        words += &format!(", depending on {}", keys.join(", "));
+    }
+    words
+}
+
+fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    let operators = statement
+        .get("Condition")
+        .and_then(Value::as_object)
+        .into_iter()
+        .flatten();
+    operators
+        .filter_map(|(_, tests)| tests.as_object())
+        .flatten()
+}
+
+fn joined(object: &Value, name: &str) -> String {
+    Vec::from_iter(texts(object, name)).join(", ")
+}
+
+/// Returns the texts in a member that is a text, a list of them, or an object with such members.
+fn texts<'v>(object: &'v Value, name: &str) -> impl Iterator<Item = &'v str> + use<'v> {
+    let values = match object.get(name) {
+        Some(Value::Object(members)) => Vec::from_iter(members.values()),
+        member => Vec::from_iter(member),
+    };
+    values
+        .into_iter()
+        .flat_map(as_list)
+        .filter_map(Value::as_str)
+}
+
+/// The policy language allows a single value in place of a list.
+fn as_list(value: &Value) -> &[Value] {
+    value
+        .as_array()
+        .map_or(std::slice::from_ref(value), Vec::as_slice)
+}
