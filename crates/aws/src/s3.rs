@@ -10,6 +10,7 @@ mod form;
 mod headers;
 pub mod input;
 mod members;
+pub mod moving;
 pub mod operation;
 mod parameters;
 mod redaction;

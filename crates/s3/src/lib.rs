@@ -5,7 +5,6 @@
 mod body;
 pub mod checksum;
 mod cors;
-mod counting;
 mod dispatch;
 mod documents;
 mod drain;
@@ -17,6 +16,7 @@ pub mod http;
 mod keep_alive;
 mod keys;
 mod locks;
+mod moving;
 pub mod object;
 mod operations;
 mod outcome;
@@ -29,6 +29,7 @@ mod service;
 mod spool;
 pub mod store;
 mod store_check;
+mod tasks;
 mod time;
 mod xml;
 

@@ -69,10 +69,7 @@ impl Sealing {
                 None => break,
             }
         }
-        if self.env.clock.monotonic().since(self.started) > WRITE_TIME_MAX {
-            let error = Error::new(Code::RequestTimeout, TOO_SLOW);
-            return Err(StoreError::Client(error));
-        }
+        require_timely(&self.env, self.started)?;
         let verified = self.content.take().map(Content::finish);
         self.verified = verified.transpose().map_err(StoreError::Client)?;
         Ok(self.sealer.take().map(Sealer::finish))
@@ -99,6 +96,15 @@ impl SealedStream for Sealing {
             }),
         }
     }
+}
+
+/// Fails if a write that began at `started` has taken too long to be completed.
+pub(crate) fn require_timely(env: &Env, started: Instant) -> Result<(), StoreError> {
+    if env.clock.monotonic().since(started) > WRITE_TIME_MAX {
+        let error = Error::new(Code::RequestTimeout, TOO_SLOW);
+        return Err(StoreError::Client(error));
+    }
+    Ok(())
 }
 
 /// Encrypts checksums for storage. In cleartext, they would let anyone with access to the store test

@@ -9,6 +9,7 @@ mod error;
 pub mod folder;
 mod listing;
 pub mod remote;
+mod sections;
 mod tally;
 
 use std::future::Future;
@@ -25,7 +26,7 @@ pub use self::conditions::{Condition, DeleteCondition};
 pub use self::data::{Data, DataReader, Source};
 pub(crate) use self::data::{read_all, read_footer};
 pub use self::error::StoreError;
-pub(crate) use self::error::replaced;
+pub(crate) use self::error::{NOT_OURS, replaced};
 pub use self::listing::{
     Entry, ListOptions, ListedObject, ListedVersion, PAGE_ENTRIES_MAX, Page, PageMarker,
 };
@@ -91,12 +92,26 @@ pub struct NewObject<'w> {
     pub condition: Condition,
 }
 
+/// The replacement of an object's ciphertext by that of the same content under another key.
+pub struct Rewrite<'r> {
+    /// The bucket.
+    pub bucket: &'r Bucket,
+    /// The object key.
+    pub key: &'r str,
+    /// The version as it was looked up.
+    pub stored: &'r StoredObject,
+    /// The envelope of the new content key.
+    pub envelope: Vec<u8>,
+    /// The stored lengths of the pieces, and then of the tail of a multipart object.
+    pub lengths: Vec<u64>,
+}
+
 /// A stream of ciphertext to be stored.
 pub trait SealedStream: Send {
     /// Returns the next bytes, or `None` once the content is complete and verified.
     fn next(&mut self) -> StoreFuture<'_, Option<Bytes>>;
 
-    /// Returns the ETag and checksum. Call it only after the stream has ended.
+    /// Returns the ETag and checksum. Only for a [`Rewrite`] are they known before the stream has ended.
     fn summary(&mut self) -> Summary;
 }
 
@@ -366,6 +381,18 @@ pub trait Store: Send + Sync {
         key: &'a str,
         stored: &'a StoredObject,
         envelope: Vec<u8>,
+    ) -> StoreFuture<'a, ()>;
+
+    /// Returns whether [`Store::rewrite`] accepts any version and changes nothing that clients see.
+    /// If not, it accepts only the current version, and acts as a new write.
+    fn rewrites_in_place(&self) -> bool;
+
+    /// Replaces an object's ciphertext, envelope and sealed checksum atomically. It undoes no change
+    /// since the lookup, and fails with [`StoreError::Replaced`] if it cannot keep one.
+    fn rewrite<'a>(
+        &'a self,
+        rewrite: Rewrite<'a>,
+        stream: &'a mut dyn SealedStream,
     ) -> StoreFuture<'a, ()>;
 
     /// Creates a multipart upload. The store may assign another upload ID.

@@ -11,6 +11,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use super::moving::MoveTask;
 use super::tags::Tags;
 use super::{Error, control};
 
@@ -43,7 +44,7 @@ messages! {
     UnwrapOwnedKey, "/strongroom/s3/open-owned-key" -> OwnedKey;
     CheckStore, "/strongroom/s3/check-store" -> StoreCheck;
     ClaimStore, "/strongroom/s3/claim-store" -> Done;
-    ExchangeCounts, "/strongroom/s3/exchange-counts" -> Vec<CountTask>;
+    ExchangeCounts, "/strongroom/s3/exchange-counts" -> Tasks;
 }
 
 /// The header in which every message names the gateway's store: [`FOLDER_PREFIX`] and the ID of a
@@ -78,7 +79,7 @@ pub struct ClaimStore {
     pub found: Option<Bucket>,
 }
 
-/// Reports on the counts that a gateway was given, and asks for more. A gateway sends it every
+/// Reports on the counts that a gateway was given, and asks for tasks. A gateway sends it every
 /// second, and whenever a count ends.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ExchangeCounts {
@@ -88,6 +89,15 @@ pub struct ExchangeCounts {
     pub running: BTreeSet<String>,
     /// The results of the tasks that have ended, by ID. A count that is not complete is `None`.
     pub finished: BTreeMap<String, Option<ObjectCounts>>,
+}
+
+/// The reply to [`ExchangeCounts`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Tasks {
+    /// The counts to begin.
+    pub counts: Vec<CountTask>,
+    /// All moves that the gateway is to run. It stops any other.
+    pub moves: Vec<MoveTask>,
 }
 
 /// Asks a gateway to count what a bucket has under some KMS keys.

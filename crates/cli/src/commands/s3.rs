@@ -225,7 +225,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     supervision::notify_ready();
     tokio::select! {
         () = serve(Arc::clone(&gateway), listener, threads.workers(), Box::pin(stop)) => {}
-        () = gateway.count_objects() => {}
+        () = gateway.run_tasks() => {}
     }
     Ok(())
 }

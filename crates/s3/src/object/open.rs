@@ -36,6 +36,11 @@ impl Layout {
         }
     }
 
+    /// Returns each piece with its plaintext size.
+    pub fn pieces(&self) -> &[(Piece, u64)] {
+        &self.pieces
+    }
+
     /// Returns the plaintext size of the object.
     pub fn content_bytes(&self) -> u64 {
         let contents = self.pieces.iter().map(|(_, content)| *content);

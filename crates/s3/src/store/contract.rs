@@ -9,8 +9,8 @@ use strongroom_base::Secret;
 
 use super::{
     Attributes, Completion, Condition, DeleteCondition, DeleteRequest, DeleteResult, Entry,
-    ListOptions, Lookup, NewObject, PageMarker, SealedStream, Store, StoreError, StoreFuture,
-    Summary, Upload, WriteResult,
+    ListOptions, Lookup, NewObject, PageMarker, Rewrite, SealedStream, Store, StoreError,
+    StoreFuture, StoredObject, Summary, Upload, WriteResult,
 };
 use crate::object::{Envelope, ObjectName, Wrapped, content_bytes, stored_bytes};
 use crate::store::count;
@@ -29,6 +29,7 @@ pub(crate) async fn all(subject: &Subject) {
     conditions(&*subject.store).await;
     copies(&*subject.store).await;
     lists(&*subject.store).await;
+    rewrites(&*subject.store).await;
     uploads(&*subject.store).await;
     buckets(&*subject.store).await;
     if subject.has_versions {
@@ -497,6 +498,95 @@ async fn versions(store: &dyn Store) {
     );
     assert_eq!(found(Some("null")).await, "null 3");
     assert_eq!(found(Some("v0")).await, "true");
+}
+
+/// Looks up a version that must exist.
+pub(crate) async fn find(
+    store: &dyn Store,
+    bucket: &Bucket,
+    key: &str,
+    version: Option<&str>,
+) -> StoredObject {
+    match store.find(&bucket.name, key, version).await.unwrap() {
+        Lookup::Object(found) => *found,
+        Lookup::Missing | Lookup::DeleteMarker(_) => panic!("there is no {key}"),
+    }
+}
+
+/// Replaces the single piece of `stored` with bytes of 8, under the envelope `[8; 100]`.
+pub(crate) async fn rewrite(
+    store: &dyn Store,
+    (bucket, key): (&Bucket, &str),
+    stored: &StoredObject,
+    is_broken: bool,
+) -> Result<(), StoreError> {
+    let rewrite = Rewrite {
+        bucket,
+        key,
+        stored,
+        envelope: vec![8; 100],
+        lengths: vec![stored.stored_size],
+    };
+    let mut stream = Parts {
+        is_broken,
+        ..Parts::of(&piece(stored.size, 8))
+    };
+    store.rewrite(rewrite, &mut stream).await
+}
+
+/// A rewrite is atomic, and undoes no change that follows its lookup.
+async fn rewrites(store: &dyn Store) {
+    let moved = bucket("moved", Versioning::Never);
+    store.ensure_bucket(&moved).await.unwrap();
+    let name = (&moved, "a");
+    let is_replaced = |result| matches!(result, Err(StoreError::Replaced));
+    for size in [10, 1_100_000] {
+        let fresh = async || {
+            put(store, &moved, "a", &piece(size, 7)).await.unwrap();
+            find(store, &moved, "a", None).await
+        };
+        let before = fresh().await;
+        assert!(rewrite(store, name, &before, true).await.is_err());
+        assert_eq!(read(store, "moved", "a").await, piece(size, 7));
+        rewrite(store, name, &before, false).await.unwrap();
+        assert_eq!(read(store, "moved", "a").await, piece(size, 8));
+        let expected = Attributes {
+            envelope: vec![8; 100],
+            checksum: vec![1, 2],
+            ..before.attributes
+        };
+        assert_eq!(find(store, &moved, "a", None).await.attributes, expected);
+
+        let before = fresh().await;
+        let tags = vec![("later".to_owned(), "tag".to_owned())];
+        store
+            .set_tags(&moved, "a", &before, tags.clone())
+            .await
+            .unwrap();
+        let result = rewrite(store, name, &before, false).await;
+        assert_eq!(is_replaced(result), !store.rewrites_in_place());
+        assert_eq!(find(store, &moved, "a", None).await.attributes.tags, tags);
+
+        let before = fresh().await;
+        store
+            .reseal(&moved, "a", &before, vec![6; 100])
+            .await
+            .unwrap();
+        assert!(is_replaced(rewrite(store, name, &before, false).await));
+
+        let before = fresh().await;
+        put_under(store, &moved, ("a", "v"), "other").await;
+        assert!(is_replaced(rewrite(store, name, &before, false).await));
+        assert_eq!(read(store, "moved", "a").await, piece(0, 0));
+
+        let before = fresh().await;
+        delete(store, &moved, "a", None).await.unwrap();
+        assert!(is_replaced(rewrite(store, name, &before, false).await));
+        assert!(matches!(
+            store.find("moved", "a", None).await,
+            Ok(Lookup::Missing)
+        ));
+    }
 }
 
 fn envelope_under(key_arn: &str) -> Vec<u8> {

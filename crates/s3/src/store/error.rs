@@ -4,6 +4,9 @@ use strongroom_aws::s3::{Code, Error};
 
 use crate::object::Corrupt;
 
+/// The item of [`StoreError::Corrupt`] for a remote object without an envelope.
+pub(crate) const NOT_OURS: &str = "an object that was not written by a gateway";
+
 /// Why a store operation failed.
 #[derive(Debug)]
 pub enum StoreError {

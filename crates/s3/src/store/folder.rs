@@ -35,10 +35,11 @@ use self::objects::{Deletion, Object, ObjectData};
 use self::removal::{Pin, Pins, Removal, Remover};
 pub use self::snapshot::{Export, Import, Snapshot, bindings};
 use self::writer::Writer;
+use super::sections::Sections;
 use super::{
     Attributes, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
-    Lookup, NULL_VERSION, NewObject, Page, SealedStream, Source, Store, StoreError, StoreFuture,
-    StoredObject, StoredPart, Summary, Tally, Upload, WritePause, WriteResult,
+    Lookup, NULL_VERSION, NewObject, Page, Rewrite, SealedStream, Source, Store, StoreError,
+    StoreFuture, StoredObject, StoredPart, Summary, Tally, Upload, WritePause, WriteResult,
 };
 
 /// Writes are rejected below this much free space, so that the index can still be updated.
@@ -209,7 +210,7 @@ impl Folder {
         let (key, stored) = (key.to_owned(), stored.clone());
         let changed = self.change_bucket(bucket, move |buckets, database, bucket| {
             let bucket = buckets.bind(database, bucket)?.number;
-            objects::change(database, bucket, &key, &stored, change)
+            objects::change(database, bucket, &key, &stored, change).map(drop)
         });
         changed.await
     }
@@ -472,6 +473,39 @@ impl Store for Folder {
         envelope: Vec<u8>,
     ) -> StoreFuture<'a, ()> {
         Box::pin(self.change_object(bucket, key, stored, |it| it.envelope = envelope))
+    }
+
+    fn rewrites_in_place(&self) -> bool {
+        true
+    }
+
+    fn rewrite<'a>(
+        &'a self,
+        rewrite: Rewrite<'a>,
+        stream: &'a mut dyn SealedStream,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            self.require_space(rewrite.stored.stored_size)?;
+            let mut sections = Sections::new(stream);
+            let (mut segments, mut files) = (Segments::default(), NewFile::none());
+            for length in rewrite.lengths {
+                let (segment, file) = self.receive(sections.take(length)).await?;
+                segments.0.extend(segment.0);
+                files.absorb(file);
+            }
+            let (checksum, envelope) = (sections.finish().await?.checksum, rewrite.envelope);
+            segments.check_size(rewrite.stored.size)?;
+            let (buckets, bucket) = (Arc::clone(&self.buckets), rewrite.bucket.clone());
+            let (key, stored) = (rewrite.key.to_owned(), rewrite.stored.clone());
+            let replace = move |database: &Connection| {
+                let bucket = buckets.bind(database, &bucket)?.number;
+                let number = objects::change(database, bucket, &key, &stored, |attributes| {
+                    (attributes.envelope, attributes.checksum) = (envelope, checksum);
+                })?;
+                objects::replace_content(database, number, segments)
+            };
+            self.writer.change(files, replace).await
+        })
     }
 
     fn create_upload<'a>(

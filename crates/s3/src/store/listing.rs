@@ -53,6 +53,21 @@ pub struct Page<T> {
     pub next_id: Option<String>,
 }
 
+impl<T> Page<T> {
+    /// Converts the items, and omits those for which `convert` returns `None`.
+    pub(crate) fn filter_map<U>(self, convert: impl Fn(T) -> Option<U>) -> Page<U> {
+        let entries = self.entries.into_iter().filter_map(|entry| match entry {
+            Entry::Item(item) => convert(item).map(Entry::Item),
+            Entry::Prefix(prefix) => Some(Entry::Prefix(prefix)),
+        });
+        Page {
+            entries: entries.collect(),
+            next: self.next,
+            next_id: self.next_id,
+        }
+    }
+}
+
 /// An entry of a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Entry<T> {

@@ -18,6 +18,7 @@ mod parts;
 mod path_like;
 mod query;
 mod response;
+mod rewriting;
 mod scan;
 mod target;
 mod uploads;
@@ -34,6 +35,7 @@ use strongroom_aws::s3::admission::{Bucket, StoreFault, Versioning};
 use strongroom_base::memory;
 use strongroom_base::{Clock, Env, UnixMillis};
 use strongroom_client::{Credentials, Endpoint, Trusted};
+use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 
 use self::client::Client;
@@ -41,7 +43,7 @@ use self::path_like::{EmptiedDirectories, PathLocks, key_names};
 pub use self::target::Target;
 use super::{
     Binding, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
-    Lookup, NewObject, Page, SealedStream, Store, StoreError, StoreFuture, StoredObject,
+    Lookup, NewObject, Page, Rewrite, SealedStream, Store, StoreError, StoreFuture, StoredObject,
     StoredPart, Summary, Tally, Upload, WritePause, WriteResult,
 };
 use crate::locks::Locks;
@@ -94,6 +96,8 @@ struct Inner {
     emptied: EmptiedDirectories,
     /// Whether the store treats keys as file paths, once that is known.
     is_path_like: OnceLock<bool>,
+    /// Which conditional writes the store supports, once a move has found out.
+    conditional: OnceCell<rewriting::Conditional>,
 }
 
 impl Remote {
@@ -116,6 +120,7 @@ impl Remote {
             path_locks: PathLocks::default(),
             emptied: EmptiedDirectories::default(),
             is_path_like: OnceLock::new(),
+            conditional: OnceCell::new(),
         })))
     }
 
@@ -317,6 +322,18 @@ impl Store for Remote {
         envelope: Vec<u8>,
     ) -> StoreFuture<'a, ()> {
         Box::pin(writes::reseal(&self.0, bucket, key, stored, envelope))
+    }
+
+    fn rewrites_in_place(&self) -> bool {
+        false
+    }
+
+    fn rewrite<'a>(
+        &'a self,
+        rewrite: Rewrite<'a>,
+        stream: &'a mut dyn SealedStream,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(rewriting::rewrite(&self.0, rewrite, stream))
     }
 
     fn create_upload<'a>(&'a self, bucket: &'a Bucket, upload: Upload) -> StoreFuture<'a, Upload> {

@@ -97,6 +97,11 @@ impl Authentication {
         }
     }
 
+    /// Builds the result for the caller of another service, which has verified the signature.
+    pub(super) fn of_caller(caller: Caller) -> Self {
+        Self::without_scope(Some(caller), SignatureVersion::Version4)
+    }
+
     /// Builds the result for a request without a Signature Version 4 scope.
     fn without_scope(caller: Option<Caller>, signed: SignatureVersion) -> Self {
         Self {

@@ -1,20 +1,27 @@
-//! Has the gateways count the objects under a key. Only the leader keeps the counts, and only in
-//! memory, so none outlasts a restart or a restore. Other nodes pass their messages on to it.
+//! Has the gateways count and move the objects under a key. Only the leader keeps the counts and the
+//! moves, and only in memory, so none outlasts a restart or a restore. Other nodes pass their
+//! messages on to it.
 
 mod ledger;
+mod moves;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use serde::{Deserialize, Serialize};
-use strongroom_aws::s3::admission::{CountTask, ExchangeCounts};
+use strongroom_aws::s3::admission::{ExchangeCounts, Tasks};
+use strongroom_aws::s3::moving::MoveEnd;
+use strongroom_core::call::Source;
+use strongroom_core::identity::Caller;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes;
 use strongroom_core::threads::sharded::locked;
 
 use self::ledger::Ledger;
 pub(crate) use self::ledger::{Answer, Count, Phase, Purpose, Question};
+use self::moves::Moves;
+pub(crate) use self::moves::TooMany;
 
 /// A caller waits for new counts at most this often, for [`WAIT`] each.
 const WAITS_MAX: u32 = 60;
@@ -22,6 +29,13 @@ const WAIT: Duration = Duration::from_millis(50);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most questions in one message.
 const QUESTIONS_MAX: usize = 1000;
+
+/// The caller of a move, as of its last call.
+#[derive(Clone)]
+pub(crate) struct Mover {
+    pub(crate) caller: Caller,
+    pub(crate) source: Source,
+}
 
 #[derive(Serialize, Deserialize)]
 enum Request {
@@ -32,7 +46,7 @@ enum Request {
 
 #[derive(Serialize, Deserialize)]
 enum Reply {
-    Tasks(Vec<CountTask>),
+    Tasks(Tasks),
     Answers(Vec<Answer>),
 }
 
@@ -58,11 +72,11 @@ pub(crate) fn serve(kms: &Arc<Kms>) {
     });
 }
 
-/// Takes the report of a gateway that uses `store`, and returns its new tasks.
-pub(crate) async fn exchange(kms: &Kms, store: &str, report: ExchangeCounts) -> Vec<CountTask> {
+/// Takes the report of a gateway that uses `store`, and returns its tasks.
+pub(crate) async fn exchange(kms: &Kms, store: &str, report: ExchangeCounts) -> Tasks {
     match send(kms, Request::Exchange(store.to_owned(), report)).await {
         Some(Reply::Tasks(tasks)) => tasks,
-        Some(Reply::Answers(_)) | None => Vec::new(),
+        Some(Reply::Answers(_)) | None => Tasks::default(),
     }
 }
 
@@ -80,6 +94,29 @@ pub(crate) async fn ask(kms: &Kms, purpose: Purpose, questions: &[Question]) -> 
     all
 }
 
+/// Returns whether a gateway asks this node for tasks, and gets them.
+pub(crate) fn has_gateway(kms: &Kms) -> bool {
+    let ledger = kms.extensions.get::<Mutex<Ledger>>();
+    locked(&ledger).has_gateway(kms.env.clock.monotonic())
+}
+
+/// Passes the moves of this node to `visit`. Only the leader has any.
+pub(crate) fn with_moves<T>(kms: &Kms, visit: impl FnOnce(&mut Moves<Mover>) -> T) -> T {
+    let moves = kms.extensions.get::<Mutex<Moves<Mover>>>();
+    visit(&mut locked(&moves))
+}
+
+/// Takes a gateway's report on the move `id`, and discards the counts that it has made wrong.
+pub(crate) fn report_move(kms: &Kms, id: &str, moved: u64, end: Option<MoveEnd>) {
+    let task = with_moves(kms, |moves| moves.report(id, moved, end).cloned());
+    if let Some(task) = task.filter(|_| moved > 0) {
+        let ledger = kms.extensions.get::<Mutex<Ledger>>();
+        for key_arn in [task.source, task.destination] {
+            locked(&ledger).discard(kms.env.clock.monotonic(), &task.bucket.id, key_arn);
+        }
+    }
+}
+
 /// Returns `None` if the leader does not answer, as one of an earlier release does not.
 async fn send(kms: &Kms, request: Request) -> Option<Reply> {
     let Some(nodes) = kms.nodes() else {
@@ -95,7 +132,14 @@ async fn handle(kms: &Kms, request: Request) -> Reply {
     let (ledger, env) = (kms.extensions.get::<Mutex<Ledger>>(), &kms.env);
     match request {
         Request::Exchange(store, report) => {
-            Reply::Tasks(locked(&ledger).exchange(env, store, report))
+            let (gateway, now) = (report.gateway.clone(), env.clock.monotonic());
+            let mut ledger = locked(&ledger);
+            let counts = ledger.exchange(env, store, report);
+            let moves = match ledger.has_gateway(now) {
+                true => with_moves(kms, |it| it.assign(now, &gateway, |id| ledger.knows(id))),
+                false => Vec::new(),
+            };
+            Reply::Tasks(Tasks { counts, moves })
         }
         Request::Ask(purpose, questions) => {
             let asked = locked(&ledger).ask(env, purpose, &questions);

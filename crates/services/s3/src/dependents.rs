@@ -1,6 +1,10 @@
 //! The buckets that depend on a KMS key. Only the gateway knows the key of each object, so the
 //! service remembers every key with which it has written or read one, and has those buckets counted.
 
+mod redirect;
+mod transfer;
+pub(crate) mod versions;
+
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -11,6 +15,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Thing, Verdict};
 use strongroom_core::call::Call;
+use strongroom_core::dependents::moving::{Move, Remedy};
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search, resolve_key};
 use strongroom_core::failure::Failure;
@@ -41,6 +46,12 @@ pub(crate) const BUCKETS: Kind = Kind {
             search.scan(Table::OwnedBuckets, LIST, visit_bucket).await?;
             add_counted(search).await
         })
+    },
+    remedy: Remedy {
+        redirect: Some(|work| Box::pin(redirect::redirect(work))),
+        transfer: Some(|work| Box::pin(transfer::transfer(work))),
+        next_step: "Complete or abort the bucket's unfinished uploads, and repeat the command. In a \
+                    remote store, earlier versions keep the former key until you delete them.",
     },
 };
 
@@ -102,6 +113,18 @@ fn bucket_name(arn: &str) -> Option<&str> {
     (parts.service == "s3").then_some(parts.resource)
 }
 
+/// Returns the bucket of a move, unless it is gone, or is another account's or Region's.
+fn bucket_of(work: Move<'_>) -> Result<Option<Arc<Bucket>>, Failure> {
+    let Some(name) = bucket_name(work.resource_arn) else {
+        return Ok(None);
+    };
+    Ok(work.call.kms.records.bucket(name)?.filter(|bucket| {
+        bucket.record.account == work.call.caller.account
+            && bucket.record.region == work.source.name.region
+            && bucket.arn() == work.resource_arn
+    }))
+}
+
 fn default_key(kms: &Kms, bucket: &BucketRecord) -> Result<Option<Arc<Key>>, Failure> {
     if bucket.encryption.keys != EncryptionKeys::Kms {
         return Ok(None);
@@ -124,8 +147,13 @@ fn visit_bucket(search: &mut Search<'_>, owned: OwnedBucketRecord) -> Result<(),
 async fn add_counted(search: &mut Search<'_>) -> Result<(), Failure> {
     let mut uses = Vec::new();
     let visit = |search: &mut Search<'_>, used: UsedKeyRecord| -> Result<(), Failure> {
-        if let Some(bucket) = bucket_to_count(search, &used)? {
-            uses.push((bucket, used.key_arn));
+        match bucket_to_count(search, &used)? {
+            // A move reads the whole bucket anyway.
+            Some(bucket) if search.is_for_moving() => {
+                search.add(&used.key_arn, dependent(&bucket, None));
+            }
+            Some(bucket) => uses.push((bucket, used.key_arn)),
+            None => {}
         }
         Ok(())
     };

@@ -14,6 +14,7 @@ use strongroom_aws::s3::admission::{
     FindRegion, GenerateOwnedKey, Head, MatchCors, Message, OwnedKey, ReportOutcome, STORE_HEADER,
     UnwrapOwnedKey, VerifyChunks,
 };
+use strongroom_aws::s3::moving::{AdmitMoves, ReportMoves};
 use strongroom_aws::s3::operation::{Executor, Level, Route};
 use strongroom_aws::s3::wire::{self, Response};
 use strongroom_aws::s3::{Address, Code, Error, Operation, Request};
@@ -38,6 +39,7 @@ use zeroize::Zeroize;
 
 use super::admission::{admit, find, region_of, to_gateway_bucket};
 use super::authentication::Authentication;
+use super::dependents::versions::{self, MoveMessage};
 use super::errors::{call_error, s3_error};
 use super::{SERVICE, cors, counts, events, object_store, owned_keys};
 
@@ -63,6 +65,7 @@ impl nodes::Message for ChangeBucket {
 pub(crate) fn serve_nodes(kms: &Arc<Kms>) {
     owned_keys::serve(kms);
     counts::serve(kms);
+    versions::serve(kms);
     kms.handle(|kms, ChangeBucket { path, body }| async move {
         let _lead = kms.lead_forwarded_call()?;
         let reply = answer_bucket_request(&kms, &path, &decode(&body).ok()?).await;
@@ -74,7 +77,13 @@ pub(crate) fn serve_nodes(kms: &Arc<Kms>) {
 
 /// Returns whether the message posted to `path` begins an S3 request that has an audit record.
 pub fn begins_request(path: &str) -> bool {
-    [AdmitAll::PATH, BucketRequest::PATH, DryRun::PATH].contains(&path)
+    [
+        AdmitAll::PATH,
+        AdmitMoves::PATH,
+        BucketRequest::PATH,
+        DryRun::PATH,
+    ]
+    .contains(&path)
 }
 
 /// Handles the message posted to `path`, and returns the status and body of the reply.
@@ -97,6 +106,8 @@ pub async fn handle(
         ClaimStore::PATH => claim_store(kms, store, body).await,
         ExchangeCounts::PATH => exchange_counts(kms, store, body).await,
         AdmitAll::PATH => admit_all(kms, body).await,
+        AdmitMoves::PATH => versions::send(kms, MoveMessage::Admit(body.to_vec())).await,
+        ReportMoves::PATH => versions::send(kms, MoveMessage::Report(body.to_vec())).await,
         FindRegion::PATH => find_region(kms, body),
         ReportOutcome::PATH => report_outcome(kms, body).await,
         MatchCors::PATH => {

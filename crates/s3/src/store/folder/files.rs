@@ -83,7 +83,10 @@ impl Files {
             }
             created => created?,
         };
-        Ok(NewFile(Some(Uncommitted { path, name, file })))
+        Ok(NewFile {
+            open: Some(Uncommitted { path, name, file }),
+            closed: Vec::new(),
+        })
     }
 
     /// Returns whether a backup holds the lock of [`retain`].
@@ -143,7 +146,11 @@ impl Files {
 }
 
 /// A file that the index does not reference yet. It is removed on drop.
-pub(super) struct NewFile(Option<Uncommitted>);
+pub(super) struct NewFile {
+    open: Option<Uncommitted>,
+    /// Further files of the same commit. An object can have more parts than a process has descriptors.
+    closed: Vec<PathBuf>,
+}
 
 struct Uncommitted {
     path: PathBuf,
@@ -154,37 +161,48 @@ struct Uncommitted {
 impl NewFile {
     /// The placeholder for a write that is stored entirely in the database.
     pub(super) fn none() -> Self {
-        Self(None)
+        Self {
+            open: None,
+            closed: Vec::new(),
+        }
     }
 
     pub(super) fn name(&self) -> Option<FileName> {
-        self.0.as_ref().map(|uncommitted| uncommitted.name)
+        self.open.as_ref().map(|uncommitted| uncommitted.name)
     }
 
     pub(super) fn file(&mut self) -> Option<&mut File> {
-        self.0.as_mut().map(|uncommitted| &mut uncommitted.file)
+        self.open.as_mut().map(|uncommitted| &mut uncommitted.file)
     }
 
     /// Syncs the file and its directory entry.
     pub(super) fn sync(&self) -> io::Result<()> {
-        let Some(uncommitted) = &self.0 else {
+        let Some(uncommitted) = &self.open else {
             return Ok(());
         };
         uncommitted.file.sync_all()?;
         sync_parent(&uncommitted.path)
     }
 
+    /// Closes `other`, which must be synced, and keeps or removes it together with this file.
+    pub(super) fn absorb(&mut self, mut other: Self) {
+        self.closed.append(&mut other.closed);
+        self.closed.extend(other.open.take().map(|open| open.path));
+    }
+
     /// Keeps the file, once the index references it.
     pub(super) fn persist(mut self) {
-        self.0 = None;
+        self.open = None;
+        self.closed.clear();
     }
 }
 
 impl Drop for NewFile {
     fn drop(&mut self) {
-        if let Some(uncommitted) = &self.0 {
+        let open = self.open.iter().map(|open| &open.path);
+        for path in open.chain(&self.closed) {
             // If this fails, the sweep removes the file when the folder is next opened.
-            let _ = fs::remove_file(&uncommitted.path);
+            let _ = fs::remove_file(path);
         }
     }
 }

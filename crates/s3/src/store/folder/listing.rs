@@ -169,15 +169,7 @@ pub(super) fn versions(
         })?;
         Ok(found.collect::<Result<_, _>>()?)
     })?;
-    let entries = page.entries.into_iter().map(|entry| match entry {
-        Entry::Item(numbered) => Entry::Item(numbered.version),
-        Entry::Prefix(prefix) => Entry::Prefix(prefix),
-    });
-    Ok(Page {
-        entries: entries.collect(),
-        next: page.next,
-        next_id: page.next_id,
-    })
+    Ok(page.filter_map(|numbered| Some(numbered.version)))
 }
 
 /// Returns the position of the version that a marker names, even if it has been deleted.

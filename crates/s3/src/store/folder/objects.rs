@@ -401,15 +401,17 @@ fn promote(database: &Connection, bucket: i64, key: &[u8]) -> Result<(), StoreEr
     Ok(())
 }
 
-/// Changes the attributes of `stored`, and never those of an object that has replaced it.
+/// Changes the attributes of `stored`, and never those of an object that has replaced it. Returns
+/// its row number.
 pub(super) fn change(
     database: &Connection,
     bucket: i64,
     key: &str,
     stored: &StoredObject,
     change: impl FnOnce(&mut Attributes),
-) -> Result<(), StoreError> {
+) -> Result<i64, StoreError> {
     let number = number(database, bucket, key.as_bytes(), &stored.version)?;
+    let number = number.ok_or(StoreError::Replaced)?;
     let find = "SELECT attributes FROM objects WHERE number=?1 AND content IS NOT NULL";
     let found = database
         .prepare_cached(find)?
@@ -425,5 +427,21 @@ pub(super) fn change(
     database
         .prepare_cached(set)?
         .execute(params![number, encoded(&attributes)])?;
+    Ok(number)
+}
+
+/// Replaces the stored bytes of the object in row `number`. Its readers keep the former ones.
+pub(super) fn replace_content(
+    database: &Connection,
+    number: i64,
+    segments: Segments,
+) -> Result<(), StoreError> {
+    let mut former = database.prepare_cached("SELECT content FROM objects WHERE number=?1")?;
+    content::release(database, former.query_row([number], |row| row.get(0))?)?;
+    let (content, here) = ObjectData::New(segments).into_columns(database)?;
+    let replace = "UPDATE objects SET content=?2, here=?3 WHERE number=?1";
+    database
+        .prepare_cached(replace)?
+        .execute(params![number, content, here])?;
     Ok(())
 }

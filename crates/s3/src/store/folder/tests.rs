@@ -1,15 +1,18 @@
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_base::Env;
 
 use super::{Folder, OpenError};
 use crate::store::contract::{
-    Subject, all, bucket, counted, counts, new_object, piece, put, put_under, read,
+    Subject, all, bucket, counted, counts, find, new_object, piece, put, put_under, read, rewrite,
 };
-use crate::store::count;
-use crate::store::{DeleteCondition, DeleteRequest, Lookup, PAGE_ENTRIES_MAX, Store, Summary};
+use crate::store::{
+    DeleteCondition, DeleteRequest, ListOptions, Lookup, PAGE_ENTRIES_MAX, Store, Summary,
+};
+use crate::store::{count, read_all};
 
 fn open(path: &Path) -> Arc<Folder> {
     Arc::new(Folder::open(path, &Env::system()).unwrap())
@@ -56,6 +59,52 @@ async fn reopening_keeps_objects_and_removes_orphans() {
     assert_eq!(files(&objects).len(), 2);
     assert_eq!(read(&*store, "orders", "short").await, piece(0, 0));
     assert_eq!(read(&*store, "orders", "long").await, long);
+}
+
+#[tokio::test]
+async fn a_rewrite_keeps_the_versions_and_the_readers_of_an_object() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, objects) = (open(folder.path()), folder.path().join("objects"));
+    let orders = bucket("orders", Versioning::Enabled);
+    put(&*store, &orders, "a", &piece(100_000, 7))
+        .await
+        .unwrap();
+    let before = find(&*store, &orders, "a", None).await;
+    put_under(&*store, &orders, ("a", "later"), "old").await;
+    let list = async || {
+        let options = ListOptions {
+            bucket: "orders".to_owned(),
+            max: 10,
+            ..ListOptions::default()
+        };
+        store.list_versions(options, String::new()).await.unwrap()
+    };
+    let (listed, former) = (list().await, files(&objects));
+
+    assert!(
+        rewrite(&*store, (&orders, "a"), &before, true)
+            .await
+            .is_err()
+    );
+    assert_eq!(files(&objects), former);
+    rewrite(&*store, (&orders, "a"), &before, false)
+        .await
+        .unwrap();
+    assert_eq!(list().await, listed);
+    let after = find(&*store, &orders, "a", Some(&before.version)).await;
+    for (stored, byte) in [(before, 7), (after, 8)] {
+        let bytes = read_all(stored.data.read(0..stored.stored_size)).await;
+        assert_eq!(bytes.unwrap(), piece(100_000, byte));
+    }
+    let removal = async {
+        while former[0].exists() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), removal)
+        .await
+        .unwrap();
+    assert_eq!(files(&objects).len(), 1);
 }
 
 #[tokio::test]

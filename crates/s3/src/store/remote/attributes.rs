@@ -9,7 +9,7 @@ use strongroom_base::percent::encode;
 
 use super::response::parse;
 use crate::headers::insert_header;
-use crate::store::{Attributes, Condition, StoreError};
+use crate::store::{Attributes, Condition, NOT_OURS, StoreError};
 use crate::xml::Xml;
 
 /// Holds the envelope, followed by a dot and the sealed checksum if there is one.
@@ -99,9 +99,7 @@ pub(super) fn from_headers(headers: &HeaderMap) -> Result<Attributes, StoreError
     }
     match attributes.envelope.is_empty() {
         false => Ok(attributes),
-        true => Err(StoreError::Corrupt(
-            "an object that was not written by a gateway",
-        )),
+        true => Err(StoreError::Corrupt(NOT_OURS)),
     }
 }
 

@@ -15,7 +15,7 @@ async fn report(bench: &Bench, finished: BTreeMap<String, Option<ObjectCounts>>)
         running: BTreeSet::new(),
         finished,
     };
-    bench.message(&report).await.unwrap()
+    bench.message(&report).await.unwrap().counts
 }
 
 /// Answers the only task, which must be for the bucket `orders` and for `key`.

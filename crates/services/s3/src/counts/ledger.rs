@@ -220,6 +220,29 @@ impl Ledger {
             .collect()
     }
 
+    /// Returns whether a gateway reports, and none with another store.
+    pub(super) fn has_gateway(&self, now: Instant) -> bool {
+        let is_recent = |time: &Instant| now.since(*time) < SILENCE_MAX;
+        let replaced = self.store.as_ref().and_then(|(_, time)| time.as_ref());
+        self.gateways.values().any(is_recent) && !replaced.is_some_and(is_recent)
+    }
+
+    /// Returns whether `gateway` was running at the last exchange.
+    pub(super) fn knows(&self, gateway: &str) -> bool {
+        self.gateways.contains_key(gateway)
+    }
+
+    /// Discards the last count of a bucket under a key, and repeats one that is running.
+    pub(super) fn discard(&mut self, now: Instant, bucket_id: &str, key_arn: String) {
+        let mut tasks = self.tasks.values_mut();
+        let running = tasks.find(|task| task.bucket_id == bucket_id);
+        let was_running = running.is_some_and(|task| task.phases.remove(&key_arn).is_some());
+        if let Some(entry) = self.entries.get_mut(&(bucket_id.to_owned(), key_arn)) {
+            entry.last = None;
+            entry.wanted = entry.wanted.or(was_running.then_some(now));
+        }
+    }
+
     fn last(&self, question: &Question) -> Option<Outcome> {
         self.entries.get(&question.name())?.last
     }

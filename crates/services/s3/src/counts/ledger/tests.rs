@@ -236,3 +236,19 @@ fn searches_in_the_background_repeat_a_count_only_after_a_pause() {
     subject.ask(Purpose::Watch, DUE);
     assert_eq!(subject.poll().len(), 1);
 }
+
+#[test]
+fn no_count_from_before_a_move_is_shown_after_it() {
+    let mut subject = Subject::new();
+    let show = |subject: &mut Subject| subject.ask(Purpose::Show, Phase::Unscheduled);
+    show(&mut subject);
+    subject.count(Some(counts(42, 0, 0)));
+    assert!(matches!(show(&mut subject), Answer::Counted(_)));
+    let running = subject.begin();
+
+    let now = subject.env.clock.monotonic();
+    subject.ledger.discard(now, "1", KEY.to_owned());
+    let tasks = subject.report([(running, Some(counts(42, 0, 0)))].into());
+    assert_eq!(tasks.len(), 1);
+    assert_eq!(show(&mut subject), Answer::Counting);
+}

@@ -1,23 +1,48 @@
-//! Counts the objects under KMS keys for the service, which decides whether a bucket still needs a
-//! key. It reads only envelopes, and so needs no access to a key.
+//! Runs the tasks of the service: counts of the objects under KMS keys, and moves to another key. A
+//! count reads only envelopes, and so needs no access to a key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_aws::s3::admission::{CountTask, ExchangeCounts, ObjectCounts};
+use strongroom_aws::s3::moving::MoveTask;
 use strongroom_base::hex;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 
 use crate::gateway::Gateway;
+use crate::moving;
 use crate::store::{Store, count};
 
 /// How often the service is asked for tasks.
 const INTERVAL: Duration = Duration::from_secs(1);
 
+/// The running moves. Dropping this stops them.
+#[derive(Default)]
+struct Moves {
+    tasks: JoinSet<()>,
+    by_id: BTreeMap<String, AbortHandle>,
+}
+
+impl Moves {
+    /// Runs exactly the `wanted` moves. One that is wanted after its end has lost its last report.
+    fn keep(&mut self, gateway: &Arc<Gateway>, wanted: Vec<MoveTask>) {
+        while self.tasks.try_join_next().is_some() {}
+        let mut former = std::mem::take(&mut self.by_id);
+        for task in wanted {
+            let id = task.id.clone();
+            let running = former.remove(&id).filter(|handle| !handle.is_finished());
+            let start = || self.tasks.spawn(moving::run(Arc::clone(gateway), task));
+            self.by_id.insert(id, running.unwrap_or_else(start));
+        }
+        former.values().for_each(AbortHandle::abort);
+    }
+}
+
 impl Gateway {
-    /// Runs the counts that the service asks for, until the future is dropped.
-    pub async fn count_objects(&self) {
+    /// Runs the counts and moves that the service asks for, until the future is dropped.
+    pub async fn run_tasks(self: &Arc<Self>) {
+        let mut moves = Moves::default();
         let gateway = hex::encode(&self.env.id::<16>());
         let mut tasks = JoinSet::new();
         let (mut running, mut finished) = (BTreeSet::new(), BTreeMap::new());
@@ -28,7 +53,9 @@ impl Gateway {
                 running: running.clone(),
                 finished: std::mem::take(&mut finished),
             };
-            for task in self.service.call_quietly(&report).await.unwrap_or_default() {
+            let wanted = self.service.call_quietly(&report).await.unwrap_or_default();
+            moves.keep(self, wanted.moves);
+            for task in wanted.counts {
                 running.insert(task.id.clone());
                 tasks.spawn(run(Arc::clone(&self.store), task));
             }
