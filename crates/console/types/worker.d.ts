@@ -62,6 +62,8 @@ interface ErrorDetails {
   encodedMessage?: string;
   /** The browser's clock minus the server's. */
   skewSeconds?: number;
+  /** Whether the call has ended access without a copy in the backup journal before it failed. */
+  isUncopied?: boolean;
 }
 
 interface WorkerReply {

@@ -19,7 +19,11 @@ const IAM_REGIONS = { aws: "us-east-1", "aws-cn": "cn-north-1", "aws-us-gov": "u
 export async function call(operation, input = {}, region = route().region) {
   const signedFor = operation.startsWith("iam:") ? (IAM_REGIONS[session().partition] ?? region) : region;
   const send = async () => {
-    const result = await request({ type: "call", operation, input, region: signedFor });
+    const result = await request({ type: "call", operation, input, region: signedFor }).catch((error) => {
+      // A call that makes several changes can fail after one of them.
+      if (error.details?.isUncopied) dispatchEvent(new Event("uncopied"));
+      throw error;
+    });
     if (result?.isUncopied) dispatchEvent(new Event("uncopied"));
     return result;
   };

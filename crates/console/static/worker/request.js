@@ -24,9 +24,10 @@ export async function send(credentials, region, operation, input) {
   const { response, body } = await exchange(request).catch(() => {
     throw new ApiError({ code: "NetworkError", message: "The server did not respond.", operation });
   });
-  if (!response.ok) throw new ApiError({ ...errorDetails(response, body), operation });
+  const isUncopied = response.headers.has("x-strongroom-uncopied");
+  if (!response.ok) throw new ApiError({ ...errorDetails(response, body), operation, isUncopied });
   const result = service.decode(action, body);
-  return response.headers.has("x-strongroom-uncopied") ? { ...result, isUncopied: true } : result;
+  return isUncopied ? { ...result, isUncopied } : result;
 }
 
 /** Returns the server's time in milliseconds, rounded down to seconds. */
