@@ -55,6 +55,7 @@ VIEWS = {
     "import": of_key("keys/{unfilled}/import", "Upload the wrapped key material", None),
     "public-key": of_key("keys/{signing}?tab=public-key", "BEGIN PUBLIC KEY", "kms:GetPublicKey"),
     "replicate": of_key("keys/{backups}/replicate", "Replica Region", "is not authorized to perform: kms:"),
+    "replacement": of_key("keys/{orders}/replace", "This key may be compromised", None),
     "deletion": of_key("keys/{orders}/delete", "orders/database", "kms:GetKeyLastUsage"),
     "key-stores": closed("key-stores", f"vault{MARKUP}", "kms:DescribeCustomKeyStores"),
     "clusters": closed("clusters", "2 of 2 active", "cloudhsm:DescribeClusters"),

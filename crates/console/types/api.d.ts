@@ -282,6 +282,12 @@ interface KeyCaller {
   Failed: boolean;
 }
 
+interface ReplacementFinding {
+  Type: "note" | "step" | "access" | "failing-caller" | "obstacle" | "unmoved" | "remaining";
+  Text: string;
+  NextStep?: string;
+}
+
 interface Decision {
   Action: string;
   Allowed: boolean;
@@ -540,7 +546,7 @@ type AttachedPolicies = { AttachedPolicies: { PolicyName: string; PolicyArn: str
 /** The response of each operation that the worker signs. */
 interface Responses {
   "acm:ListCertificates": { CertificateSummaryList: CertificateSummary[] };
-  "acm-pca:DescribeCertificateAuthority": { CertificateAuthority: CertificateAuthority };
+  "acm-pca:DescribeCertificateAuthority": { CertificateAuthority: CertificateAuthority; KeyObstacle?: string };
   "acm-pca:GetCertificateAuthorityCertificate": { Certificate: string; CertificateChain?: string };
   "acm-pca:ListCertificateAuthorities": { CertificateAuthorities: CertificateAuthority[] };
   "acm-pca:RevokeCertificate": object;
@@ -759,6 +765,14 @@ interface Responses {
     NextMarker?: string;
   };
   "strongroom:RemovePrincipal": { Holdings: string[]; Orphaned?: HeldPermission[]; Notes: string[] };
+  "strongroom:ReplaceKey": {
+    KeyArn: string;
+    SuccessorArn?: string;
+    AccessDigest?: string;
+    Findings: ReplacementFinding[];
+    Moved: number;
+    NextMarker?: string;
+  };
   "strongroom:RevokeAccess": AccessChange;
   "strongroom:RevokeAccessKey": { Notes: string[] };
   "strongroom:RevokeSessions": { Notes: string[] };

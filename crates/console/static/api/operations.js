@@ -175,6 +175,7 @@ export const OPERATIONS = {
   "strongroom:ListResourceUses": "read",
   "strongroom:ListUnusedAccess": "read",
   "strongroom:RemovePrincipal": "change",
+  "strongroom:ReplaceKey": "change",
   "strongroom:RevokeAccess": "change",
   "strongroom:RevokeAccessKey": "change",
   "strongroom:RevokeSessions": "change",

@@ -94,6 +94,7 @@ const VIEWS = {
   "keys/*/policy": async (id) => (await import("../views/keys/edit-policy.js")).editPolicyPage(id),
   "keys/*/import": async (id) => (await import("../views/keys/import.js")).importPage(id),
   "keys/*/replicate": async (id) => (await import("../views/keys/replicate.js")).replicationPage(id),
+  "keys/*/replace": async (id) => (await import("../views/keys/replacement.js")).replacementPage(id),
   "keys/*/delete": async (id) => (await import("../views/keys/deletion.js")).deletionPage(id),
   "managed-keys": async () => (await import("../views/keys/list.js")).managedKeys(),
   "key-stores": async () => (await import("../views/key-stores.js")).keyStoreList(),

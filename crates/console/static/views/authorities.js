@@ -62,7 +62,7 @@ export function authorityList() {
 /** @param {string} id */
 export async function authorityPage(id) {
   const input = { CertificateAuthorityArn: localArn("acm-pca", `certificate-authority/${id}`) };
-  const { CertificateAuthority: ca } = await call("acm-pca:DescribeCertificateAuthority", input);
+  const { CertificateAuthority: ca, KeyObstacle } = await call("acm-pca:DescribeCertificateAuthority", input);
   const { KeyAlgorithm, SigningAlgorithm, Subject } = ca.CertificateAuthorityConfiguration;
   const { CrlConfiguration: crl, OcspConfiguration: ocsp } = ca.RevocationConfiguration ?? {};
   /** @type {[string, Child][]} */
@@ -102,7 +102,7 @@ export async function authorityPage(id) {
         ["Serial number", ca.Serial && mono(ca.Serial)],
       ),
     ),
-    issuedCertificates(ca),
+    issuedCertificates(ca, KeyObstacle),
     panel({ title: "Subject" }, properties(...subject)),
     panel(
       { title: "CA certificate" },

@@ -3,7 +3,7 @@
 import { pages } from "../api/pages.js";
 import { parameter } from "../app/router.js";
 import { rowButton } from "../ui/buttons.js";
-import { emptyState, lines, mono, note, notice, panel, properties, status } from "../ui/content.js";
+import { emptyState, lines, mono, note, notice, panel, properties, status, withCode } from "../ui/content.js";
 import { confirmChange } from "../ui/dialog.js";
 import { h } from "../ui/dom.js";
 import { field, select } from "../ui/fields.js";
@@ -27,8 +27,11 @@ const REASONS = [
 /** @type {Record<IssuedCertificate["State"], Tone>} */
 const TONES = { ISSUED: "success", EXPIRED: "neutral", REVOKED: "danger" };
 
-/** @param {CertificateAuthority} ca */
-export function issuedCertificates(ca) {
+/**
+ * @param {CertificateAuthority} ca
+ * @param {string} [keyObstacle] The reason why the CA cannot sign.
+ */
+export function issuedCertificates(ca, keyObstacle) {
   const refresh = () => list.refresh();
   const state = selectFilter(
     "State",
@@ -73,7 +76,7 @@ export function issuedCertificates(ca) {
         "Actions",
         (certificate) =>
           isRevocable(ca, certificate) &&
-          rowButton("Revoke", certificate.Serial, () => revoke(ca, certificate, refresh)),
+          rowButton("Revoke", certificate.Serial, () => revoke(ca, certificate, keyObstacle, refresh)),
         "shrink",
       ],
     ],
@@ -119,9 +122,10 @@ function isRevocable(ca, { State, IsSelfSigned }) {
 /**
  * @param {CertificateAuthority} ca
  * @param {IssuedCertificate} certificate
+ * @param {string | undefined} keyObstacle
  * @param {() => void} then
  */
-function revoke(ca, { Serial, Subject, SubjectAlternativeNames, IsCertificateAuthority }, then) {
+function revoke(ca, { Serial, Subject, SubjectAlternativeNames, IsCertificateAuthority }, keyObstacle, then) {
   const reason = select(REASONS.map((value) => [value, humanize(value)]));
   confirmChange({
     title: "Revoke certificate",
@@ -135,6 +139,13 @@ function revoke(ca, { Serial, Subject, SubjectAlternativeNames, IsCertificateAut
         notice("warning", "This certificate belongs to a CA", "Clients will also reject the certificates below it."),
       !ca.RevocationConfiguration?.CrlConfiguration?.Enabled &&
         notice("warning", "The CA publishes no CRL", "Clients will still accept the certificate."),
+      keyObstacle &&
+        notice(
+          "warning",
+          "The CA cannot sign a new CRL",
+          "Clients will still accept the certificate.",
+          withCode(keyObstacle),
+        ),
       field("Reason", reason),
       note("A compromise also revokes all other certificates with the same key. You cannot undo a revocation."),
     ],

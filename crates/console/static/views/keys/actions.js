@@ -30,6 +30,7 @@ export function keyActions(named) {
       "Key actions",
       can("UpdateKeyDescription") && menuItem("Edit description", () => editDescription(key)),
       isPrimary(key) && can("ReplicateKey") && link("Replicate key", href(["keys", key.KeyId, "replicate"])),
+      can("PutKeyPolicy") && link("Replace key", href(["keys", key.KeyId, "replace"])),
       key.KeyState === "Enabled" && can("DisableKey") && menuItem("Disable", () => disable(named)),
       can("ScheduleKeyDeletion") && link("Schedule key deletion", href(["keys", key.KeyId, "delete"])),
     ),
