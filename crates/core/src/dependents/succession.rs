@@ -31,10 +31,13 @@ pub struct Succession {
     /// Whether the former key must no longer encrypt.
     #[n(3)]
     pub is_compromised: bool,
-    /// Whether the successor has got the access and the aliases. That happens only once, so that a
-    /// repetition undoes no later revocation.
+    /// Whether the access is copied. That happens only once, so that a repetition undoes no later
+    /// revocation.
     #[n(4)]
-    pub has_taken_over: bool,
+    pub has_access: bool,
+    /// Whether the aliases have moved. The former key keeps any that it gets afterwards.
+    #[n(5)]
+    pub has_aliases: bool,
 }
 
 records!(Succession);

@@ -172,7 +172,10 @@ async fn add_counted(search: &mut Search<'_>) -> Result<(), Failure> {
         let note = match answer {
             Answer::Unneeded => continue,
             Answer::Counted(count) => describe(&count, may_see_numbers(search, &bucket)),
-            Answer::Counting => "being counted; ask again later".to_owned(),
+            Answer::Counting => {
+                search.note_counting(&key_arn);
+                "being counted; ask again later".to_owned()
+            }
             Answer::Failed => {
                 "could not be counted; an operator finds the cause in the S3 gateway's log"
                     .to_owned()

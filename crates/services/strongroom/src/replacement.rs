@@ -6,7 +6,9 @@
 //! moves before that key has the same users.
 
 mod access;
+mod aliases;
 mod callers;
+mod changes;
 mod conclusion;
 mod handover;
 mod keys;
@@ -29,8 +31,10 @@ use strongroom_core::call::Call;
 use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Cause, Failure, log_failure, refuse_with};
 use strongroom_core::storage::key::Key;
+use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_store::StoreVersion;
 
+use self::changes::Outcome;
 use self::restriction::Extent;
 use self::sweep::{Phase, Sweep};
 
@@ -38,23 +42,28 @@ use self::sweep::{Phase, Sweep};
 const CALL_TIME: Duration = Duration::from_secs(2);
 /// The wait before work is repeated that a quota or a conflict has refused.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// Serializes the changes of a succession, by the ARN of the former key.
+const LOCK: LockClass = LockClass("strongroom:replacement");
 
 pub(crate) struct ReplaceKey;
 
 /// The content of a marker. A dry run has the stages up to `Transfer`, and then `Callers`.
 #[derive(Encode, Decode)]
 enum Stage {
-    /// The number of changes that a dry run has checked.
+    /// With the number of changes that a dry run has checked.
     #[n(0)]
     Handover(#[n(0)] usize),
     #[n(1)]
     Redirect(#[n(0)] Sweep),
+    /// As [`Self::Handover`].
     #[n(2)]
-    Transfer(#[n(0)] Sweep),
+    Aliases(#[n(0)] usize),
     #[n(3)]
-    Callers(#[n(0)] callers::Position),
+    Transfer(#[n(0)] Sweep),
     #[n(4)]
     Conclusion,
+    #[n(5)]
+    Callers(#[n(0)] callers::Position),
 }
 
 /// The state of one call.
@@ -125,17 +134,35 @@ impl Replacement<'_> {
         stage: Stage,
         confirmed: Option<&str>,
     ) -> Result<Option<Stage>, Failure> {
-        if !self.is_rehearsal && !self.is_handed_over() && !matches!(stage, Stage::Handover(_)) {
+        let has_aliases = self.has(|record| record.has_aliases);
+        let is_reached = match stage {
+            Stage::Handover(_) => true,
+            Stage::Redirect(_) | Stage::Aliases(_) => self.is_handed_over(),
+            Stage::Transfer(_) | Stage::Conclusion => self.is_handed_over() && has_aliases,
+            Stage::Callers(_) => false,
+        };
+        if !is_reached && !self.is_rehearsal {
             return Err(invalid_marker());
         }
         Ok(match stage {
-            Stage::Handover(checked) => handover::advance(self, checked, confirmed).await?,
+            Stage::Handover(checked) => match handover::advance(self, checked, confirmed).await? {
+                Outcome::Finished => Some(Stage::Redirect(Sweep::default())),
+                Outcome::Unfinished(checked) => Some(Stage::Handover(checked)),
+                Outcome::Failed => None,
+            },
             Stage::Redirect(mut sweep) => match sweep.advance(self, Phase::Redirect).await? {
                 true => Some(Stage::Redirect(sweep)),
-                false => {
+                // A bucket whose policy lacks the successor would refuse writes by the alias.
+                false if sweep.has_failed && !has_aliases && !self.is_rehearsal => None,
+                false => Some(Stage::Aliases(0)),
+            },
+            Stage::Aliases(checked) => match aliases::advance(self, checked).await? {
+                Outcome::Finished => {
                     restriction::apply(self, Extent::ExceptStoredValues).await?;
                     Some(Stage::Transfer(Sweep::default()))
                 }
+                Outcome::Unfinished(checked) => Some(Stage::Aliases(checked)),
+                Outcome::Failed => None,
             },
             Stage::Transfer(mut sweep) => match sweep.advance(self, Phase::Transfer).await? {
                 true => Some(Stage::Transfer(sweep)),
@@ -156,16 +183,41 @@ impl Replacement<'_> {
         self.call.kms.env.clock.monotonic().since(self.started) < CALL_TIME
     }
 
-    /// Returns whether the successor has the access and the aliases, as confirmed if they had to be.
-    fn is_handed_over(&self) -> bool {
-        self.successor.as_ref().is_some_and(|(_, record)| {
-            record.has_taken_over && record.is_compromised == self.is_compromised
-        })
+    fn has(&self, test: impl Fn(&Succession) -> bool) -> bool {
+        self.successor
+            .as_ref()
+            .is_some_and(|(_, record)| test(record))
     }
 
-    /// Returns the successor, or the former key while a dry run has to imagine it.
+    /// Returns whether the successor has the access, as confirmed if it had to be.
+    fn is_handed_over(&self) -> bool {
+        self.has(|record| record.has_access && record.is_compromised == self.is_compromised)
+    }
+
+    /// Returns the successor. Until that has the access, a dry run uses the former key in its place.
     fn destination(&self) -> Arc<Key> {
-        Arc::clone(self.successor.as_ref().map_or(&self.former, |(key, _)| key))
+        let successor = self.successor.as_ref();
+        let usable = successor.filter(|(_, record)| record.has_access || !self.is_rehearsal);
+        Arc::clone(usable.map_or(&self.former, |(key, _)| key))
+    }
+
+    /// Reads the succession, which nobody else changes until the guard is dropped.
+    async fn lock(&mut self) -> Result<WriteGuard, Failure> {
+        let guard = self.call.kms.locks.write(LOCK, &self.former.arn).await;
+        self.successor = keys::successor(self.call, &self.former)?;
+        self.is_compromised |= self.has(|record| record.is_compromised);
+        Ok(guard)
+    }
+
+    /// Changes the locked succession, except in a dry run.
+    async fn update(&mut self, edit: fn(&mut Succession)) -> Result<(), Failure> {
+        let records = &self.call.kms.records;
+        if let Some((_, record)) = self.successor.as_mut().filter(|_| !self.is_rehearsal) {
+            record.is_compromised = self.is_compromised;
+            edit(record);
+            records.commit(record.changes(records)?).await?;
+        }
+        Ok(())
     }
 
     fn add(&mut self, kind: Type, text: impl Into<String>) {

@@ -47,19 +47,20 @@ fn a_succession_has_fixed_bytes() {
         successor,
         began: Millis(7),
         is_compromised: true,
-        has_taken_over: false,
+        has_access: true,
+        has_aliases: false,
     };
     let place = b"\x83\x6c111122223333\x69us-east-1\x78\x24".as_slice();
     let [former, successor] = ids.map(str::as_bytes);
     assert_eq!(
         succession.to_bytes(),
         [
-            b"\x01\x85",
+            b"\x01\x86",
             place,
             former,
             place,
             successor,
-            b"\x07\xf5\xf4"
+            b"\x07\xf5\xf5\xf4"
         ]
         .concat()
     );

@@ -80,8 +80,9 @@ impl Access {
     /// Returns a line for each statement and grant. The lines stay the same while they are copied.
     pub(super) fn describe(&self, former: &KeyName, successor: &KeyName) -> BTreeSet<String> {
         let of_key = statements(&self.policy).iter();
-        let mut lines =
-            BTreeSet::from_iter(of_key.map(|it| format!("the key policy: {}", in_words(it))));
+        let mut lines = BTreeSet::from_iter(
+            of_key.map(|it| format!("the key policy: {}", in_words(it, successor))),
+        );
         for terms in self
             .grants
             .keys()
@@ -105,11 +106,11 @@ impl Access {
                 if text.contains(former.id.as_str())
                     || extend_to_successor(&text, former, successor).is_some()
                 {
-                    lines.insert(format!("{label}: {}", in_words(statement)));
+                    lines.insert(format!("{label}: {}", in_words(statement, successor)));
                 } else if text.contains(successor.id.as_str()) {
                     lines.insert(format!(
                         "{label}, only on the new key: {}",
-                        in_words(statement)
+                        in_words(statement, successor)
                     ));
                 }
             }
@@ -206,7 +207,7 @@ fn selects_by_alias(document: &str, aliases: &[String]) -> bool {
     let is_alias = |pattern: &str| aliases.iter().any(|alias| matches_pattern(pattern, alias));
     let policy = document.parse().unwrap_or_default();
     let mut tests = statements(&policy).iter().flat_map(conditions);
-    tests.any(|(key, values)| {
+    tests.any(|(_, key, values)| {
         key.eq_ignore_ascii_case(ALIASES_KEY)
             && as_list(values)
                 .iter()
@@ -215,8 +216,9 @@ fn selects_by_alias(document: &str, aliases: &[String]) -> bool {
     })
 }
 
-/// Returns a text such as `Allow kms:Decrypt for ARN, depending on kms:ViaService`.
-fn in_words(statement: &Value) -> String {
+/// Returns a text such as `Allow kms:Decrypt for ARN, if StringEquals kms:CallerAccount 111122223333`.
+/// It omits the values that the handover adds.
+fn in_words(statement: &Value, successor: &KeyName) -> String {
     let mut words = joined(statement, "Effect");
     let elements = [
         ("Action", " "),
@@ -233,22 +235,27 @@ fn in_words(statement: &Value) -> String {
     if statement.get("NotResource").is_some() {
         words += " on other keys";
     }
-    let keys = Vec::from_iter(conditions(statement).map(|(key, _)| key.as_str()));
-    if !keys.is_empty() {
-        words += &format!(", depending on {}", keys.join(", "));
+    for (operator, key, values) in conditions(statement) {
+        let values = as_list(values).iter();
+        let mut values = Vec::from_iter(
+            values.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)),
+        );
+        values.retain(|value| !value.contains(successor.id.as_str()));
+        words += &format!(", if {operator} {key} {}", values.join(" or "));
     }
     words
 }
 
-fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    let operators = statement
-        .get("Condition")
-        .and_then(Value::as_object)
-        .into_iter()
-        .flatten();
+/// Returns the operator, the key and the values of each test.
+fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &String, &Value)> {
+    let operators = statement.get("Condition").and_then(Value::as_object);
     operators
-        .filter_map(|(_, tests)| tests.as_object())
+        .into_iter()
         .flatten()
+        .flat_map(|(operator, tests)| {
+            let tests = tests.as_object().into_iter().flatten();
+            tests.map(move |(key, values)| (operator, key, values))
+        })
 }
 
 fn joined(object: &Value, name: &str) -> String {

@@ -129,10 +129,7 @@ fn judge(run: &mut Replacement<'_>, used: &ResourceUse) {
         return;
     }
     let is_foreign = !caller.contains(run.former.name.account.as_str());
-    let has_moved = run
-        .successor
-        .as_ref()
-        .is_some_and(|(_, record)| record.has_taken_over);
+    let has_moved = run.has(|record| record.has_aliases);
     let is_compromised = run.is_compromised;
     let mut add = |kind, finding: &str, next_step: &str| {
         run.add_with(kind, format!("{caller} {finding}."), Some(next_step));

@@ -1,160 +1,90 @@
-//! Creates the successor, gives it the access of the former key, and then moves the aliases.
-//!
-//! INVARIANT: no alias moves until all access is copied, so that a failure interrupts no caller.
+//! Creates the successor, and gives it the access of the former key.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::ReplacementFindingType as Type;
 use strongroom_aws::time::iso8601;
 use strongroom_base::id::KeyId;
-use strongroom_core::call::Call;
 use strongroom_core::dependents::policies::extend_to_successor;
-use strongroom_core::dependents::resolve_key;
 use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
-use strongroom_core::request::direct::{Request, require_unchanged};
+use strongroom_core::request::direct::Request;
 use strongroom_core::storage::key::{Key, KeyName};
-use strongroom_core::storage::records::PolicyKind;
-use strongroom_core::threads::locks::LockClass;
+use strongroom_core::storage::records::{KeyState, PolicyKind};
 
 use super::access::{self, Access, Grants};
-use super::sweep::Sweep;
-use super::{RETRY_PAUSE, Replacement, Stage, is_transient, keys};
-use crate::team::key_mentions::Mention;
+use super::changes::{self, Change, Outcome};
+use super::{Replacement, keys};
 
-/// Serializes the handovers of a key, by its ARN.
-const LOCK: LockClass = LockClass("strongroom:replacement");
-const BY_ALIAS_REMEDY: &str =
-    "Also name the former key's ARN in that statement, until its data has moved.";
-
-/// One call that the successor still needs.
-enum Change<'c> {
-    /// Its subject, its operation of KMS and its input.
-    Key(&'static str, &'static str, Value),
-    Mention(&'c str, &'c Mention, String),
-    Alias(&'c str),
-}
-
-/// Returns the next stage, or `None` if a failure ends the replacement before the aliases have moved.
+/// Does a part of the handover. A dry run has already `checked` that many changes.
 pub(super) async fn advance(
     run: &mut Replacement<'_>,
     checked: usize,
     confirmed: Option<&str>,
-) -> Result<Option<Stage>, Failure> {
+) -> Result<Outcome, Failure> {
+    let _guard = run.lock().await?;
     let (call, former) = (run.call, &*run.former.clone());
-    let _guard = call.kms.locks.write(LOCK, &former.arn).await;
-    run.successor = keys::successor(call, former)?;
-    run.is_compromised |= run
-        .successor
-        .as_ref()
-        .is_some_and(|(_, it)| it.is_compromised);
     let is_first = run.is_rehearsal && checked == 0;
-    if let Some((key, record)) = run.successor.clone().filter(|_| is_first) {
-        run.add(Type::Note, format!(
-            "This continues the replacement of {} that began at {}. To replace its successor instead, name {}.",
-            former.name.id, iso8601(record.began.into()), key.name.id
-        ));
+    if is_first {
+        note_relatives(run)?;
     }
-    let finished = Some(Stage::Redirect(Sweep::default()));
     if run.is_handed_over() {
-        return Ok(finished);
+        return Ok(Outcome::Finished);
     }
-    let name = run
-        .successor
-        .as_ref()
-        .map_or_else(|| new_name(call, former), |(key, _)| key.name.clone());
+    let name = successor_name(run);
     let access = Access::read(call, former, &name).await?;
     confirm(run, &access, &name, confirmed, is_first)?;
-    if run
-        .successor
-        .as_ref()
-        .is_some_and(|(_, record)| record.has_taken_over)
-    {
-        return record(run, &name, true).await.map(|()| finished);
-    }
-    if access.has_hidden_mentions {
-        run.add_problem(
-            "An IAM policy or tag that you may not read names the key. Ask an IAM administrator to replace it.",
-        );
-        return Ok(None);
-    }
-    if is_first {
-        describe(run, &access, &name);
-    }
-    if run.successor.is_none() && checked == 0 {
-        Box::pin(create(run, &access, &name)).await?;
-    }
-    if lacks_guardrail(run, &name)? {
-        return Ok(None);
-    }
-    let changes = changes(run, &access, &name).await?;
-    let skipped = if run.is_rehearsal { checked } else { 0 };
-    let mut has_failed = false;
-    for (index, change) in changes.iter().enumerate().skip(skipped) {
-        if has_failed && !run.is_rehearsal && change.redirects_callers() {
-            return Ok(None);
+    if !run.has(|record| record.has_access) {
+        if access.has_hidden_mentions {
+            run.add_problem(
+                "An IAM policy or tag that you may not read names the key. Ask an IAM \
+                 administrator to replace the key.",
+            );
+            return Ok(Outcome::Failed);
         }
-        match Box::pin(change.apply(run)).await {
-            Ok(()) => {}
-            Err(failure) if is_transient(&failure) && !has_failed => {
-                tokio::time::sleep(RETRY_PAUSE).await;
-                return Ok(Some(Stage::Handover(index)));
-            }
-            Err(failure) => {
-                has_failed = true;
-                run.add_failure(change.subject(), failure)?;
-            }
+        if is_first {
+            describe(run, &access, &name);
         }
-        if !run.has_time() {
-            return Ok((run.is_rehearsal || !has_failed).then_some(Stage::Handover(index + 1)));
+        if run.successor.is_none() && checked == 0 {
+            Box::pin(create(run, &access, &name)).await?;
+        }
+        if lacks_guardrail(run, &name)? {
+            return Ok(Outcome::Failed);
+        }
+        let differences = differences(run, &access, &name).await?;
+        let outcome = changes::apply(run, &differences, checked).await?;
+        if outcome != Outcome::Finished {
+            return Ok(outcome);
         }
     }
-    if !run.is_rehearsal && !changes.is_empty() {
-        // Only a look that finds no difference ends the handover.
-        return Ok((!has_failed).then_some(Stage::Handover(0)));
-    }
-    record(run, &name, true).await.map(|()| finished)
+    run.update(|record| record.has_access = true).await?;
+    Ok(Outcome::Finished)
 }
 
-impl Change<'_> {
-    fn subject(&self) -> &str {
-        match self {
-            Self::Key(subject, ..) => subject,
-            Self::Mention(subject, ..) | Self::Alias(subject) => subject,
-        }
-    }
-
-    fn redirects_callers(&self) -> bool {
-        match self {
-            Self::Key(..) => false,
-            Self::Mention(_, mention, _) => mention.is_setting(),
-            Self::Alias(_) => true,
-        }
-    }
-
-    async fn apply(&self, run: &Replacement<'_>) -> Result<(), Failure> {
-        let (call, former) = (run.call, &run.former);
-        match self {
-            Self::Key(_, operation, input) => {
-                let request = Request::new("kms", operation, input.clone());
-                request.send(call, run.is_rehearsal).await.map(drop)
-            }
-            Self::Mention(_, mention, text) => mention.save(call, text, run.is_rehearsal).await,
-            Self::Alias(alias) => {
-                let names_former = || {
-                    let key =
-                        resolve_key(call.kms, former.name.account, &former.name.region, alias)?;
-                    require_unchanged(key.is_some_and(|key| key.name == former.name))
-                };
-                let input = json!({ "AliasName": alias, "TargetKeyId": run.destination().arn });
-                let request = Request {
-                    precondition: Some(&names_former),
-                    ..Request::new("kms", "UpdateAlias", input)
-                };
-                request.send(call, run.is_rehearsal).await.map(drop)
-            }
-        }
-    }
+/// Says which replacement this is, because the two keys of one are easily confused.
+fn note_relatives(run: &mut Replacement<'_>) -> Result<(), Failure> {
+    let (records, id) = (&run.call.kms.records, &run.former.name.id);
+    let text = if let Some((key, record)) = &run.successor {
+        format!(
+            "This continues the replacement of {id} that began at {}. To replace its successor \
+             instead, name {}.",
+            iso8601(record.began.into()),
+            key.name.id
+        )
+    } else if let Some(earlier) = Succession::to_key(records, &run.former.arn)?
+        && let Some(key) = records.key(&earlier.record.former)?
+        && key.state() == KeyState::Enabled
+    {
+        format!(
+            "{id} has itself replaced {}, which is still enabled. To continue that replacement \
+             instead, name that key.",
+            key.name.id
+        )
+    } else {
+        return Ok(());
+    };
+    run.add(Type::Note, text);
+    Ok(())
 }
 
 /// Shows the access to a compromised key in a dry run, and otherwise requires that it was shown.
@@ -201,20 +131,14 @@ fn describe(run: &mut Replacement<'_>, access: &Access, successor: &KeyName) {
             format!("Copy its grants ({}).", access.grants.len()),
         );
     }
-    for alias in &access.aliases {
-        run.add(Type::Step, format!("Move {alias} to the new key."));
-    }
-    for label in access.by_alias() {
-        let text = format!(
-            "The callers of {label}: it selects keys with kms:ResourceAliases, so it stops applying \
-             to the former key when the alias moves."
-        );
-        run.add_with(Type::FailingCaller, text, Some(BY_ALIAS_REMEDY));
-    }
 }
 
-fn new_name(call: &Call<'_>, former: &Key) -> KeyName {
-    let random = &*call.kms.env.random;
+/// Returns the name of the successor, or a new one if that does not exist yet.
+pub(super) fn successor_name(run: &Replacement<'_>) -> KeyName {
+    if let Some((key, _)) = &run.successor {
+        return key.name.clone();
+    }
+    let (former, random) = (&run.former, &*run.call.kms.env.random);
     let id = match former.record.multi_region {
         Some(_) => KeyId::generate_multi_region(random),
         None => KeyId::generate(random),
@@ -243,7 +167,16 @@ async fn create(run: &mut Replacement<'_>, access: &Access, name: &KeyName) -> R
         result => drop(result?),
     }
     if !run.is_rehearsal {
-        record(run, name, false).await?;
+        let record = Succession {
+            former: former.name.clone(),
+            successor: name.clone(),
+            began: call.kms.env.clock.now().into(),
+            is_compromised: run.is_compromised,
+            has_access: false,
+            has_aliases: false,
+        };
+        let records = &call.kms.records;
+        records.commit(record.changes(records)?).await?;
         request().send(call, false).await?;
         run.successor = keys::successor(call, former)?;
         run.successor
@@ -282,36 +215,32 @@ fn lacks_guardrail(run: &mut Replacement<'_>, successor: &KeyName) -> Result<boo
     Ok(true)
 }
 
-/// Returns the differences between the two keys, with those that redirect callers last.
+/// Returns what the successor still lacks, or has in excess. A dry run returns everything.
 ///
 /// While IAM's policies differ, it returns only those, because the caller's own access to the
-/// successor can depend on them. A dry run then imagines the rest.
-async fn changes<'c>(
+/// successor can depend on them.
+async fn differences<'c>(
     run: &Replacement<'_>,
     access: &'c Access,
     successor: &KeyName,
 ) -> Result<Vec<Change<'c>>, Failure> {
     let (call, former, key) = (run.call, &*run.former, run.destination());
-    let mut all = Vec::from_iter(access.mentions.iter().filter_map(|(label, mention)| {
-        Some(Change::Mention(
-            label,
-            mention,
-            mention.updated(&former.name, successor)?,
-        ))
-    }));
-    let lacks_policies = !all.iter().all(Change::redirects_callers);
-    if lacks_policies && !run.is_rehearsal {
-        all.retain(|change| !change.redirects_callers());
+    let policies = access
+        .mentions
+        .iter()
+        .filter(|(_, mention)| !mention.is_setting());
+    let mut all = changes::of_mentions(policies, &former.name, successor);
+    if !all.is_empty() && !run.is_rehearsal {
         return Ok(all);
     }
     let status = access::read(call, "GetKeyRotationStatus", former).await?;
-    let has_rotation = run.successor.is_some() && key.record.rotation.is_some();
+    let has_rotation = !run.is_rehearsal && key.record.rotation.is_some();
     if let Some(days) = status.get("RotationPeriodInDays").filter(|_| !has_rotation) {
         let input = json!({ "KeyId": key.arn, "RotationPeriodInDays": days });
         all.push(Change::Key("the rotation", "EnableKeyRotation", input));
     }
     let mut copies = Grants::new();
-    if run.successor.is_some() && !lacks_policies {
+    if !run.is_rehearsal {
         copies = access::grants(call, &key).await?;
         // The former key can have changed while the replacement was interrupted.
         let policy = policy_for(access, former, successor);
@@ -342,31 +271,5 @@ async fn changes<'c>(
         input.insert("KeyId".to_owned(), key.arn.as_str().into());
         all.push(Change::Key("a grant", "CreateGrant", input.into()));
     }
-    all.extend(access.aliases.iter().map(|alias| Change::Alias(alias)));
-    all.sort_by_key(Change::redirects_callers);
     Ok(all)
-}
-
-async fn record(
-    run: &mut Replacement<'_>,
-    successor: &KeyName,
-    has_taken_over: bool,
-) -> Result<(), Failure> {
-    if run.is_rehearsal {
-        return Ok(());
-    }
-    let kms = run.call.kms;
-    let began = run.successor.as_ref().map(|(_, record)| record.began);
-    let new = Succession {
-        former: run.former.name.clone(),
-        successor: successor.clone(),
-        began: began.unwrap_or_else(|| kms.env.clock.now().into()),
-        is_compromised: run.is_compromised,
-        has_taken_over,
-    };
-    kms.records.commit(new.changes(&kms.records)?).await?;
-    if let Some((_, record)) = &mut run.successor {
-        *record = new;
-    }
-    Ok(())
 }

@@ -94,7 +94,7 @@ pub(super) fn successor(
             key.arn
         )));
     }
-    if !record.has_taken_over {
+    if !record.has_access {
         require_replaceable(former)?;
     }
     Ok(Some((key, record)))

@@ -42,6 +42,9 @@ pub(super) struct Sweep {
     /// The number of live resources that it has listed.
     #[n(5)]
     count: usize,
+    /// Whether it has reported a problem with any kind.
+    #[n(6)]
+    pub has_failed: bool,
 }
 
 impl Sweep {
@@ -77,6 +80,7 @@ impl Sweep {
         };
         let requester = Requester::of_call(run.call)?;
         let page = dependents::page(run.call.kms, &requester, &run.former, kind, start).await?;
+        self.has_failed |= !page.gaps.is_empty();
         page.gaps.into_iter().for_each(|gap| run.add_problem(gap));
         let live = page.resources.iter().filter(|resource| resource.is_live);
         self.count = self.count.saturating_add(live.count());
@@ -127,6 +131,7 @@ impl Sweep {
             }
         }
         self.pending = waiting.chain(unfinished).cloned().collect();
+        self.has_failed |= !failures.is_empty();
         if was_refused {
             tokio::time::sleep(RETRY_PAUSE).await;
         }
@@ -155,6 +160,7 @@ impl Sweep {
         }
         *self = Self {
             kind: self.kind + 1,
+            has_failed: self.has_failed,
             ..Self::default()
         };
     }

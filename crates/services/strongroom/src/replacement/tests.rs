@@ -372,21 +372,23 @@ async fn no_alias_moves_while_some_access_cannot_be_copied() {
 async fn the_access_to_a_compromised_key_is_copied_only_as_it_was_shown() {
     let bench = finalized().await;
     let old = payments(&bench).await;
+    let limited_to = |account: &str| {
+        let mut statement = allow("kms:Decrypt", &old);
+        statement["Condition"] = json!({"StringEquals": {"kms:CallerAccount": account}});
+        json!([statement])
+    };
+    bench.user_with("intruder", limited_to("1")).await;
     let planned = plan(&bench, &bench.root()).await;
-    bench
-        .user_with("intruder", json!([allow("kms:Decrypt", &old)]))
-        .await;
+    bench.user_with("intruder", limited_to("2")).await;
     for digest in [planned.digest, json!("none")] {
         let input = json!({"KeyId": ALIAS, "Compromised": true, "AccessDigest": digest});
         pass(&bench, &bench.root(), input).await.unwrap_err();
     }
     assert_eq!(key_count(&bench).await, 1);
     let planned = plan(&bench, &bench.root()).await;
-    assert!(
-        planned
-            .texts("access")
-            .contains(&"the policy p of user/intruder: Allow kms:Decrypt")
-    );
+    assert!(planned.texts("access").contains(
+        &"the policy p of user/intruder: Allow kms:Decrypt, if StringEquals kms:CallerAccount 2"
+    ));
 }
 
 #[tokio::test]
