@@ -1,6 +1,8 @@
 """The guide, `strongroom run` and seeds."""
 
 import pathlib
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import clients
 import dev_server
@@ -132,6 +134,35 @@ def test_put_encrypts_a_new_parameter_and_keeps_the_type_of_another(tmp_path: pa
     listed = [(entry["Type"], entry["Version"]) for entry in me.json("parameter list /a")]
     assert listed == [("SecureString", 1), ("String", 2)]
     assert me.run("parameter get /a/new") == value
+
+
+@pytest.mark.parametrize("tier", ["Standard", "Advanced"])
+def test_change_key_moves_the_whole_history_and_undoes_no_write(
+    shell: Shell, ssm: Client, kms: Client, key: str, tier: str
+) -> None:
+    values = {put(ssm, "/a/b", str(number), KeyId="alias/app", Tier=tier): str(number) for number in range(25)}
+    ssm.label_parameter_version(Name="/a/b", ParameterVersion=3, Labels=["kept"])
+    before, new, done = history(ssm, "/a/b"), kms.create_key()["KeyMetadata"]["Arn"], threading.Event()
+
+    def write() -> None:
+        # The history keeps 100 versions.
+        while len(values) < 99 and not done.is_set():
+            text = str(len(values))
+            values[put(ssm, "/a/b", text)] = text
+
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            shell.run(f"strongroom parameter change-key /a/b --key {new}")
+        finally:
+            done.set()
+        writer.result()
+    kms.disable_key(KeyId=key)
+    values[put(ssm, "/a/b", "last")] = "last"
+    after = history(ssm, "/a/b")
+    assert {version["Version"]: version["Value"] for version in after} == values
+    assert after[: len(before)] == [version | {"KeyId": new} for version in before]
+    assert "0 had another key" in shell.run(f"strongroom parameter change-key /a/b --key {new} 2>&1")
 
 
 def test_tag_calls_take_an_arn(ssm: Client, account: str) -> None:
