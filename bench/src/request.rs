@@ -8,6 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 use http::header::{CONTENT_TYPE, HOST};
 use http::{HeaderMap, HeaderValue, Method, Uri};
 use strongroom_aws::{cloudtrail, cloudwatch, kms, sigv4};
+use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
 
 use crate::{Outcome, fault};
@@ -92,6 +93,13 @@ const XKS: Api = Api {
     target_prefix: None,
 };
 
+/// S3, whose methods and paths name the operations.
+const S3: Api = Api {
+    service: "s3",
+    content_type: "application/octet-stream",
+    target_prefix: None,
+};
+
 /// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Call {
@@ -101,6 +109,8 @@ pub enum Call {
     Aws(Api, String, String),
     /// A request to an XKS proxy: path and body, signed.
     Xks(String, String),
+    /// A PutObject of S3: path and content, signed.
+    Put(String, String),
     /// An unsigned POST, or GET if the body is empty: path, additional headers as `NAME: VALUE`, and body.
     Raw(String, Vec<String>, String),
 }
@@ -112,6 +122,7 @@ impl Signer {
             Call::Kms(action, body) => self.signed(&KMS, "/", action, body),
             Call::Aws(api, action, body) => self.signed(api, "/", action, body),
             Call::Xks(path, body) => self.signed(&XKS, path, "", body),
+            Call::Put(path, body) => self.signed(&S3, path, "", body),
             Call::Raw(path, headers, body) => Ok(raw(&self.host, path, headers, body)),
         }
     }
@@ -125,6 +136,11 @@ impl Signer {
             headers.insert("x-amz-target", value(&format!("{prefix}.{action}"))?);
         }
         let (digest, scope) = (sha256(&[body.as_bytes()]), (&*self.region, api.service));
+        let mut method = Method::POST;
+        if *api == S3 {
+            method = Method::PUT;
+            headers.insert("x-amz-content-sha256", value(&hex::encode(&digest))?);
+        }
         let uri = Uri::try_from(path).map_err(fault(path))?;
         let credentials = sigv4::Credentials {
             access_key_id: &self.access_key_id,
@@ -133,7 +149,7 @@ impl Signer {
         };
         let now = wall_seconds()?;
         sigv4::sign(
-            &Method::POST,
+            &method,
             &uri,
             &mut headers,
             digest,
@@ -142,7 +158,7 @@ impl Signer {
             now,
         )
         .map_err(|error| error.message())?;
-        let mut bytes = format!("POST {path} HTTP/1.1\r\n").into_bytes();
+        let mut bytes = format!("{method} {path} HTTP/1.1\r\n").into_bytes();
         write_headers(&headers, &mut bytes);
         // What SDKs send beside it.
         bytes.extend_from_slice(

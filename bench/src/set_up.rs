@@ -1,5 +1,5 @@
 //! What must be there before a load: keys, and what their first calls answer. Made through the same endpoint, over some connections
-//! at once; never part of what is measured.
+//! at once; only [`time_each`] measures them.
 
 use std::io::{Read, Write};
 use std::sync::Mutex;
@@ -75,12 +75,24 @@ pub fn calls(
 
 /// Makes each of `calls` once, some at a time. Fails at the first that is not good.
 pub fn call_each(endpoint: &Endpoint, signer: &Signer, calls: &[Call]) -> Outcome<()> {
+    time_each(endpoint, signer, calls, CONNECTIONS).map(drop)
+}
+
+/// As [`call_each`], on so many connections. Returns the time that the calls took.
+pub fn time_each(
+    endpoint: &Endpoint,
+    signer: &Signer,
+    calls: &[Call],
+    connections: usize,
+) -> Outcome<Duration> {
     let call = |number| {
         let call: Option<&Call> = calls.get(number);
         call.cloned()
             .unwrap_or_else(|| Call::Raw(String::new(), Vec::new(), String::new()))
     };
-    call_all(endpoint, signer, calls.len(), call, |_| Some(String::new())).map(drop)
+    let (begun, read) = (Instant::now(), |_: &Value| Some(String::new()));
+    call_on(endpoint, signer, connections, calls.len(), call, read)?;
+    Ok(begun.elapsed())
 }
 
 /// Asks until the server, which may not even listen yet, answers well; the time when it did.
@@ -103,6 +115,17 @@ pub fn await_answer(endpoint: &Endpoint, signer: &Signer, call: &Call) -> Outcom
 pub fn call_all(
     endpoint: &Endpoint,
     signer: &Signer,
+    count: usize,
+    call: impl Fn(usize) -> Call + Sync,
+    read: impl Fn(&Value) -> Option<String> + Sync,
+) -> Outcome<Vec<String>> {
+    call_on(endpoint, signer, CONNECTIONS, count, call, read)
+}
+
+fn call_on(
+    endpoint: &Endpoint,
+    signer: &Signer,
+    connections: usize,
     count: usize,
     call: impl Fn(usize) -> Call + Sync,
     read: impl Fn(&Value) -> Option<String> + Sync,
@@ -130,7 +153,7 @@ pub fn call_all(
         }
     };
     thread::scope(|scope| {
-        let threads: Vec<_> = (0..CONNECTIONS.min(count))
+        let threads: Vec<_> = (0..connections.min(count))
             .map(|_| scope.spawn(work))
             .collect();
         let ended = threads.into_iter().map(|thread| thread.join());

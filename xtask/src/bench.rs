@@ -10,6 +10,7 @@ mod deployment;
 mod fairness;
 mod finding;
 mod journal;
+mod key_replace;
 mod keys;
 mod kmip;
 mod kms_slot;
@@ -100,6 +101,7 @@ const ROWS: &[Row] = &[
     Row::asked("audit-history", audit::history),
     Row::asked("client", client::measure),
     Row::asked("console-access", console::measure_access),
+    Row::asked("key-replace", key_replace::measure),
     Row::asked("kmip", kmip::measure),
     Row::asked("notifications", notifications::measure),
     Row::asked("xks-proxy", xks_proxy::measure),

@@ -20,7 +20,7 @@ use strongroom_bench::operation::{Operation, Places, fill, operation};
 use strongroom_bench::process::{Used, used, used_by_itself};
 use strongroom_bench::report::{Costs, Figures, Report};
 use strongroom_bench::request::{Call, PARAMETER_STORE, Prepared, SECRETS_MANAGER, Signer};
-use strongroom_bench::set_up::{await_answer, call_each, calls, make_keys};
+use strongroom_bench::set_up::{await_answer, call_each, calls, make_keys, time_each};
 use strongroom_bench::stream::Endpoint;
 use strongroom_bench::tally::Tally;
 use strongroom_bench::{Outcome, fault};
@@ -63,6 +63,9 @@ struct Arguments {
     /// Instead of a KMS: the path of an XKS proxy's operation that the body is posted to
     #[arg(long, requires = "body", conflicts_with_all = ["create", "service", "path"])]
     xks: Option<String>,
+    /// Instead of a KMS: the path of the S3 objects that the body is put to, in which ${number} is replaced
+    #[arg(long, requires = "body", conflicts_with_all = ["create", "service", "path", "xks"])]
+    put: Option<String>,
     /// Connections, each with one request under way
     #[arg(long, default_value_t = 16)]
     connections: usize,
@@ -105,6 +108,9 @@ struct Arguments {
     /// Make this many calls, each once, and measure nothing
     #[arg(long, conflicts_with = "only_keys")]
     calls: Option<usize>,
+    /// Make the calls of --calls on --connections, and report their time and the load's own CPU time
+    #[arg(long, requires = "calls")]
+    timed: bool,
     /// Ask until the server answers, and tell when it did, in microseconds since the Unix epoch
     #[arg(long = "await", conflicts_with_all = ["calls", "only_keys", "keys"])]
     awaits: bool,
@@ -157,7 +163,11 @@ fn run(arguments: &Arguments) -> Outcome<bool> {
     }
     if arguments.calls.is_some() {
         let calls = loads.iter().flat_map(|load| load.calls.iter().cloned());
-        call_each(&endpoint, &signer, &calls.collect::<Vec<_>>())?;
+        let calls = Vec::from_iter(calls);
+        if arguments.timed {
+            return time(&endpoint, &signer, &calls, arguments.connections);
+        }
+        call_each(&endpoint, &signer, &calls)?;
         return Ok(true);
     }
     if arguments.awaits {
@@ -244,6 +254,14 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
     if let (Some(path), Some(body)) = (&arguments.xks, &body) {
         return Ok(load(vec![Call::Xks(path.clone(), body.clone())], expect));
     }
+    if let (Some(path), Some(body)) = (&arguments.put, &body) {
+        let calls = (0..arguments.calls.unwrap_or(arguments.prepared)).map(|number| {
+            let (key, first) = ("", "");
+            let places = Places { key, number, first };
+            Call::Put(fill(path, places), fill(body, places))
+        });
+        return Ok(load(calls.collect(), expect));
+    }
     if let (Some(service), Some(body)) = (&arguments.service, &body) {
         let api = [PARAMETER_STORE, SECRETS_MANAGER]
             .into_iter()
@@ -288,6 +306,17 @@ fn walk(endpoint: &Endpoint, signer: &Signer, name: &str, seconds: f64) -> Outco
     }
     let micros = (total / count).as_micros();
     println!("{{\"errors_total\":0,\"good\":{count},\"walk_us\":{micros}}}");
+    Ok(true)
+}
+
+fn time(endpoint: &Endpoint, signer: &Signer, calls: &[Call], connections: usize) -> Outcome<bool> {
+    if !(1..=CONNECTIONS_MAX).contains(&connections) {
+        return Err(format!("1 to {CONNECTIONS_MAX} connections"));
+    }
+    let before = used_by_itself()?.cpu_micros;
+    let micros = time_each(endpoint, signer, calls, connections)?.as_micros();
+    let cpu = used_by_itself()?.cpu_micros.saturating_sub(before);
+    println!("{{\"calls_us\":{micros},\"own_cpu_us\":{cpu}}}");
     Ok(true)
 }
 

@@ -112,7 +112,8 @@ pub(super) fn findings(printed: &str) -> Outcome<Vec<Finding>> {
 }
 
 fn finding(line: &str) -> Option<Finding> {
-    let goal = server::number(line, "at_most").map_or(Goal::Nothing, Goal::AtMost);
+    let at_least = server::number(line, "at_least").map_or(Goal::Nothing, Goal::AtLeast);
+    let goal = server::number(line, "at_most").map_or(at_least, Goal::AtMost);
     Some(Finding::new(
         member(line, "what")?,
         server::number(line, "figure")?,
