@@ -125,7 +125,8 @@ impl Event<'_> {
             return None;
         }
         let parameters = self.record.parameters.as_ref()?;
-        if parameters.get("keyVersion").is_some() {
+        let mut parts = self.record.additional.iter().chain([parameters]);
+        if parts.any(|part| part.get("keyVersion").is_some()) {
             return Some(KeyNaming::Transit);
         }
         let member = match operation {

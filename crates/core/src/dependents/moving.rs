@@ -3,10 +3,12 @@
 //! INVARIANT: a step uses only the permissions of the caller, can be repeated, and leaves every
 //! value readable if it is interrupted. Moved data always gets new data keys.
 
+use strongroom_base::id::KeyId;
+
 use crate::call::Call;
 use crate::catalog::Task;
 use crate::failure::Failure;
-use crate::storage::key::Key;
+use crate::storage::key::{Key, KeyName};
 
 /// What a replacement does about one kind of dependents.
 pub struct Remedy {
@@ -43,6 +45,17 @@ pub struct Progress {
     pub moved: u64,
     /// Whether nothing is left that this step can move.
     pub is_finished: bool,
+}
+
+impl Move<'_> {
+    /// Returns the name of the new key, or a made-up one in a rehearsal that precedes its creation.
+    pub fn successor(&self) -> KeyName {
+        let mut name = self.destination.name.clone();
+        if name == self.source.name {
+            name.id = KeyId::generate(&*self.call.kms.env.random);
+        }
+        name
+    }
 }
 
 impl Remedy {

@@ -53,6 +53,19 @@ impl Succession {
         records.read(&row(arn, b"to"))
     }
 
+    /// Returns the keys that have got the access of the key `arn`, one after another.
+    pub fn heirs(records: &Repository, arn: &str) -> Result<Vec<KeyName>, Failure> {
+        let (mut heirs, mut arn) = (Vec::new(), arn.to_owned());
+        // Each successor is a new key, so the chain has no cycle.
+        while let Some(Stored { record, .. }) = Self::from_key(records, &arn)?
+            && record.has_access
+        {
+            arn = record.successor.arn();
+            heirs.push(record.successor);
+        }
+        Ok(heirs)
+    }
+
     /// Returns the changes that store it.
     pub fn changes(&self, records: &Repository) -> Result<Changes, Failure> {
         let rows = [

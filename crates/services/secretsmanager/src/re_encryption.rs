@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use strongroom_aws::secretsmanager::{KmsKeyIdType, SecretIdType};
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::strongroom::TextList;
@@ -14,14 +14,16 @@ use strongroom_aws::structure;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, require_on_secret};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::moving::{Move, Progress};
+use strongroom_core::dependents::policies::extend_to_successor;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::request;
-use strongroom_core::request::direct::Request;
+use strongroom_core::request::direct::{Request, require_unchanged};
 use strongroom_core::storage::records::secrets::{
     DataKeyRecord, PendingKeyRecord, SecretRecord, SecretValueRecord, VersionRecord,
 };
 use strongroom_core::storage::secrets::Secret;
 
+use crate::SERVICE;
 use crate::change::{lock, save};
 use crate::dependents::version_keys;
 use crate::draft::Draft;
@@ -58,6 +60,7 @@ pub(crate) async fn transfer(step: Move<'_>) -> Result<Progress, Failure> {
     let Some((is_setting, mut versions)) = needs_of(step)? else {
         return Ok(Progress::finished(0));
     };
+    extend_policy(step).await?;
     versions.truncate(VALUES_PER_STEP);
     let only_setting = (is_setting && versions.is_empty()).then_some(&[][..]);
     for ids in versions.chunks(VALUES_PER_COMMIT).chain(only_setting) {
@@ -69,7 +72,7 @@ pub(crate) async fn transfer(step: Move<'_>) -> Result<Progress, Failure> {
         });
         let request = Request {
             handler: Some(request::json::<ReEncryptSecret>),
-            ..Request::new("secretsmanager", "UpdateSecret", input)
+            ..Request::new(SERVICE.name, "UpdateSecret", input)
         };
         request.send(step.call, step.is_rehearsal).await?;
     }
@@ -127,7 +130,6 @@ impl Operation for ReEncryptSecret {
             destination: input.kms_key_id.as_str(),
         };
         let (_guard, request, secret) = lock(request).await?;
-        require_neutral_policy(&secret.record, change)?;
         let primary = primary_of(call, &secret)?;
         let mut draft = Draft::of(&primary);
         draft.changes = draft.changes.with_key_material();
@@ -170,22 +172,44 @@ impl KeyChange<'_> {
     }
 }
 
-/// A condition on the key would lock readers out, or stop keeping others out.
-fn require_neutral_policy(secret: &SecretRecord, change: KeyChange<'_>) -> Result<(), Failure> {
-    let names = |arn: &str| {
-        let id = arn.rsplit('/').next().unwrap_or(arn);
-        secret
-            .policy
-            .as_ref()
-            .is_some_and(|policy| policy.contains(id))
+/// Makes the secret's resource policy say the same of both keys. A condition on the key would
+/// otherwise lock readers out, or stop keeping others out.
+async fn extend_policy(step: Move<'_>) -> Result<(), Failure> {
+    let (call, records) = (step.call, &step.call.kms.records);
+    let extend = |policy: &str| extend_to_successor(policy, &step.source.name, &step.successor());
+    let Some(secret) = records.secret_with_arn(step.resource_arn)? else {
+        return Ok(());
     };
-    match names(change.source) && !names(change.destination) {
-        true => Err(invalid_request(format!(
-            "Its resource policy names the former key. Add {} beside it.",
-            change.destination
-        ))),
-        false => Ok(()),
+    let policy = &secret.record.policy;
+    if policy.as_deref().and_then(extend).is_none() {
+        return Ok(());
     }
+    let owner = primary_of(call, &secret)?;
+    let is_current = || {
+        let current = records.secret_with_arn(&owner.arn)?;
+        require_unchanged(current.is_some_and(|current| current.record.policy == *policy))
+    };
+    let request = |operation, policy: Option<String>| Request {
+        region: Some(owner.record.region.clone()),
+        precondition: Some(&is_current),
+        ..Request::new(
+            SERVICE.name,
+            operation,
+            json!({ "SecretId": owner.arn, "ResourcePolicy": policy }),
+        )
+    };
+    // The stored policy names its principals by their IDs.
+    let shown = request("GetResourcePolicy", None).send(call, false).await?;
+    if let Some(extended) = shown
+        .get("ResourcePolicy")
+        .and_then(Value::as_str)
+        .and_then(extend)
+    {
+        request("PutResourcePolicy", Some(extended))
+            .send(call, step.is_rehearsal)
+            .await?;
+    }
+    Ok(())
 }
 
 fn primary_of(call: &Call<'_>, secret: &Arc<Secret>) -> Result<Arc<Secret>, Failure> {

@@ -240,12 +240,12 @@ fn has_key_changed(
     })
 }
 
-/// Returns the key that was checked when `replica` was added, and its successor, which has the same
-/// users. The secret's alias names that successor before the versions have moved to it.
+/// Returns the key that was checked when `replica` was added, and its successors, which have the same
+/// users. The secret's alias names a successor before the versions have moved to it.
 fn admitted_keys(records: &Repository, replica: &ReplicaRecord) -> Result<Vec<String>, Failure> {
     let mut keys = vec![replica.admitted_key_arn.clone()];
-    let succession = Succession::from_key(records, &replica.admitted_key_arn)?;
-    keys.extend(succession.map(|stored| stored.record.successor.arn()));
+    let heirs = Succession::heirs(records, &replica.admitted_key_arn)?;
+    keys.extend(heirs.iter().map(|heir| heir.arn()));
     Ok(keys)
 }
 

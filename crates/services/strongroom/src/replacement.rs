@@ -6,6 +6,7 @@
 //! moves before that key has the same users.
 
 mod access;
+mod alias_conditions;
 mod aliases;
 mod callers;
 mod changes;
@@ -168,7 +169,10 @@ impl Replacement<'_> {
                 true => Some(Stage::Transfer(sweep)),
                 false if self.is_rehearsal => Some(Stage::Callers(callers::begin(self).await?)),
                 false => {
-                    restriction::apply(self, Extent::Complete).await?;
+                    // A value that has not moved can still name the former key for its writers.
+                    if !sweep.has_failed {
+                        restriction::apply(self, Extent::Complete).await?;
+                    }
                     Some(Stage::Conclusion)
                 }
             },

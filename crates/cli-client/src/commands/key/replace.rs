@@ -83,7 +83,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     request.is_dry_run = None;
     request.access_digest = plan.access_digest.map(Into::into);
     plan.findings
-        .retain(|finding| finding.kind == Type::Remaining);
+        .retain(|finding| matches!(finding.kind, Type::Note | Type::Remaining));
     let mut result = Outcome {
         findings: plan.findings,
         ..Outcome::default()
@@ -159,7 +159,7 @@ impl Outcome {
         );
         text += &self.section(Type::FailingCaller, "Callers that would fail");
         if !self.has(Type::FailingCaller) && !self.has(Type::Obstacle) {
-            text += "\nThe audit log shows no caller that would fail.\n";
+            text += "\nThe audit log shows no direct caller of KMS that would fail.\n";
         }
         if is_dry_run {
             text += &self.section(Type::Remaining, "Left to you");

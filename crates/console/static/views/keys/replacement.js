@@ -179,7 +179,7 @@ function planForm(replacement, plan, back) {
       (callers.length > 0 || !isBlocked) &&
         panel(
           { title: "Callers that would fail" },
-          findingList(callers) || note("The audit log shows no caller that would fail."),
+          findingList(callers) || note("The audit log shows no direct caller of KMS that would fail."),
         ),
       findingPanel("Left to you", plan.findings("remaining")),
       findingPanel("Notes", plan.findings("note")),

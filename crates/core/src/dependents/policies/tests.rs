@@ -1,6 +1,6 @@
 use serde_json::{Value, json};
 
-use super::extend_to_successor;
+use super::{extend_to_successor, without_deleted_principals};
 use crate::storage::key::KeyName;
 
 const OLD: &str = "11111111-1111-4111-8111-111111111111";
@@ -54,4 +54,23 @@ fn a_policy_that_treats_both_keys_alike_stays_as_it_is() {
     for resource in ["*", "arn:aws:kms:*:*:key/*", &another] {
         check(&json!([{"Sid": OLD, "Resource": resource}]), None);
     }
+}
+
+#[test]
+fn deleted_principals_leave_without_changing_who_is_meant() {
+    let (gone, root) = ("AIDAQAAAAAAAKOXGLEJDA", "arn:aws:iam::111122223333:root");
+    let policy = json!({"Statement": [
+        {"Principal": {"AWS": gone}},
+        {"Principal": {"AWS": [gone, root]}},
+        {"Principal": {"AWS": gone, "Service": "s"}},
+        {"NotPrincipal": {"AWS": gone}},
+        {"Principal": "*"},
+    ]});
+    let expected = json!({"Statement": [
+        {"Principal": {"AWS": root}},
+        {"Principal": {"Service": "s"}},
+        {"Principal": "*"},
+        {"Principal": "*"},
+    ]});
+    assert_eq!(without_deleted_principals(policy), expected);
 }

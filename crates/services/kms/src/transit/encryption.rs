@@ -133,7 +133,7 @@ impl Operation for GenerateDataKey {
         let (input, key) = (request.input(), symmetric_key(&request)?);
         let length = input.length.and_then(|length| u16::try_from(length.0).ok());
         let length = length.ok_or_else(|| invalid("the data key needs a length"))?;
-        let version = Settings::of(key).current_version;
+        let version = note_current_version(&request, key);
         let (_, cipher) = cipher_in_use(&request, key)?;
         let (plaintext, ciphertext) =
             ciphertext::seal_random(request.kms(), &cipher, input.context.as_ref(), length).await?;
@@ -151,7 +151,7 @@ async fn encrypt<O: Operation<Input = CipherRequest>>(
     plaintext: &[u8],
 ) -> Result<CipherResponse, Failure> {
     let (key, context) = (symmetric_key(request)?, request.input().context.as_ref());
-    let version = Settings::of(key).current_version;
+    let version = note_current_version(request, key);
     let (_, cipher) = cipher_in_use(request, key)?;
     let ciphertext = ciphertext::seal(request.kms(), &cipher, context, plaintext).await?;
     turns::confirm_output(request, key).await?;
@@ -222,6 +222,14 @@ fn symmetric_key<'r, O: Operation>(request: &'r Authorized<'_, O>) -> Result<&'r
         KeySpec::SymmetricDefault => Ok(key),
         _ => Err(invalid("only symmetric keys encrypt through the Vault API")),
     }
+}
+
+/// The audit record of every transit call has a version, which distinguishes it from one of the KMS API.
+fn note_current_version<O: Operation>(request: &Authorized<'_, O>, key: &Key) -> u32 {
+    let version = Settings::of(key).current_version;
+    let value = strongroom_audit::Value::Integer(version.into());
+    request.call().note_additional("keyVersion", value);
+    version
 }
 
 fn encrypted(version: u32, ciphertext: Vec<u8>) -> CipherResponse {

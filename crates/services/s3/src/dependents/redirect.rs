@@ -2,14 +2,12 @@
 
 use serde_json::{Value, json};
 use strongroom_aws::s3::SIGNING_NAME;
-use strongroom_base::id::uuid;
 use strongroom_core::dependents::moving::{Move, Progress};
 use strongroom_core::dependents::policies::extend_to_successor;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::request::direct::{Request, require_unchanged};
 use strongroom_core::storage::buckets::Bucket;
-use strongroom_core::storage::key::KeyName;
 
 use super::{bucket_of, default_key};
 
@@ -35,7 +33,7 @@ async fn extend_policy(work: Move<'_>) -> Result<(), Failure> {
     let Some(bucket) = bucket_of(work)? else {
         return Ok(());
     };
-    let successor = successor(work)?;
+    let successor = work.successor();
     let extend = |document: &str| extend_to_successor(document, &work.source.name, &successor);
     if bucket.record.policy.as_deref().and_then(extend).is_none() {
         return Ok(());
@@ -50,16 +48,6 @@ async fn extend_policy(work: Move<'_>) -> Result<(), Failure> {
     send(work, &bucket, "PutBucketPolicy", input)
         .await
         .map(drop)
-}
-
-/// Returns the name of the new key, or a made-up one in a rehearsal that precedes its creation.
-fn successor(work: Move<'_>) -> Result<KeyName, Failure> {
-    let mut name = work.destination.name.clone();
-    if work.is_rehearsal && name == work.source.name {
-        let id = uuid(&*work.call.kms.env.random).parse();
-        name.id = id.map_err(|_| Cause::Invariant("a UUID is not a key ID"))?;
-    }
-    Ok(name)
 }
 
 async fn change_default_key(work: Move<'_>) -> Result<(), Failure> {

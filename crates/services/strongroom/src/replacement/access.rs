@@ -10,12 +10,12 @@ use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::request::direct::Request;
 use strongroom_core::storage::key::{Key, KeyName};
 use strongroom_crypto::digest::sha256;
-use strongroom_policy::matches_pattern;
 
-use super::restriction;
+use super::{alias_conditions, restriction};
 use crate::team::key_mentions::Mention;
 
-const ALIASES_KEY: &str = "kms:resourcealiases";
+/// An ID that no key has.
+const UNUSED_ID: &str = "00000000-0000-4000-8000-000000000000";
 /// The members that CreateGrant takes over from ListGrants.
 const GRANT_TERMS: [&str; 7] = [
     "Constraints",
@@ -32,6 +32,7 @@ pub(super) struct Access {
     /// Its key policy, without the restriction of an earlier replacement.
     pub policy: Value,
     pub grants: Grants,
+    pub tags: Vec<Value>,
     pub aliases: Vec<String>,
     /// The policies and tags that name either key, or select keys by alias, each with its label.
     pub mentions: Vec<(String, Mention)>,
@@ -59,7 +60,7 @@ impl Access {
             text.contains(former.name.id.as_str())
                 || text.contains(successor.id.as_str())
                 || extend_to_successor(text, &former.name, successor).is_some()
-                || selects_by_alias(text, &aliases)
+                || !alias_conditions::effects(text, &former.name, &aliases).is_empty()
         };
         let (mut mentions, mut has_hidden_mentions) = (Vec::new(), false);
         for mention in Mention::all(call, &is_wanted).await? {
@@ -71,6 +72,7 @@ impl Access {
         Ok(Self {
             policy: restriction::without(policy(call, former).await?),
             grants: grants(call, former).await?,
+            tags: tags(call, former).await?,
             aliases,
             mentions,
             has_hidden_mentions,
@@ -100,11 +102,24 @@ impl Access {
                 limit.unwrap_or_default()
             ));
         }
+        // Policies for all keys can select them by their tags.
+        let tags = self.tags.iter();
+        lines.extend(tags.map(|tag| {
+            format!(
+                "a tag: {}={}",
+                joined(tag, "TagKey"),
+                joined(tag, "TagValue")
+            )
+        }));
+        let other = KeyName {
+            id: UNUSED_ID.parse().unwrap_or_else(|_| successor.id.clone()),
+            ..successor.clone()
+        };
         for (label, mention) in &self.mentions {
             for statement in statements(&mention.text.parse().unwrap_or_default()) {
                 let text = json!({ "Statement": statement }).to_string();
                 if text.contains(former.id.as_str())
-                    || extend_to_successor(&text, former, successor).is_some()
+                    || extend_to_successor(&text, former, &other).is_some()
                 {
                     lines.insert(format!("{label}: {}", in_words(statement, successor)));
                 } else if text.contains(successor.id.as_str()) {
@@ -117,19 +132,6 @@ impl Access {
         }
         lines
     }
-
-    /// Returns the labels of the policies that stop applying to the key when its aliases move.
-    pub(super) fn by_alias(&self) -> Vec<&str> {
-        let mentions = self.mentions.iter();
-        let selecting =
-            mentions.filter(|(_, mention)| selects_by_alias(&mention.text, &self.aliases));
-        let own =
-            selects_by_alias(&self.policy.to_string(), &self.aliases).then_some("the key policy");
-        selecting
-            .map(|(label, _)| label.as_str())
-            .chain(own)
-            .collect()
-    }
 }
 
 /// Identifies the access that a person has seen.
@@ -141,6 +143,15 @@ pub(super) async fn policy(call: &Call<'_>, key: &Key) -> Result<Value, Failure>
     let response = read(call, "GetKeyPolicy", key).await?;
     let document = texts(&response, "Policy").next().unwrap_or_default();
     Ok(document.parse().map_err(|_| Unreadable)?)
+}
+
+pub(super) fn guardrail(call: &Call<'_>) -> Result<Option<String>, Failure> {
+    let account = call.kms.records.account(&call.caller.account)?;
+    Ok(account.and_then(|stored| stored.record.guardrail))
+}
+
+pub(super) async fn tags(call: &Call<'_>, key: &Key) -> Result<Vec<Value>, Failure> {
+    list(call, "ListResourceTags", "Tags", key).await
 }
 
 /// Omits the grants of deleted principals, which allow nothing.
@@ -176,7 +187,7 @@ pub(super) async fn read(
 }
 
 /// As [`read`], for all pages of a list.
-pub(super) async fn list(
+async fn list(
     call: &Call<'_>,
     operation: &'static str,
     member: &str,
@@ -198,22 +209,6 @@ pub(super) async fn list(
 
 pub(super) fn statements(policy: &Value) -> &[Value] {
     policy.get("Statement").map_or(&[], as_list)
-}
-
-fn selects_by_alias(document: &str, aliases: &[String]) -> bool {
-    if !document.to_ascii_lowercase().contains(ALIASES_KEY) {
-        return false;
-    }
-    let is_alias = |pattern: &str| aliases.iter().any(|alias| matches_pattern(pattern, alias));
-    let policy = document.parse().unwrap_or_default();
-    let mut tests = statements(&policy).iter().flat_map(conditions);
-    tests.any(|(_, key, values)| {
-        key.eq_ignore_ascii_case(ALIASES_KEY)
-            && as_list(values)
-                .iter()
-                .filter_map(Value::as_str)
-                .any(is_alias)
-    })
 }
 
 /// Returns a text such as `Allow kms:Decrypt for ARN, if StringEquals kms:CallerAccount 111122223333`.
@@ -247,7 +242,7 @@ fn in_words(statement: &Value, successor: &KeyName) -> String {
 }
 
 /// Returns the operator, the key and the values of each test.
-fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &String, &Value)> {
+pub(super) fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &String, &Value)> {
     let operators = statement.get("Condition").and_then(Value::as_object);
     operators
         .into_iter()

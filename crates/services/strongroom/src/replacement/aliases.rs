@@ -7,9 +7,6 @@ use super::access::Access;
 use super::changes::{self, Change, Outcome};
 use super::{Replacement, handover};
 
-const BY_ALIAS_REMEDY: &str =
-    "Also name the former key's ARN in that statement, until its data has moved.";
-
 /// Moves some of them. A dry run has already `checked` that many.
 pub(super) async fn advance(run: &mut Replacement<'_>, checked: usize) -> Result<Outcome, Failure> {
     let _guard = run.lock().await?;
@@ -37,12 +34,5 @@ pub(super) async fn advance(run: &mut Replacement<'_>, checked: usize) -> Result
 fn describe(run: &mut Replacement<'_>, access: &Access) {
     for alias in &access.aliases {
         run.add(Type::Step, format!("Move {alias} to the new key."));
-    }
-    for label in access.by_alias() {
-        let text = format!(
-            "The callers of {label}: it selects keys with kms:ResourceAliases, so it stops applying \
-             to the former key when the alias moves."
-        );
-        run.add_with(Type::FailingCaller, text, Some(BY_ALIAS_REMEDY));
     }
 }

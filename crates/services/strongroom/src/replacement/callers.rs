@@ -2,7 +2,6 @@
 //! their own data under the former key.
 
 use minicbor::{Decode, Encode};
-use strongroom_aws::s3;
 use strongroom_aws::strongroom::{
     EventOutcome, EventTime, KeyNaming, ReplacementFindingType as Type, ResourceUse,
     SearchEventsRequest, Switch,
@@ -119,16 +118,22 @@ fn judge(run: &mut Replacement<'_>, used: &ResourceUse) {
     let decrypts = matches!(operation, "Decrypt" | "ReEncryptFrom");
     let encrypts =
         matches!(operation, "Encrypt" | "ReEncryptTo") || operation.starts_with("GenerateDataKey");
-    if let Some(service) = &used.service {
-        if encrypts && run.is_compromised && service.as_str() == s3::PRINCIPAL {
+    let is_foreign = !caller.contains(run.former.name.account.as_str());
+    if let Some(service) = used.service.as_ref().map(|service| service.as_str()) {
+        if encrypts && is_foreign && run.is_compromised {
+            let text =
+                format!("{caller} belongs to another account, and writes through {service}.");
+            let next_step = "Ask that account to move its data to the new key.";
+            run.add_with(Type::FailingCaller, text, Some(next_step));
+        } else if encrypts && run.is_compromised {
             let text = format!(
-                "{caller} writes objects under the key. That fails only if its requests name the former key's ID or ARN."
+                "{caller} writes through {service}. It fails if its requests name the former key's \
+                 ID or ARN, which this plan cannot see."
             );
             run.add(Type::Note, text);
         }
         return;
     }
-    let is_foreign = !caller.contains(run.former.name.account.as_str());
     let has_moved = run.has(|record| record.has_aliases);
     let is_compromised = run.is_compromised;
     let mut add = |kind, finding: &str, next_step: &str| {

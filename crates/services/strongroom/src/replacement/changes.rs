@@ -9,6 +9,9 @@ use strongroom_core::storage::key::KeyName;
 use super::{RETRY_PAUSE, Replacement, is_transient};
 use crate::team::key_mentions::Mention;
 
+/// The most lists of differences that one stage applies.
+const ROUNDS_MAX: usize = 8;
+
 pub(super) enum Change<'c> {
     /// Its subject, its operation of KMS and its input.
     Key(&'static str, &'static str, Value),
@@ -21,7 +24,8 @@ pub(super) enum Change<'c> {
 #[derive(PartialEq, Eq)]
 pub(super) enum Outcome {
     Finished,
-    /// It must look again. A dry run has checked that many changes.
+    /// It must look again. A dry run has checked that many changes, and a replacement has
+    /// applied that many complete lists.
     Unfinished(usize),
     /// It has reported why the replacement cannot go on.
     Failed,
@@ -49,7 +53,19 @@ pub(super) async fn apply(
     changes: &[Change<'_>],
     checked: usize,
 ) -> Result<Outcome, Failure> {
+    let is_rehearsal = run.is_rehearsal;
     let (skipped, mut has_failed) = (if run.is_rehearsal { checked } else { 0 }, false);
+    let after = |count| Outcome::Unfinished(if is_rehearsal { count } else { checked });
+    if let Some(change) = changes
+        .first()
+        .filter(|_| !is_rehearsal && checked >= ROUNDS_MAX)
+    {
+        let subject = change.subject();
+        run.add_problem(format!(
+            "{subject}: It keeps differing between the two keys. Stop whatever changes it."
+        ));
+        return Ok(Outcome::Failed);
+    }
     for (index, change) in changes.iter().enumerate().skip(skipped) {
         let mut result = Box::pin(change.send(run)).await;
         while result.as_ref().is_err_and(is_transient) && run.has_time() {
@@ -59,7 +75,7 @@ pub(super) async fn apply(
         match result {
             Ok(()) => {}
             Err(failure) if is_transient(&failure) && index > skipped => {
-                return Ok(Outcome::Unfinished(index));
+                return Ok(after(index));
             }
             Err(failure) => {
                 has_failed = !run.is_rehearsal;
@@ -70,7 +86,7 @@ pub(super) async fn apply(
             return Ok(if has_failed {
                 Outcome::Failed
             } else {
-                Outcome::Unfinished(index + 1)
+                after(index + 1)
             });
         }
     }
@@ -79,7 +95,7 @@ pub(super) async fn apply(
     } else if run.is_rehearsal || changes.is_empty() {
         Outcome::Finished
     } else {
-        Outcome::Unfinished(0)
+        Outcome::Unfinished(checked + 1)
     })
 }
 

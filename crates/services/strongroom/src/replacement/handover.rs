@@ -1,6 +1,6 @@
 //! Creates the successor, and gives it the access of the former key.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::ReplacementFindingType as Type;
 use strongroom_aws::time::iso8601;
@@ -14,7 +14,7 @@ use strongroom_core::storage::records::{KeyState, PolicyKind};
 
 use super::access::{self, Access, Grants};
 use super::changes::{self, Change, Outcome};
-use super::{Replacement, keys};
+use super::{Replacement, alias_conditions, keys};
 
 /// Does a part of the handover. A dry run has already `checked` that many changes.
 pub(super) async fn advance(
@@ -40,6 +40,9 @@ pub(super) async fn advance(
                 "An IAM policy or tag that you may not read names the key. Ask an IAM \
                  administrator to replace the key.",
             );
+            return Ok(Outcome::Failed);
+        }
+        if checked == 0 && alias_conditions::report(run, &access)? && !run.is_rehearsal {
             return Ok(Outcome::Failed);
         }
         if is_first {
@@ -151,12 +154,11 @@ pub(super) fn successor_name(run: &Replacement<'_>) -> KeyName {
 
 async fn create(run: &mut Replacement<'_>, access: &Access, name: &KeyName) -> Result<(), Failure> {
     let (call, former) = (run.call, &*run.former.clone());
-    let tags = access::list(call, "ListResourceTags", "Tags", former).await?;
     let input = json!({
         "Description": former.record.description,
         "MultiRegion": former.record.multi_region.is_some(),
         "Policy": (former.record.policy != PolicyKind::Default).then(|| policy_for(access, former, name)),
-        "Tags": (!tags.is_empty()).then_some(tags),
+        "Tags": (!access.tags.is_empty()).then_some(&access.tags),
     });
     let request = || Request {
         key_id: Some(name.id.clone()),
@@ -193,8 +195,7 @@ fn policy_for(access: &Access, former: &Key, successor: &KeyName) -> String {
 
 /// Only an operator can change a guardrail, and only once the successor has an ID.
 fn lacks_guardrail(run: &mut Replacement<'_>, successor: &KeyName) -> Result<bool, Failure> {
-    let account = run.call.kms.records.account(&successor.account)?;
-    let guardrail = account.and_then(|stored| stored.record.guardrail);
+    let guardrail = access::guardrail(run.call)?;
     if guardrail
         .and_then(|text| extend_to_successor(&text, &run.former.name, successor))
         .is_none()
@@ -243,6 +244,11 @@ async fn differences<'c>(
     if !run.is_rehearsal {
         copies = access::grants(call, &key).await?;
         // The former key can have changed while the replacement was interrupted.
+        all.extend(tag_differences(
+            &access.tags,
+            &access::tags(call, &key).await?,
+            &key,
+        ));
         let policy = policy_for(access, former, successor);
         if policy.parse().ok() != Some(access::policy(call, &key).await?) {
             let input = json!({ "KeyId": key.arn, "Policy": policy });
@@ -272,4 +278,24 @@ async fn differences<'c>(
         all.push(Change::Key("a grant", "CreateGrant", input.into()));
     }
     Ok(all)
+}
+
+fn tag_differences(wanted: &[Value], present: &[Value], key: &Key) -> Vec<Change<'static>> {
+    let is_wanted = |name: &&Value| wanted.iter().any(|tag| tag.get("TagKey") == Some(name));
+    let names = present.iter().filter_map(|tag| tag.get("TagKey"));
+    let removed = Vec::from_iter(names.filter(|name| !is_wanted(name)));
+    let added = Vec::from_iter(wanted.iter().filter(|tag| !present.contains(tag)));
+    let lists = [
+        ("UntagResource", "TagKeys", removed),
+        ("TagResource", "Tags", added),
+    ];
+    let needed = lists.into_iter().filter(|(.., list)| !list.is_empty());
+    let change = |(operation, member, list): (_, &str, Vec<&Value>)| {
+        Change::Key(
+            "the tags",
+            operation,
+            json!({ "KeyId": key.arn, member: list }),
+        )
+    };
+    needed.map(change).collect()
 }

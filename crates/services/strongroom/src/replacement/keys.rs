@@ -10,7 +10,7 @@ use strongroom_core::call::Call;
 use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::key::Key;
-use strongroom_core::storage::records::{KeyOrigin, KeySpec, KeyState};
+use strongroom_core::storage::records::{KeyOrigin, KeySpec, KeyState, Stored};
 
 use super::invalid_state;
 use crate::needed_keys::is_pending;
@@ -19,7 +19,8 @@ use crate::permissions::require;
 /// For so long after a replacement has begun, its alias continues it instead of beginning another.
 const CONTINUATION_MILLIS: i64 = 24 * 60 * 60 * 1000;
 pub(super) const TRANSIT_REMEDY: &str = "Vault clients name the key in every call, so they could no \
-    longer decrypt. Rotate it, rewrap their ciphertexts, and raise its min_decryption_version instead.";
+    longer decrypt. Rotate it, rewrap their ciphertexts, and raise its min_decryption_version instead. \
+    Move its other data with `secret change-key` and `parameter change-key`.";
 const MANUAL_REMEDY: &str = "Create the new key and give it its users. Then use `strongroom alias \
     move`, `secret change-key` and `parameter change-key`, until `strongroom key dependents` lists nothing.";
 
@@ -69,35 +70,31 @@ pub(super) fn former(
     )))
 }
 
-/// Returns the successor of `former` with its record, unless one is yet to be created.
+/// Returns the succession of `former` and the key that its data moves to, unless one is yet to be
+/// created. If the successor has been replaced too, that is the last key of the chain.
 pub(super) fn successor(
     call: &Call<'_>,
     former: &Key,
 ) -> Result<Option<(Arc<Key>, Succession)>, Failure> {
     let records = &call.kms.records;
-    let record = Succession::from_key(records, &former.arn)?.map(|stored| stored.record);
-    let key = record
-        .as_ref()
-        .map(|record| records.key(&record.successor))
-        .transpose()?;
-    // To schedule the deletion of a successor is to abandon it.
-    let Some((key, record)) = key
-        .flatten()
-        .filter(|key| !is_pending(&key.record))
-        .zip(record)
-    else {
+    let Some(Stored { record, .. }) = Succession::from_key(records, &former.arn)? else {
         return require_replaceable(former).map(|()| None);
     };
-    if key.state() != KeyState::Enabled {
-        return Err(invalid_state(format!(
-            "Its successor {} is disabled. Enable that key, or schedule its deletion to get another.",
-            key.arn
-        )));
-    }
-    if !record.has_access {
+    let last = Succession::heirs(records, &former.arn)?.pop();
+    let key = records.key(last.as_ref().unwrap_or(&record.successor))?;
+    if !record.has_access || key.is_none() {
         require_replaceable(former)?;
     }
-    Ok(Some((key, record)))
+    match key {
+        Some(key) if key.state() == KeyState::Enabled => Ok(Some((key, record))),
+        Some(key) if record.has_access => Err(invalid_state(format!(
+            "Its successor {} is not enabled, and can already have its aliases and data. Cancel \
+             any deletion of that key, and enable it. To get another key, replace that one.",
+            key.arn
+        ))),
+        // Nothing uses a successor before it has the access.
+        _ => Ok(None),
+    }
 }
 
 fn require_replaceable(key: &Key) -> Result<(), Failure> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::ReplacementFindingType as Type;
 use strongroom_core::access::authorize::documents::key_policy_document;
+use strongroom_core::dependents::policies::without_deleted_principals;
 use strongroom_core::failure::{Cause, Failure, Unreadable};
 use strongroom_core::request::direct::{Request, require_unchanged};
 
@@ -29,9 +30,11 @@ pub(super) async fn apply(run: &mut Replacement<'_>, extent: Extent) -> Result<(
     if !run.is_compromised {
         return Ok(());
     }
-    let policy = read(run)?;
     let satisfying = [extent, Extent::Complete].map(statement);
-    if statements(&policy).iter().any(|it| satisfying.contains(it)) {
+    let is_restricted =
+        |policy: &Value| statements(policy).iter().any(|it| satisfying.contains(it));
+    let policy = read(run)?;
+    if is_restricted(&policy) {
         return Ok(());
     }
     if run.is_rehearsal {
@@ -54,11 +57,12 @@ pub(super) async fn apply(run: &mut Replacement<'_>, extent: Extent) -> Result<(
     };
     match request.send(run.call, run.is_rehearsal).await {
         Ok(_) => Ok(()),
+        Err(_) if is_restricted(&read(run)?) => Ok(()),
         Err(failure) => run.add_failure("the Deny of encryption under the former key", failure),
     }
 }
 
-/// Returns `policy` with its statements in a list, and without the Deny.
+/// Returns `policy` with its statements in a list, and without the Deny and deleted principals.
 pub(super) fn without(mut policy: Value) -> Value {
     let others = statements(&policy)
         .iter()
@@ -67,7 +71,7 @@ pub(super) fn without(mut policy: Value) -> Value {
     if let Some(statements) = policy.get_mut("Statement") {
         *statements = others;
     }
-    policy
+    without_deleted_principals(policy)
 }
 
 fn read(run: &Replacement<'_>) -> Result<Value, Failure> {

@@ -512,3 +512,121 @@ async fn an_alias_never_silently_stands_for_an_earlier_replacement() {
     assert_ne!(third, second);
     assert_eq!(encrypt(&bench, &root, ALIAS).await.unwrap()["KeyId"], third);
 }
+
+#[tokio::test]
+async fn the_move_of_an_alias_never_widens_the_access_to_the_former_key() {
+    let bench = finalized().await;
+    let old = payments(&bench).await;
+    let by_alias = |effect: &str, operator: &str, alias: &str| {
+        let condition = json!({ operator: { "kms:ResourceAliases": alias } });
+        json!({"Effect": effect, "Action": "kms:Decrypt", "Resource": "*", "Condition": condition})
+    };
+    let pinned = |effect: &str| json!({"Effect": effect, "Action": "kms:Decrypt", "Resource": old});
+    let [allowed, denied] =
+        ["Allow", "Deny"].map(|it| by_alias(it, "ForAnyValue:StringLike", ALIAS));
+    let only_development = by_alias("Allow", "ForAllValues:StringLike", "alias/dev-*");
+    let mut excluded = only_development.clone();
+    excluded.as_object_mut().unwrap().remove("Resource");
+    excluded["NotResource"] = json!(old);
+    for (statements, obstacles, failing) in [
+        (json!([allowed]), 0, 1),
+        (json!([allowed, pinned("Allow")]), 0, 0),
+        (json!([denied, pinned("Deny")]), 0, 0),
+        (
+            json!([by_alias("Deny", "ForAnyValue:StringLike", "alias/other")]),
+            0,
+            0,
+        ),
+        (json!([excluded]), 0, 0),
+        (json!([only_development]), 1, 0),
+        (json!([denied, pinned("Allow")]), 1, 0),
+    ] {
+        bench.user_with("shop", statements.clone()).await;
+        let planned = plan(&bench, &bench.root()).await;
+        let found = ["obstacle", "failing-caller"].map(|kind| planned.texts(kind).len());
+        assert_eq!(found, [obstacles, failing], "{statements}");
+    }
+    let refused = pass(&bench, &bench.root(), json!({ "KeyId": ALIAS }))
+        .await
+        .unwrap();
+    assert_eq!(
+        (refused.texts("unmoved").len(), key_count(&bench).await),
+        (1, 1)
+    );
+}
+
+#[tokio::test]
+async fn data_that_was_left_behind_moves_to_the_last_key_of_a_chain() {
+    let bench = finalized().await;
+    let (first, root) = (payments(&bench).await, bench.root());
+    let replace = async |key: &str| pass(&bench, &root, json!({ "KeyId": key })).await;
+    let second = replace(&first).await.unwrap().successor;
+    let third = replace(&second).await.unwrap().successor;
+    bench
+        .call("ScheduleKeyDeletion", &json!({ "KeyId": second }))
+        .await
+        .unwrap();
+    let policy = |keys: Value| {
+        let test = json!({"ArnNotEquals": {"secretsmanager:KmsKeyArn": keys}});
+        let deny = json!({"Effect": "Deny", "Principal": "*", "Action": "secretsmanager:RotateSecret", "Resource": "*", "Condition": test});
+        json!({"Version": "2012-10-17", "Statement": [deny]})
+    };
+    let secret = json!({"Name": "late", "SecretString": "a", "KmsKeyId": first});
+    bench.secrets("CreateSecret", secret).await.unwrap();
+    let input = json!({"SecretId": "late", "ResourcePolicy": policy(json!(first)).to_string()});
+    bench.secrets("PutResourcePolicy", input).await.unwrap();
+
+    assert_eq!(replace(&first).await.unwrap().successor, third);
+    let late = json!({"SecretId": "late"});
+    assert_eq!(
+        bench.secrets("DescribeSecret", late.clone()).await.unwrap()["KmsKeyId"],
+        third
+    );
+    let shown = bench.secrets("GetResourcePolicy", late).await.unwrap();
+    let shown: Value = shown["ResourcePolicy"].as_str().unwrap().parse().unwrap();
+    assert_eq!(shown, policy(json!([first, third])));
+
+    // The aliases and the data would stay on a successor that is abandoned now.
+    bench
+        .call("ScheduleKeyDeletion", &json!({ "KeyId": third }))
+        .await
+        .unwrap();
+    replace(&first).await.unwrap_err();
+    assert_eq!(key_count(&bench).await, 3);
+}
+
+#[tokio::test]
+async fn a_removed_user_in_the_key_policy_is_no_obstacle() {
+    let bench = finalized().await;
+    let old = payments(&bench).await;
+    let [gone, staying] = [
+        bench
+            .user_with("gone", json!([allow("kms:ListKeys", "*")]))
+            .await,
+        bench
+            .user_with("staying", json!([allow("kms:ListKeys", "*")]))
+            .await,
+    ];
+    let statement = |who: Value| json!({"Effect": "Allow", "Principal": {"AWS": who}, "Action": "kms:*", "Resource": "*"});
+    let statements = [
+        json!(bench.root().arn),
+        json!([gone.arn, staying.arn]),
+        json!(gone.arn),
+    ]
+    .map(statement);
+    let policy = json!({"Version": "2012-10-17", "Statement": statements}).to_string();
+    bench
+        .call("PutKeyPolicy", &json!({"KeyId": old, "Policy": policy}))
+        .await
+        .unwrap();
+    own(
+        &bench,
+        &bench.root(),
+        "RemovePrincipal",
+        &json!({"Type": "user", "Principal": "gone"}),
+    )
+    .await
+    .unwrap();
+    replace(&bench).await;
+    assert!(may_encrypt(&bench, "staying", ALIAS).await);
+}
