@@ -21,7 +21,7 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.kbkdf import KBKDFHMAC, CounterLocation, Mode
-from deployment import Deployment, client
+from deployment import Deployment, client, slow_put
 from test_remote_store import Proxy, Relay
 
 ACCOUNT = "000000000000"
@@ -262,6 +262,35 @@ def test_a_denied_prefix_keeps_its_key_until_the_command_is_repeated(folder: Sit
     s3.delete_bucket_policy(Bucket=name)
     folder.replace(old)
     assert folder.key_of(name, "closed/a") == new
+
+
+def test_a_running_put_stays_counted_and_the_policy_of_an_unused_bucket_is_extended(folder: Site) -> None:
+    s3, (name, old) = folder.s3, folder.new_bucket()
+    unused, alias = f"{name}-unused", f"alias/{name}"
+    folder.kms.create_alias(AliasName=alias, TargetKeyId=old)
+    s3.create_bucket(Bucket=unused)
+    deny = {"Effect": "Deny", "Principal": "*", "Resource": f"arn:aws:s3:::{unused}/*"}
+    only_old = deny | {"Action": "s3:PutObject", "Condition": {"StringNotEquals": {KEY_CONDITION: old}}}
+    # The move does not touch the objects of this bucket, and so needs no permission for them.
+    s3.put_bucket_policy(Bucket=unused, Policy=policy(only_old, deny | {"Action": "s3:UpdateObjectEncryption"}))
+
+    with slow_put(s3.generate_presigned_url("put_object", {"Bucket": name, "Key": "slow"}), 4) as connection:
+        assert "(1 unfinished upload at " in folder.replace(old, succeeds=False)
+        connection.send(b"4111")
+        assert connection.getresponse().status == 200
+    folder.replace(old)
+    written = s3.put_object(Bucket=unused, Key="a", ServerSideEncryption="aws:kms", SSEKMSKeyId=alias)
+    assert written["SSEKMSKeyId"] == folder.key_of(name, "slow") != old
+
+
+def test_a_policy_for_a_deleted_user_is_no_obstacle(folder: Site) -> None:
+    iam, (name, old) = dev_server.client(folder.endpoint, "iam", ACCOUNT), folder.new_bucket()
+    user = {"AWS": iam.create_user(UserName=name)["User"]["Arn"]}
+    allow = {"Effect": "Allow", "Principal": user, "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{name}/*"}
+    only_old = {"StringEquals": {KEY_CONDITION: old}}
+    folder.s3.put_bucket_policy(Bucket=name, Policy=policy(allow | {"Condition": only_old}))
+    iam.delete_user(UserName=name)
+    folder.replace(old)
 
 
 class UnconditionalRelay(Relay):

@@ -142,7 +142,7 @@ def test_only_an_operator_adopts_a_bucket(site: Site, s3: Client, bucket: str) -
     s3.put_object(Bucket=bucket, Key=BINDING, Body=json.dumps(expected))
     refused(site.new_gateway().delete_object, 403, "AccessDenied", Bucket=bucket, Key="k")
     site.s3.delete_bucket(Bucket=bucket)
-    assert stored_keys(s3, bucket) == {"k"}
+    assert stored_keys(s3, bucket) == {"k", ".strongroom/partial"}
 
 
 def test_a_server_record_does_not_claim_a_bucket_of_the_store(site: Site, s3: Client, bucket: str) -> None:

@@ -12,6 +12,7 @@ use crate::locks::Locks;
 use crate::object::{ContentKey, Envelope, ObjectName, Wrapped};
 use crate::owner::{Budget, Owner, slow_down};
 use crate::request::Request;
+use crate::running_writes::RunningWrites;
 use crate::service::Service;
 use crate::store::{Attributes, Store};
 
@@ -37,6 +38,7 @@ pub struct Gateway {
     pub(crate) service: Arc<Service>,
     pub(crate) store: Arc<dyn Store>,
     pub(crate) keys: Keys,
+    pub(crate) running_writes: RunningWrites,
     /// Serializes bucket changes that involve both the service and the store.
     pub(crate) bucket_changes: Locks,
     /// The memory budget for buffered documents.
@@ -54,6 +56,7 @@ impl Gateway {
             env: options.env,
             service,
             store: options.store,
+            running_writes: RunningWrites::default(),
             bucket_changes: Locks::default(),
             documents: Budget::new(COMMON_DOCUMENT_BYTES, RESERVED_DOCUMENT_BYTES),
             domains: options.domains,

@@ -24,6 +24,7 @@ mod owner;
 mod reader;
 mod reply;
 mod request;
+mod running_writes;
 mod sealing;
 mod service;
 mod spool;

@@ -12,7 +12,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use crate::gateway::Gateway;
 use crate::moving;
-use crate::store::{Store, count};
+use crate::store::count;
 
 /// How often the service is asked for tasks.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -57,7 +57,7 @@ impl Gateway {
             moves.keep(self, wanted.moves);
             for task in wanted.counts {
                 running.insert(task.id.clone());
-                tasks.spawn(run(Arc::clone(&self.store), task));
+                tasks.spawn(run(Arc::clone(self), task));
             }
             let joined = tokio::select! {
                 Some(joined) = tasks.join_next() => joined,
@@ -82,8 +82,13 @@ impl Gateway {
     }
 }
 
-async fn run(store: Arc<dyn Store>, task: CountTask) -> (String, Option<ObjectCounts>) {
-    let counts = count(&*store, &task.bucket, task.key_arns).await;
+async fn run(gateway: Arc<Gateway>, task: CountTask) -> (String, Option<ObjectCounts>) {
+    // These come first, so that a write that ends meanwhile is found as an object.
+    let writes = gateway.running_writes.count(&task.bucket);
+    let mut counts = count(&*gateway.store, &task.bucket, task.key_arns).await;
+    for (key_arn, count) in counts.iter_mut().flat_map(|counts| &mut counts.keys) {
+        count.uploads += writes.get(key_arn).copied().unwrap_or_default();
+    }
     if let Err(error) = &counts {
         let bucket = task.bucket.name.as_str();
         tracing::warn!(%error, bucket, "cannot count the objects under a KMS key");

@@ -162,6 +162,7 @@ async fn copy_ciphertext(
     let (admitted, key) = (&source.admitted, &source.opened.key);
     let sealed = gateway.keys.seal(admitted, request.name(), None, key);
     let envelope = sealed.await?;
+    let _running = gateway.running_writes.begin(&admitted.bucket, &envelope);
     let stored = &source.stored;
     let is_md5 = !stored.etag.contains('-');
     let etag = match (&envelope.wrapped, is_md5) {
@@ -209,6 +210,7 @@ async fn rewrite(
         .keys
         .seal(admitted, request.name(), customer, &key)
         .await?;
+    let _running = gateway.running_writes.begin(&admitted.bucket, &envelope);
     let reader = ObjectReader::new(&source.stored, &source.opened, 0..length).await;
     let reader = reader.map_err(|it| request.store_error(it))?;
     let mut declared = Declared::with_length(length, requested);

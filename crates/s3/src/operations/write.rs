@@ -79,6 +79,8 @@ impl Prepared {
         request: &Request,
         content: Content,
     ) -> Result<(WriteResult, HeaderMap), Error> {
+        let bucket = &self.admitted.bucket;
+        let _running = gateway.running_writes.begin(bucket, &self.envelope);
         let new_object = new_object(
             request,
             &self.admitted,

@@ -579,6 +579,18 @@ async fn rewrites(store: &dyn Store) {
         assert!(is_replaced(rewrite(store, name, &before, false).await));
         assert_eq!(read(store, "moved", "a").await, piece(0, 0));
 
+        for (key, is_hidden) in [("ab", false), ("a", !store.rewrites_in_place())] {
+            let before = fresh().await;
+            let pending = Upload {
+                bucket: moved.name.clone(),
+                ..upload(key)
+            };
+            let pending = store.create_upload(&moved, pending).await.unwrap();
+            let result = rewrite(store, name, &before, false).await;
+            assert_eq!(result.is_err(), is_hidden);
+            store.abort_upload(&pending).await.unwrap();
+        }
+
         let before = fresh().await;
         delete(store, &moved, "a", None).await.unwrap();
         assert!(is_replaced(rewrite(store, name, &before, false).await));

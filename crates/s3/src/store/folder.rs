@@ -9,6 +9,7 @@ mod data;
 mod database;
 mod files;
 mod listing;
+mod move_space;
 mod objects;
 mod removal;
 mod snapshot;
@@ -31,6 +32,7 @@ use self::content::{Segment, Segments};
 use self::data::FolderData;
 use self::database::{Database, Lock, Readers};
 use self::files::{Files, NewFile};
+use self::move_space::MoveSpace;
 use self::objects::{Deletion, Object, ObjectData};
 use self::removal::{Pin, Pins, Removal, Remover};
 pub use self::snapshot::{Export, Import, Snapshot, bindings};
@@ -112,6 +114,7 @@ pub struct Folder {
     files: Arc<Files>,
     pins: Arc<Pins>,
     readers: Arc<Readers>,
+    move_space: MoveSpace,
     // Declared before `writer` so that it is dropped first: the remover uses the writer.
     _remover: Remover,
     writer: Arc<Writer>,
@@ -152,6 +155,7 @@ impl Folder {
             files,
             pins,
             readers,
+            move_space: MoveSpace::default(),
             _remover: remover,
             writer,
             _lock: lock,
@@ -163,11 +167,14 @@ impl Folder {
         &self.id
     }
 
+    fn free_bytes(&self) -> Result<u64, StoreError> {
+        let disk = statvfs(&self.path).map_err(|error| StoreError::Failed(error.to_string()))?;
+        Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
     /// Fails unless `more` bytes can be written without using the reserve.
     fn require_space(&self, more: u64) -> Result<(), StoreError> {
-        let disk = statvfs(&self.path).map_err(|error| StoreError::Failed(error.to_string()))?;
-        let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-        match free >= more.saturating_add(FREE_BYTES_RESERVE) {
+        match self.free_bytes()? >= more.saturating_add(FREE_BYTES_RESERVE) {
             true => Ok(()),
             false => Err(StoreError::Full),
         }
@@ -485,7 +492,8 @@ impl Store for Folder {
         stream: &'a mut dyn SealedStream,
     ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            self.require_space(rewrite.stored.stored_size)?;
+            let bytes = rewrite.stored.stored_size;
+            let _claim = self.move_space.claim(bytes, self.free_bytes()?)?;
             let mut sections = Sections::new(stream);
             let (mut segments, mut files) = (Segments::default(), NewFile::none());
             for length in rewrite.lengths {

@@ -7,6 +7,7 @@ use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::hex;
 use strongroom_core::access::guardrails::{Unchanged, existing};
 use strongroom_core::audit::server_events;
+use strongroom_core::dependents::used_keys;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::buckets::bucket_arn;
@@ -14,6 +15,7 @@ use strongroom_core::storage::records::{BucketRecord, VersioningRecord};
 use strongroom_core::storage::repository::Changes;
 
 use super::buckets::{default_record, is_valid_name};
+use super::dependents::{ANY_KEY, used_key};
 
 /// A bucket that an operator attaches to this server.
 #[derive(Serialize, Deserialize)]
@@ -62,6 +64,9 @@ pub async fn adopt(kms: &Kms, adoption: Adoption) -> Result<(), Unchanged> {
 
 async fn insert(kms: &Kms, bucket: &BucketRecord) -> Result<(), Failure> {
     kms.check_room()?;
+    // This is stored first, so that the bucket never exists without holding its objects' keys.
+    used_key(bucket, ANY_KEY.to_owned()).remember(kms).await;
+    used_keys::flush(kms).await?;
     let event = Record {
         resources: vec![Resource::new(bucket_arn(&bucket.region, &bucket.name))],
         details: Some(Value::texts([("bucketName", bucket.name.as_str())])),

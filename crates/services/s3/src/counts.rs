@@ -106,10 +106,12 @@ pub(crate) fn with_moves<T>(kms: &Kms, visit: impl FnOnce(&mut Moves<Mover>) -> 
     visit(&mut locked(&moves))
 }
 
-/// Takes a gateway's report on the move `id`, and discards the counts that it has made wrong.
+/// Takes a gateway's report on the move `id`, and discards the counts that it has made wrong. Its end
+/// discards them too, because the caller's next search must wait for a count that began after it.
 pub(crate) fn report_move(kms: &Kms, id: &str, moved: u64, end: Option<MoveEnd>) {
+    let outdates_counts = moved > 0 || end.is_some();
     let task = with_moves(kms, |moves| moves.report(id, moved, end).cloned());
-    if let Some(task) = task.filter(|_| moved > 0) {
+    if let Some(task) = task.filter(|_| outdates_counts) {
         let ledger = kms.extensions.get::<Mutex<Ledger>>();
         for key_arn in [task.source, task.destination] {
             locked(&ledger).discard(kms.env.clock.monotonic(), &task.bucket.id, key_arn);
@@ -153,3 +155,6 @@ async fn handle(kms: &Kms, request: Request) -> Reply {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

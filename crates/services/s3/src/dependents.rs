@@ -1,5 +1,6 @@
 //! The buckets that depend on a KMS key. Only the gateway knows the key of each object, so the
 //! service remembers every key with which it has written or read one, and has those buckets counted.
+//! An adopted bucket can have objects under any key of its account and Region.
 
 mod redirect;
 mod transfer;
@@ -13,9 +14,11 @@ use strongroom_aws::json::Json;
 use strongroom_aws::s3::PRINCIPAL;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_base::id::KeyId;
 use strongroom_core::access::authorize::{Thing, Verdict};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::moving::{Move, Remedy};
+use strongroom_core::dependents::policies::extend_to_successor;
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search, resolve_key};
 use strongroom_core::failure::Failure;
@@ -35,6 +38,8 @@ use crate::counts::{self, Answer, Count, Phase, Purpose, Question};
 use crate::object_encryption::{ARN, AWS_KEY};
 
 const LIST: &str = "s3:ListAllMyBuckets";
+/// The key in the [`UsedKeyRecord`] of an adopted bucket. Earlier releases ignore such a record.
+pub(crate) const ANY_KEY: &str = "*";
 
 pub(crate) const BUCKETS: Kind = Kind {
     id: "bucket",
@@ -50,8 +55,9 @@ pub(crate) const BUCKETS: Kind = Kind {
     remedy: Remedy {
         redirect: Some(|work| Box::pin(redirect::redirect(work))),
         transfer: Some(|work| Box::pin(transfer::transfer(work))),
-        next_step: "Complete or abort the bucket's unfinished uploads, and repeat the command. In a \
-                    remote store, earlier versions keep the former key until you delete them.",
+        next_step: "Remove the cause that is reported for each bucket, and repeat the command. If \
+                    it has unfinished uploads, complete or abort them. If a remote store keeps \
+                    earlier versions, delete them.",
     },
 };
 
@@ -134,26 +140,62 @@ fn default_key(kms: &Kms, bucket: &BucketRecord) -> Result<Option<Arc<Key>>, Fai
 }
 
 fn visit_bucket(search: &mut Search<'_>, owned: OwnedBucketRecord) -> Result<(), Failure> {
-    if let Some(bucket) = search.kms.records.bucket(&owned.name)?
-        && is_visible(search, &bucket)?
-        && let Some(key) = default_key(search.kms, &bucket.record)?
-    {
+    let Some(bucket) = search.kms.records.bucket(&owned.name)? else {
+        return Ok(());
+    };
+    if !is_visible(search, &bucket)? {
+        return Ok(());
+    }
+    if let Some(key) = default_key(search.kms, &bucket.record)? {
         search.add(&key.arn, dependent(&bucket, None));
     }
+    // Without a redirect, its policy could deny the first write under the successor.
+    if search.is_for_moving()
+        && let [key] = search.keys
+        && has_policy_for(search.kms, &bucket.record, key)
+        && !may_have_objects(search.kms, &bucket.record, key)?
+    {
+        let mut unused = dependent(&bucket, None);
+        unused.is_live = false;
+        search.add(&key.arn, unused);
+    }
     Ok(())
+}
+
+/// Returns whether the bucket's policy treats `key` differently from a successor.
+fn has_policy_for(kms: &Kms, bucket: &BucketRecord, key: &Key) -> bool {
+    bucket.policy.as_deref().is_some_and(|document| {
+        let mut successor = key.name.clone();
+        successor.id = KeyId::generate(&*kms.env.random);
+        extend_to_successor(document, &key.name, &successor).is_some()
+    })
+}
+
+/// Returns whether `key` is the bucket's default, or the bucket has used it or is adopted.
+fn may_have_objects(kms: &Kms, bucket: &BucketRecord, key: &Key) -> Result<bool, Failure> {
+    Ok(has_record(kms, bucket, &key.arn)?
+        || has_record(kms, bucket, ANY_KEY)?
+        || default_key(kms, bucket)?.is_some_and(|default| default.arn == key.arn))
+}
+
+fn has_record(kms: &Kms, bucket: &BucketRecord, key_arn: &str) -> Result<bool, Failure> {
+    let used = used_key(bucket, key_arn.to_owned());
+    Ok(used.removal(kms)?.is_some())
 }
 
 /// Adds the buckets that have used a key other than their default, unless a count has cleared them.
 async fn add_counted(search: &mut Search<'_>) -> Result<(), Failure> {
     let mut uses = Vec::new();
     let visit = |search: &mut Search<'_>, used: UsedKeyRecord| -> Result<(), Failure> {
-        match bucket_to_count(search, &used)? {
-            // A move reads the whole bucket anyway.
-            Some(bucket) if search.is_for_moving() => {
-                search.add(&used.key_arn, dependent(&bucket, None));
+        let Some(bucket) = bucket_to_count(search, &used)? else {
+            return Ok(());
+        };
+        for key_arn in keys_to_count(search, &bucket.record, used.key_arn)? {
+            match search.is_for_moving() {
+                // A move reads the whole bucket anyway.
+                true => search.add(&key_arn, dependent(&bucket, None)),
+                false => uses.push((Arc::clone(&bucket), key_arn)),
             }
-            Some(bucket) => uses.push((bucket, used.key_arn)),
-            None => {}
         }
         Ok(())
     };
@@ -177,7 +219,7 @@ async fn add_counted(search: &mut Search<'_>) -> Result<(), Failure> {
                 "being counted; ask again later".to_owned()
             }
             Answer::Failed => {
-                "could not be counted; an operator finds the cause in the S3 gateway's log"
+                "could not be counted; ask an operator to fix the cause in the S3 gateway's log"
                     .to_owned()
             }
             Answer::NoGateway => {
@@ -200,16 +242,40 @@ fn bucket_to_count(
     search: &mut Search<'_>,
     used: &UsedKeyRecord,
 ) -> Result<Option<Arc<Bucket>>, Failure> {
-    if search.wants(&used.key_arn)
+    if (used.key_arn == ANY_KEY || search.wants(&used.key_arn))
         && let Some(name) = bucket_name(&used.resource_arn)
         && let Some(bucket) = search.kms.records.bucket(name)?
         && bucket.record.account == used.account
         && is_visible(search, &bucket)?
-        && !matches!(default_key(search.kms, &bucket.record), Ok(Some(key)) if key.arn == used.key_arn)
     {
         return Ok(Some(bucket));
     }
     Ok(None)
+}
+
+/// Returns the ARNs of the keys for which the bucket's record of `key_arn` stands, except its default.
+fn keys_to_count(
+    search: &Search<'_>,
+    bucket: &BucketRecord,
+    key_arn: String,
+) -> Result<Vec<String>, Failure> {
+    // A report on all keys would otherwise count each adopted bucket under each of them. An enabled
+    // key is in no danger, and every search that precedes its deletion counts the bucket.
+    let mut candidates = search.keys.iter().filter(|key| {
+        (key.name.account, &key.name.region) == (bucket.account, &bucket.region)
+            && (search.keys.len() == 1 || key.record.state != KeyState::Enabled)
+    });
+    let mut key_arns = if key_arn == ANY_KEY {
+        candidates.map(|key| key.arn.clone()).collect()
+    } else if has_record(search.kms, bucket, ANY_KEY)? && candidates.any(|key| key.arn == key_arn) {
+        Vec::new()
+    } else {
+        vec![key_arn]
+    };
+    if let Ok(Some(default)) = default_key(search.kms, bucket) {
+        key_arns.retain(|arn| *arn != default.arn);
+    }
+    Ok(key_arns)
 }
 
 fn questions(search: &Search<'_>, uses: &[(Arc<Bucket>, String)]) -> Vec<Question> {

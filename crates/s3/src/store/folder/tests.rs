@@ -5,7 +5,7 @@ use std::time::Duration;
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_base::Env;
 
-use super::{Folder, OpenError};
+use super::{Folder, MoveSpace, OpenError};
 use crate::store::contract::{
     Subject, all, bucket, counted, counts, find, new_object, piece, put, put_under, read, rewrite,
 };
@@ -105,6 +105,16 @@ async fn a_rewrite_keeps_the_versions_and_the_readers_of_an_object() {
         .await
         .unwrap();
     assert_eq!(files(&objects).len(), 1);
+}
+
+#[test]
+fn concurrent_rewrites_leave_space_for_applications() {
+    let space = MoveSpace::default();
+    let claim = || space.claim(30 << 20, 300 << 20);
+    let first = claim().unwrap();
+    assert!(claim().is_err());
+    drop(first);
+    assert!(claim().is_ok());
 }
 
 #[tokio::test]

@@ -1,5 +1,8 @@
 //! Buckets of a remote store. An object in each binds it to the ID that its server assigned. A
 //! client's request never takes over, or deletes, a bucket that the server does not know.
+//!
+//! INVARIANT: only the CreateBucket that creates the server's bucket binds an empty bucket without
+//! marking it as partial, and a count needs a binding. So a replaced store never counts as empty.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,6 +107,7 @@ async fn bind(inner: &Arc<Inner>, bucket: &Bucket) -> Result<Versioning, StoreEr
         None if bucket.requires_binding => return Err(StoreError::ForeignBucket),
         // An earlier release created the bucket, or an operator adopted it.
         None => {
+            mark_if_empty(inner, &bucket.name).await?;
             // Reads must keep working with a store that is full or read-only.
             if let Err(error) = write_binding(inner, bucket, Versioning::Never).await {
                 warn!(%error, bucket = bucket.name, "the bucket's binding could not be stored");
@@ -214,8 +218,7 @@ pub(super) async fn ensure(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), St
     if let Err(StoreError::NoSuchBucket) = read_binding(inner, &bucket.name).await {
         inner.buckets.remove(&bucket.name);
         create_in_store(inner, &bucket.name).await?;
-        mark_partial(inner, &bucket.name).await?;
-        write_binding(inner, bucket, Versioning::Never).await?;
+        adopt(inner, &bucket.name, binding(bucket, Versioning::Never)).await?;
     }
     verify(inner, bucket).await
 }
@@ -226,29 +229,36 @@ pub(super) async fn adopt(
     name: &str,
     binding: Binding,
 ) -> Result<(), StoreError> {
-    // An empty one may have been created in place of the original.
-    if !scan::has_client_keys(inner, Kind::Objects, name, "").await? {
-        mark_partial(inner, name).await?;
-    }
+    mark_if_empty(inner, name).await?;
     put_binding(inner, name, binding).await
 }
 
-/// Must precede the binding, so that no count finds that without the mark.
-async fn mark_partial(inner: &Inner, name: &str) -> Result<(), StoreError> {
+/// Marks an empty bucket as partial, because it may have been created in place of the original. This
+/// must precede the binding, so that no count finds that without the mark.
+async fn mark_if_empty(inner: &Arc<Inner>, name: &str) -> Result<(), StoreError> {
+    if scan::has_client_keys(inner, Kind::Objects, name, "").await? {
+        return Ok(());
+    }
     let text = b"This bucket was not created in this store, so it may lack some objects.\n";
     let target = Target::new(name, PARTIAL_KEY);
     inner.client.put_document(&target, text.to_vec()).await
 }
 
-/// Fails if the bucket is marked as partial.
+/// Fails if the bucket has no binding, or is marked as partial.
 pub(super) async fn require_whole(inner: &Inner, name: &str) -> Result<(), StoreError> {
+    // The bucket may have been replaced since its binding was cached.
+    if read_binding(inner, name).await?.is_none() {
+        return Err(failed(&format!(
+            "the bucket lacks {BINDING_KEY}; check the store, and let the gateway write to it"
+        )));
+    }
     let target = Target::new(name, PARTIAL_KEY);
     match inner.client.call(Method::GET, &target).await {
         Err(StoreError::NoSuchObject) => Ok(()),
         Err(error) => Err(error),
         Ok(_) => Err(failed(&format!(
             "the bucket was not created in this store, so it may lack some objects; use the \
-             store that has them, or restore them all and then delete {PARTIAL_KEY}"
+             store that has them, or delete {PARTIAL_KEY} once none is missing"
         ))),
     }
 }
@@ -415,6 +425,9 @@ async fn forward_versioning(
         return Err(unsupported(
             "this change of versioning, or does not permit the gateway to make it",
         ));
+    }
+    if read_binding(inner, &bucket.name).await?.is_none() {
+        mark_if_empty(inner, &bucket.name).await?;
     }
     write_binding(inner, bucket, options).await?;
     remember(inner, bucket, options);

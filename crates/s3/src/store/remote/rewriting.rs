@@ -12,10 +12,14 @@ use super::body::{buffer, full_body};
 use super::cleanup::{Cleanup, STAGED_PREFIX};
 use super::data::as_replaced;
 use super::errors::is_unsupported;
+use super::query::Kind;
 use super::response::etag;
+use super::scan::Scan;
 use super::target::Target;
 use super::writes::{self, Guard};
-use super::{BUFFERED_BYTES_MAX, Inner, attributes, copying, key_names, lookup, versioning_state};
+use super::{
+    BUFFERED_BYTES_MAX, Inner, attributes, copying, key_names, lookup, uploads, versioning_state,
+};
 use crate::store::sections::Sections;
 use crate::store::{
     Attributes, Condition, NULL_VERSION, NewObject, Rewrite, SealedStream, StoreError,
@@ -32,6 +36,8 @@ const UNCONDITIONAL: &str = "The backing store ignores the conditions of writes,
     undo a concurrent write. Stop the writers, and copy the object onto itself with the new key.";
 const SUSPENDED: &str = "Versioning is suspended in the backing store, so a move could replace the \
     object's null version. Enable versioning, and repeat the command.";
+const UPLOADING: &str = "An upload to this object key is unfinished, and a move could hide it. \
+    Complete or abort the upload, and repeat the command.";
 
 /// The requests for which the store evaluates `If-Match`.
 #[derive(Clone, Copy)]
@@ -136,6 +142,7 @@ async fn lock_unchanged(
 ) -> Result<Guard, StoreError> {
     let guard = writes::prepare(inner, new_object).await?;
     let target = Target::new(&rewrite.bucket.name, rewrite.key);
+    require_no_upload(inner, &rewrite.bucket.name, rewrite.key).await?;
     let mut current = Attributes::default();
     lookup::read_tags(inner, &target, &mut current).await?;
     lookup::require_unchanged(inner, &target, rewrite.stored).await?;
@@ -145,6 +152,22 @@ async fn lock_unchanged(
         && current.tags.len() == known.len()
         && current.tags.iter().all(|tag| known.contains(tag));
     has_same_tags.then_some(guard).ok_or(StoreError::Replaced)
+}
+
+/// S3 User Guide, "Concurrent multipart upload operations": a write takes precedence over an upload
+/// that began before it, even if the upload is completed later.
+async fn require_no_upload(inner: &Arc<Inner>, bucket: &str, key: &str) -> Result<(), StoreError> {
+    let mut scan = Scan::new(inner, Kind::Uploads, bucket, key).await?;
+    while let Some(rows) = scan.next_rows().await? {
+        for row in rows.iter().filter(|row| row.key == key) {
+            match uploads::find(inner, bucket, key, &row.id).await {
+                // The gateway's own uploads, such as that of this move, have no record.
+                Err(StoreError::NoSuchUpload) => {}
+                found => return found.and(Err(refusal(UPLOADING))),
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Tries to overwrite a temporary object under a condition that does not hold.

@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::query::{Kind, Row};
 use super::target::Target;
-use super::{PARTIAL_KEY, Remote, RemoteOptions, listing, writes};
+use super::{BINDING_KEY, PARTIAL_KEY, Remote, RemoteOptions, listing, writes};
 use crate::Gateway;
 use crate::Options;
 use crate::Service;
@@ -91,6 +91,19 @@ async fn a_replaced_bucket_is_counted_only_without_its_mark(address: SocketAddr)
     let binding = store.binding(&moved.name).await.unwrap().unwrap();
     store.bind(&moved.name, binding).await.unwrap();
     assert!(!is_counted(&moved).await);
+
+    // A bucket that needs no binding gets one from the first request, also in another store.
+    let older = bucket("older", Versioning::Never);
+    let target = Target::new(&older.name, "");
+    store.0.client.call(Method::PUT, &target).await.unwrap();
+    assert!(!is_counted(&older).await);
+
+    // `store` has cached a binding that the replaced bucket lacks.
+    let target = Target::new(&restored.name, BINDING_KEY);
+    store.0.client.call(Method::DELETE, &target).await.unwrap();
+    assert!(count(&store, &restored, Vec::new()).await.is_err());
+    // With its objects, it is bound again without a mark.
+    assert!(is_counted(&restored).await);
 }
 
 #[tokio::test(start_paused = true)]

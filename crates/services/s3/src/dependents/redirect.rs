@@ -44,6 +44,12 @@ async fn extend_policy(work: Move<'_>) -> Result<(), Failure> {
     let Some(policy) = found.get("Policy").and_then(Value::as_str).and_then(extend) else {
         return Ok(());
     };
+    // A policy for deleted principals only has no effect, and cannot be stored without them.
+    if serde_json::from_str::<Value>(&policy)
+        .is_ok_and(|it| it.get("Statement") == Some(&json!([])))
+    {
+        return Ok(());
+    }
     let input = json!({"Bucket": name, "Policy": policy});
     send(work, &bucket, "PutBucketPolicy", input)
         .await

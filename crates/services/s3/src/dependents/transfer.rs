@@ -14,7 +14,7 @@ use strongroom_core::identity::policies_of;
 use strongroom_core::request::settled;
 use strongroom_core::storage::buckets::Bucket;
 
-use super::{bucket_of, versions};
+use super::{bucket_of, may_have_objects, versions};
 use crate::admission::to_gateway_bucket;
 use crate::counts::{self, Mover, TooMany};
 
@@ -34,6 +34,10 @@ pub(super) async fn transfer(work: Move<'_>) -> Result<Progress, Failure> {
     let Some(bucket) = bucket_of(work)? else {
         return Ok(Progress::finished(0));
     };
+    // A bucket is also listed if only its policy names the key.
+    if !may_have_objects(kms, &bucket.record, work.source)? {
+        return Ok(Progress::finished(0));
+    }
     settled(&kms.records, || require_listing(call, &bucket)).await?;
     let mover = Mover {
         caller: call.caller.clone(),
