@@ -2,7 +2,8 @@
 //! [`Definition`](crate::catalog::Definition).
 //!
 //! INVARIANT: a search for a caller depends only on what that caller may read, and names each check
-//! that it omits. So test a permission before you compare a key.
+//! that it omits. So test a permission before you compare a key. Only a [`page`] differs: its caller
+//! controls the key, and must not be stopped by resources that do not use it.
 
 pub mod moving;
 pub mod policies;
@@ -120,6 +121,8 @@ struct Paging {
     start: Position,
     /// The number of tables that the search has begun.
     tables: usize,
+    /// The action that lists the current one, if the caller lacks it.
+    lacking: Option<String>,
     page: Page,
 }
 
@@ -148,7 +151,7 @@ pub fn kinds(kms: &Kms) -> Vec<&'static Kind> {
 }
 
 /// Returns the dependents of one kind in the caller's account, from `start` on. Unlike [`find`], it
-/// names every resource.
+/// names every resource, and has a gap only if it would name one that the caller may not list.
 pub async fn page(
     kms: &Kms,
     requester: &Requester<'_>,
@@ -168,6 +171,7 @@ pub async fn page(
         paging: Some(Paging {
             start,
             tables: 0,
+            lacking: None,
             page: Page::default(),
         }),
     };
@@ -280,10 +284,7 @@ pub fn resolve_key(
 impl Search<'_> {
     /// Returns whether the caller has `action` on `thing`, and notes a gap if not.
     pub fn may(&mut self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
-        let Some(requester) = self.requester else {
-            return Ok(true);
-        };
-        if matches!(requester.decide(action, thing, &|_| {})?, Verdict::Allowed) {
+        if self.is_for_moving() || self.is_allowed(action, thing)? {
             return Ok(true);
         }
         match thing {
@@ -313,8 +314,10 @@ impl Search<'_> {
         list_action: &str,
         mut visit: impl FnMut(&mut Search<'_>, R) -> Result<(), Failure> + Send,
     ) -> Result<(), Failure> {
-        let mut after = None;
+        let (mut after, account) = (None, Thing::Own("*", &[]));
+        let is_hidden = self.is_for_moving() && !self.is_allowed(list_action, &account)?;
         if let Some(paging) = &mut self.paging {
+            paging.lacking = is_hidden.then(|| list_action.to_owned());
             let table = paging.tables;
             paging.tables += 1;
             if table < paging.start.tables || paging.page.next.is_some() {
@@ -322,7 +325,7 @@ impl Search<'_> {
             }
             after = paging.start.after.take();
         }
-        if !self.may(list_action, &Thing::Own("*", &[]))? {
+        if !self.may(list_action, &account)? {
             return Ok(());
         }
         let account = self.account;
@@ -357,7 +360,8 @@ impl Search<'_> {
         }
     }
 
-    /// Returns whether the resources are listed in order to move them, so that no note is shown.
+    /// Returns whether the resources are listed in order to move them. Each step then checks its own
+    /// permissions, and no note is shown.
     pub fn is_for_moving(&self) -> bool {
         self.paging.is_some()
     }
@@ -393,7 +397,10 @@ impl Search<'_> {
             return;
         };
         if let Some(paging) = &mut self.paging {
-            return paging.page.resources.push(dependent);
+            return match paging.lacking.clone() {
+                Some(action) => self.note_denial(&action),
+                None => paging.page.resources.push(dependent),
+            };
         }
         let mut group = groups
             .pop_if(|group| group.kind.id == self.kind.id)
@@ -429,6 +436,16 @@ impl Search<'_> {
             self.note_damage();
         }
         Ok(value)
+    }
+
+    fn is_allowed(&self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
+        let verdict = self
+            .requester
+            .map(|requester| requester.decide(action, thing, &|_| {}));
+        Ok(matches!(
+            verdict.transpose()?,
+            None | Some(Verdict::Allowed)
+        ))
     }
 
     fn note_damage(&mut self) {

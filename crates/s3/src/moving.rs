@@ -194,7 +194,8 @@ impl Pass {
     /// Returns `None` if the version is gone, or is not under the former key.
     async fn find(&self, listed: &Listed) -> Result<Option<(Found, VersionToMove)>, Error> {
         let (name, version) = (self.name(listed), listed.version.as_deref());
-        let _permit = self.permit(0).await?;
+        // A lookup can take a thread, and a database connection with its own cache.
+        let _permit = self.permit(u64::MAX).await?;
         let stored = match self
             .gateway
             .store

@@ -34,7 +34,15 @@ pub fn extend_to_successor(
             _ => {}
         }
     }
-    (extended != original).then(|| without_deleted_principals(extended).to_string())
+    (extended != original).then(|| extended.to_string())
+}
+
+/// Returns a resource policy, as its service shows it, in a form that can be stored again. One for
+/// deleted principals only has no effect, and no such form.
+pub fn storable(shown: &str) -> Option<String> {
+    let policy = without_deleted_principals(shown.parse().ok()?);
+    let statements = policy.get("Statement")?.as_array();
+    (!statements.is_some_and(Vec::is_empty)).then(|| policy.to_string())
 }
 
 /// Removes the principals that a policy shows by their unique IDs. They match nobody, and no policy

@@ -30,7 +30,7 @@ pub(crate) const TRAILS: Kind = Kind {
     remedy: Remedy {
         redirect: Some(|step| Box::pin(redirect(step))),
         transfer: None,
-        next_step: "Log files in a bucket of this server have moved with it. Once the others have \
+        next_step: "Log files in a bucket of this account have moved with it. Once the others have \
                     expired or are encrypted again, run `strongroom key dismiss KEY ARN`.",
     },
 };

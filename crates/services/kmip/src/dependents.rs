@@ -1,6 +1,5 @@
 //! The objects that depend on a KMS key.
 
-use strongroom_core::access::authorize::Thing;
 use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
@@ -47,7 +46,7 @@ fn visit(search: &mut Search<'_>, object: ObjectRecord) -> Result<(), Failure> {
 
 /// A space without objects holds no key, but its next object must get the new one.
 async fn add_spaces(search: &mut Search<'_>) -> Result<(), Failure> {
-    if !search.is_for_moving() || !search.may(LIST, &Thing::Own("*", &[]))? {
+    if !search.is_for_moving() {
         return Ok(());
     }
     let records = &search.kms.records;

@@ -75,7 +75,7 @@ fn visit(search: &mut Search<'_>, record: SecretRecord) -> Result<(), Failure> {
     let secret = Secret::load(Stored { version: 0, record })?;
     let record = &secret.record;
     let mut losses = BTreeMap::new();
-    if may_list_versions(search, &secret)? {
+    if search.is_for_moving() || may_list_versions(search, &secret)? {
         losses = search
             .skip_damage(version_losses(search, record))?
             .unwrap_or_default();

@@ -14,7 +14,7 @@ use strongroom_aws::structure;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, require_on_secret};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::moving::{Move, Progress};
-use strongroom_core::dependents::policies::extend_to_successor;
+use strongroom_core::dependents::policies::{extend_to_successor, storable};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::request;
 use strongroom_core::request::direct::{Request, require_unchanged};
@@ -200,11 +200,11 @@ async fn extend_policy(step: Move<'_>) -> Result<(), Failure> {
     };
     // The stored policy names its principals by their IDs.
     let shown = request("GetResourcePolicy", None).send(call, false).await?;
-    if let Some(extended) = shown
+    let extended = shown
         .get("ResourcePolicy")
         .and_then(Value::as_str)
-        .and_then(extend)
-    {
+        .and_then(extend);
+    if let Some(extended) = extended.as_deref().and_then(storable) {
         request("PutResourcePolicy", Some(extended))
             .send(call, step.is_rehearsal)
             .await?;

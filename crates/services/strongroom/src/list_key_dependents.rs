@@ -15,7 +15,7 @@ use crate::key_use;
 use crate::question::text_list;
 
 /// As [`NOT_CHECKED`], for the owner of the key.
-const NOT_CHECKED_FOR_OWNER: &str = "Not checked: data that applications encrypted themselves, and \
+pub(crate) const NOT_CHECKED_FOR_OWNER: &str = "Not checked: data that applications encrypted themselves, and \
     buckets, trails and volumes for which this server has no record of a use of the key, as after a \
     restore.";
 

@@ -1,6 +1,6 @@
 use serde_json::{Value, json};
 
-use super::{extend_to_successor, without_deleted_principals};
+use super::{extend_to_successor, storable};
 use crate::storage::key::KeyName;
 
 const OLD: &str = "11111111-1111-4111-8111-111111111111";
@@ -72,5 +72,7 @@ fn deleted_principals_leave_without_changing_who_is_meant() {
         {"Principal": "*"},
         {"Principal": "*"},
     ]});
-    assert_eq!(without_deleted_principals(policy), expected);
+    assert_eq!(storable(&policy.to_string()), Some(expected.to_string()));
+    let orphaned = json!({"Statement": [{"Principal": {"AWS": gone}}]});
+    assert_eq!(storable(&orphaned.to_string()), None);
 }

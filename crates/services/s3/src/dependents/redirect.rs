@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use strongroom_aws::s3::SIGNING_NAME;
 use strongroom_core::dependents::moving::{Move, Progress};
-use strongroom_core::dependents::policies::extend_to_successor;
+use strongroom_core::dependents::policies::{extend_to_successor, storable};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::request::direct::{Request, require_unchanged};
@@ -41,15 +41,10 @@ async fn extend_policy(work: Move<'_>) -> Result<(), Failure> {
     // The stored policy names its principals by their IDs.
     let name = &bucket.record.name;
     let found = send(work, &bucket, "GetBucketPolicy", json!({"Bucket": name})).await?;
-    let Some(policy) = found.get("Policy").and_then(Value::as_str).and_then(extend) else {
+    let extended = found.get("Policy").and_then(Value::as_str).and_then(extend);
+    let Some(policy) = extended.as_deref().and_then(storable) else {
         return Ok(());
     };
-    // A policy for deleted principals only has no effect, and cannot be stored without them.
-    if serde_json::from_str::<Value>(&policy)
-        .is_ok_and(|it| it.get("Statement") == Some(&json!([])))
-    {
-        return Ok(());
-    }
     let input = json!({"Bucket": name, "Policy": policy});
     send(work, &bucket, "PutBucketPolicy", input)
         .await

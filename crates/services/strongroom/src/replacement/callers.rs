@@ -11,6 +11,7 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::Requester;
 use strongroom_core::dependents;
 use strongroom_core::failure::Failure;
+use strongroom_policy::is_aws_service;
 use strongroom_service_cloudtrail::search;
 
 use super::keys::TRANSIT_REMEDY;
@@ -118,20 +119,32 @@ fn judge(run: &mut Replacement<'_>, used: &ResourceUse) {
     let decrypts = matches!(operation, "Decrypt" | "ReEncryptFrom");
     let encrypts =
         matches!(operation, "Encrypt" | "ReEncryptTo") || operation.starts_with("GenerateDataKey");
-    let is_foreign = !caller.contains(run.former.name.account.as_str());
-    if let Some(service) = used.service.as_ref().map(|service| service.as_str()) {
-        if encrypts && is_foreign && run.is_compromised {
-            let text =
-                format!("{caller} belongs to another account, and writes through {service}.");
-            let next_step = "Ask that account to move its data to the new key.";
-            run.add_with(Type::FailingCaller, text, Some(next_step));
-        } else if encrypts && run.is_compromised {
-            let text = format!(
-                "{caller} writes through {service}. It fails if its requests name the former key's \
-                 ID or ARN, which this plan cannot see."
-            );
-            run.add(Type::Note, text);
-        }
+    if !encrypts && !decrypts {
+        return;
+    }
+    // A service's own calls, such as those for a trail, have its name as their principal.
+    if !caller.contains(run.former.name.account.as_str()) && !is_aws_service(caller) {
+        let text = format!(
+            "{caller} belongs to another account, whose IAM policies and resources may name only \
+             the former key."
+        );
+        let next_step = "Ask that account to allow and use the new key.";
+        return run.add_with(Type::FailingCaller, text, Some(next_step));
+    }
+    if let Some(service) = used.service.as_ref().filter(|_| encrypts) {
+        let consequence = if run.is_compromised {
+            "they fail"
+        } else {
+            "it keeps using that key"
+        };
+        let text = format!(
+            "{caller} writes through {}. If its requests name the former key's ID or ARN, which \
+             this plan cannot see, {consequence}.",
+            service.as_str()
+        );
+        run.add(Type::Note, text);
+    }
+    if used.service.is_some() || is_aws_service(caller) {
         return;
     }
     let has_moved = run.has(|record| record.has_aliases);
@@ -148,11 +161,6 @@ fn judge(run: &mut Replacement<'_>, used: &ResourceUse) {
             "gives Decrypt an alias, which then no longer names the key of its existing data",
             "Omit the key, or give the ARN that Encrypt returned.",
         ),
-        Some(KeyNaming::Alias) if encrypts && is_foreign => add(
-            Type::FailingCaller,
-            "belongs to another account, whose IAM policies may name only the former key",
-            "Ask that account to allow the new key too.",
-        ),
         Some(KeyNaming::Id) if encrypts => add(
             if is_compromised {
                 Type::FailingCaller
@@ -164,15 +172,13 @@ fn judge(run: &mut Replacement<'_>, used: &ResourceUse) {
         ),
         _ => {}
     }
-    if decrypts || encrypts {
-        let next_step = match is_compromised {
-            true => "Have it decrypt that data, and encrypt it again under new data keys.",
-            false => "Have it call ReEncrypt on each of its ciphertexts and data keys.",
-        };
-        add(
-            Type::Remaining,
-            "calls KMS itself, so it can have data under the former key",
-            next_step,
-        );
-    }
+    let next_step = match is_compromised {
+        true => "Have it decrypt that data, and encrypt it again under new data keys.",
+        false => "Have it call ReEncrypt on each of its ciphertexts and data keys.",
+    };
+    add(
+        Type::Remaining,
+        "calls KMS itself, so it can have data under the former key",
+        next_step,
+    );
 }

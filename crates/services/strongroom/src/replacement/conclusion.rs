@@ -6,7 +6,7 @@ use strongroom_core::dependents::{self, Dependent, Group};
 use strongroom_core::failure::Failure;
 
 use super::Replacement;
-use crate::list_key_dependents::of_other_accounts;
+use crate::list_key_dependents::{NOT_CHECKED_FOR_OWNER, of_other_accounts};
 
 const NAMES_MAX: usize = 10;
 
@@ -36,6 +36,7 @@ pub(super) async fn try_report(run: &mut Replacement<'_>) -> Result<bool, Failur
     own.gaps
         .into_iter()
         .for_each(|gap| run.add(Type::Remaining, gap));
+    run.add(Type::Remaining, NOT_CHECKED_FOR_OWNER);
     let mut all = dependents::find(kms, None, keys).await?;
     let all = all.remove(&former.arn).unwrap_or_default();
     if let Some(group) = of_other_accounts(&former, &all.groups) {

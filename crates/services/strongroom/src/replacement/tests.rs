@@ -630,3 +630,17 @@ async fn a_removed_user_in_the_key_policy_is_no_obstacle() {
     replace(&bench).await;
     assert!(may_encrypt(&bench, "staying", ALIAS).await);
 }
+
+#[tokio::test]
+async fn resources_that_do_not_use_the_key_need_no_permission() {
+    let bench = finalized().await;
+    payments(&bench).await;
+    bench.create_secret("other", "a").await;
+    let caller = bench.user_with("keys", json!([allow("kms:*", "*")])).await;
+    assert_eq!(plan(&bench, &caller).await.texts("obstacle"), [""; 0]);
+
+    let secret = json!({"Name": "payroll", "SecretString": "a", "KmsKeyId": ALIAS});
+    bench.secrets("CreateSecret", secret).await.unwrap();
+    let gap = "Secrets can be missing without secretsmanager:ListSecrets.";
+    assert_eq!(plan(&bench, &caller).await.texts("obstacle"), [gap]);
+}
