@@ -175,7 +175,17 @@ impl Pass {
             async move { pass.find(&listed).await.map_err(|error| (listed, error)) }
         };
         let (mut found, mut failures) = (Vec::new(), Vec::new());
-        for result in concurrently(batch.into_iter().map(find)).await {
+        let (lookups, mut results) = (batch.into_iter().map(find), Vec::new());
+        if self.gateway.store.rewrites_in_place() {
+            // A folder answers at once, but takes a thread and a page cache for each concurrent lookup.
+            for lookup in lookups {
+                results.push(lookup.await);
+                tokio::task::consume_budget().await;
+            }
+        } else {
+            results = concurrently(lookups).await;
+        }
+        for result in results {
             match result {
                 Ok(version) => found.extend(version),
                 Err(failure) => failures.push(failure),
@@ -194,8 +204,7 @@ impl Pass {
     /// Returns `None` if the version is gone, or is not under the former key.
     async fn find(&self, listed: &Listed) -> Result<Option<(Found, VersionToMove)>, Error> {
         let (name, version) = (self.name(listed), listed.version.as_deref());
-        // A lookup can take a thread, and a database connection with its own cache.
-        let _permit = self.permit(u64::MAX).await?;
+        let _permit = self.permit(0).await?;
         let stored = match self
             .gateway
             .store

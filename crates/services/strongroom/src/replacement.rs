@@ -220,6 +220,8 @@ impl Replacement<'_> {
             record.is_compromised = self.is_compromised;
             edit(record);
             records.commit(record.changes(records)?).await?;
+            // A standby that refuses a call looks there for the access to the successor.
+            records.flush_journal().await;
         }
         Ok(())
     }

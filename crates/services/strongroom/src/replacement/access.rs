@@ -258,7 +258,7 @@ fn joined(object: &Value, name: &str) -> String {
 }
 
 /// Returns the texts in a member that is a text, a list of them, or an object with such members.
-fn texts<'v>(object: &'v Value, name: &str) -> impl Iterator<Item = &'v str> + use<'v> {
+pub(super) fn texts<'v>(object: &'v Value, name: &str) -> impl Iterator<Item = &'v str> + use<'v> {
     let values = match object.get(name) {
         Some(Value::Object(members)) => Vec::from_iter(members.values()),
         member => Vec::from_iter(member),

@@ -12,7 +12,7 @@ use strongroom_policy::{
 };
 
 use super::Replacement;
-use super::access::{self, Access, conditions, statements};
+use super::access::{self, Access, conditions, statements, texts};
 
 const ALIASES_KEY: &str = "kms:resourcealiases";
 
@@ -53,7 +53,7 @@ pub(super) fn report(run: &mut Replacement<'_>, access: &Access) -> Result<bool,
             let remedy = match effect {
                 Effect::AllowEnds | Effect::DenyEnds => {
                     format!(
-                        "Add a copy of that statement without the test, for the resource {arn}."
+                        "Add to that policy a copy of the statement without the test, for the resource {arn}."
                     )
                 }
                 Effect::AllowBegins | Effect::DenyBegins => {
@@ -83,9 +83,7 @@ pub(super) fn effects(document: &str, key: &KeyName, aliases: &[String]) -> BTre
             ["Effect", "Action", "NotAction", "Principal", "NotPrincipal"]
                 .into_iter()
                 .all(is_same)
-                && other
-                    .get("Resource")
-                    .is_some_and(|it| it.to_string().contains(key.id.as_str()))
+                && texts(other, "Resource").any(|resource| resource == key.arn())
                 && conditions(other)
                     .eq(conditions(statement).filter(|(_, name, _)| !is_alias_test(name)))
         })

@@ -53,8 +53,13 @@ pub(super) async fn try_report(run: &mut Replacement<'_>) -> Result<bool, Failur
     }
     run.add_with(
         Type::Remaining,
-        "Earlier backups, and the journal, still contain the former key and the data under it.",
-        Some("Let them expire. If you restore one, repeat the replacement."),
+        "Earlier backups still contain the former key and the data under it. They lack the new key, \
+         which moved objects need.",
+        Some(
+            "Create a backup now, and let the earlier ones expire. If you restore the server to an \
+             earlier time, get the new key back with `strongroom backup recover`, enable it, and \
+             repeat the replacement.",
+        ),
     );
     if run.is_compromised {
         let next_step = format!(

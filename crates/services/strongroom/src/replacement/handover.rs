@@ -9,6 +9,7 @@ use strongroom_core::dependents::policies::extend_to_successor;
 use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::request::direct::Request;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::key::{Key, KeyName};
 use strongroom_core::storage::records::{KeyState, PolicyKind};
 
@@ -27,6 +28,10 @@ pub(super) async fn advance(
     let is_first = run.is_rehearsal && checked == 0;
     if is_first {
         note_relatives(run)?;
+        // Moved values count as new key material, which a hold can refuse.
+        if let Err(restriction) = call.kms.records.check(Activity::AddMaterial) {
+            run.add_failure("the server", restriction.into())?;
+        }
     }
     if run.is_handed_over() {
         return Ok(Outcome::Finished);
