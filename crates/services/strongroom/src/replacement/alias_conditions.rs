@@ -53,7 +53,8 @@ pub(super) fn report(run: &mut Replacement<'_>, access: &Access) -> Result<bool,
             let remedy = match effect {
                 Effect::AllowEnds | Effect::DenyEnds => {
                     format!(
-                        "Add to that policy a copy of the statement without the test, for the resource {arn}."
+                        "Add to that policy a copy of the statement without the test, for the \
+                         resource {arn}. Remove that copy once the former key is deleted."
                     )
                 }
                 Effect::AllowBegins | Effect::DenyBegins => {

@@ -34,10 +34,10 @@ pub(super) async fn begin(run: &mut Replacement<'_>) -> Result<Position, Failure
     let (kms, requester) = (run.call.kms, Requester::of_call(run.call)?);
     let start = dependents::Position::default();
     let clients = dependents::page(kms, &requester, &run.former, &CLIENTS, start).await?;
-    for client in clients.resources.iter().filter(|client| client.is_live) {
+    for client in &clients.resources {
         let text = format!(
-            "Not moved: the {}. If that client's configuration names an alias of the key, put the \
-             former key's ARN there first.",
+            "Not moved: the {}. Wherever that client names the key by an alias in order to \
+             decrypt, give it the former key's ARN first.",
             client.name
         );
         run.add(Type::Note, text);
@@ -57,9 +57,14 @@ pub(super) async fn advance(
     position: Position,
 ) -> Result<Option<Position>, Failure> {
     if !may_in_account(run.call, READ_EVENTS)? {
+        // Only the log shows whether Vault clients use the key.
+        let kind = match run.has(|record| record.has_aliases) {
+            true => Type::FailingCaller,
+            false => Type::Obstacle,
+        };
         run.add(
-            Type::FailingCaller,
-            format!("Unknown, because you lack {READ_EVENTS}."),
+            kind,
+            format!("The callers are unknown without {READ_EVENTS}."),
         );
         return Ok(None);
     }

@@ -57,8 +57,8 @@ pub(super) async fn try_report(run: &mut Replacement<'_>) -> Result<bool, Failur
          which moved objects need.",
         Some(
             "Create a backup now, and let the earlier ones expire. If you restore the server to an \
-             earlier time, get the new key back with `strongroom backup recover`, enable it, and \
-             repeat the replacement.",
+             earlier time, get the new key back with `strongroom backup recover`, enable it, give \
+             it its users again, and keep it.",
         ),
     );
     if run.is_compromised {

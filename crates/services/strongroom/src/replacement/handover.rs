@@ -30,7 +30,10 @@ pub(super) async fn advance(
         note_relatives(run)?;
         // Moved values count as new key material, which a hold can refuse.
         if let Err(restriction) = call.kms.records.check(Activity::AddMaterial) {
-            run.add_failure("the server", restriction.into())?;
+            run.add_failure(
+                "the server, which may be on hold until an operator resumes it",
+                restriction.into(),
+            )?;
         }
     }
     if run.is_handed_over() {

@@ -19,8 +19,9 @@ use crate::permissions::require;
 /// For so long after a replacement has begun, its alias continues it instead of beginning another.
 const CONTINUATION_MILLIS: i64 = 24 * 60 * 60 * 1000;
 pub(super) const TRANSIT_REMEDY: &str = "Vault clients name the key in every call, so they could no \
-    longer decrypt. Rotate it, rewrap their ciphertexts, and raise its min_decryption_version instead. \
-    Move its other data with `secret change-key` and `parameter change-key`.";
+    longer decrypt. Rotate it, and have them rewrap their ciphertexts. Raising its \
+    min_decryption_version makes all earlier data unreadable, so first move every secret, parameter, \
+    bucket and other caller that `strongroom key dependents` lists to another key.";
 const MANUAL_REMEDY: &str = "Create the new key and give it its users. Then use `strongroom alias \
     move`, `secret change-key` and `parameter change-key`, until `strongroom key dependents` lists nothing.";
 

@@ -306,6 +306,7 @@ async fn the_plan_finds_a_missing_permission_and_changes_nothing() {
         .user_with("shop", json!([allow("kms:Encrypt", &old)]))
         .await;
     for action in [
+        "cloudtrail:LookupEvents",
         "iam:GetUserPolicy",
         "iam:PutUserPolicy",
         "kms:CreateKey",
@@ -636,7 +637,8 @@ async fn resources_that_do_not_use_the_key_need_no_permission() {
     let bench = finalized().await;
     payments(&bench).await;
     bench.create_secret("other", "a").await;
-    let caller = bench.user_with("keys", json!([allow("kms:*", "*")])).await;
+    let rights = json!([allow("kms:*", "*"), allow("cloudtrail:LookupEvents", "*")]);
+    let caller = bench.user_with("keys", rights).await;
     assert_eq!(plan(&bench, &caller).await.texts("obstacle"), [""; 0]);
 
     let secret = json!({"Name": "payroll", "SecretString": "a", "KmsKeyId": ALIAS});
