@@ -1,13 +1,13 @@
-//! What IAM refuses in a new policy although the language has it. Never asked of stored policies: they are decided by as
-//! they are.
+//! Checks that IAM applies to a new policy beyond its grammar. Stored policies are never checked
+//! again: they are evaluated as they are.
 
 use crate::document::Listed;
 use crate::pattern::is_everything;
 use crate::policy::{Grammar, Policy};
 
-/// The actions that a trust policy is about (IAM User Guide, "Passing session tags", "Monitor and control actions taken
-/// with assumed roles"; STS API, ProvidedContext).
-const OF_ASSUMING: &[&str] = &[
+/// The actions that a trust policy may name (IAM User Guide, "Passing session tags", "Monitor and
+/// control actions taken with assumed roles"; STS API, ProvidedContext).
+const TRUST_ACTIONS: &[&str] = &[
     "AssumeRole",
     "AssumeRoleWithSAML",
     "AssumeRoleWithWebIdentity",
@@ -16,7 +16,7 @@ const OF_ASSUMING: &[&str] = &[
     "TagSession",
 ];
 
-/// What the resources of IAM begin with.
+/// The valid prefixes of the resource part of an IAM ARN.
 const IAM_RESOURCES: &[&str] = &[
     "user/",
     "federated-user/",
@@ -33,8 +33,8 @@ const IAM_RESOURCES: &[&str] = &[
     "access-report/",
 ];
 
-/// What those resources of S3 begin with that belong to a Region and an account (Service Authorization Reference,
-/// "Resource types defined by Amazon S3"). A bucket belongs to neither.
+/// The prefixes of the S3 resources whose ARNs have a Region and an account (Service Authorization
+/// Reference, "Resource types defined by Amazon S3"). A bucket's ARN has neither.
 const S3_RESOURCES_OF_REGIONS: &[&str] = &[
     "accesspoint/",
     "access-grants/",
@@ -47,30 +47,31 @@ const S3_RESOURCES_OF_REGIONS: &[&str] = &[
 /// Why IAM refuses a policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unaccepted<'p> {
-    /// A trust policy has an action that is none of assuming a role.
+    /// A trust policy names an action that is unrelated to assuming a role.
     TrustAction,
-    /// A resource names no partition of AWS.
+    /// A resource ARN does not name an AWS partition.
     Partition {
-        /// What stands in its place.
+        /// The invalid partition.
         partition: &'p str,
         /// The resource.
         resource: &'p str,
     },
-    /// A resource names no service, or one with wildcards.
+    /// The service of a resource ARN is empty or contains a wildcard.
     Service,
-    /// Part of a resource can be no Region or no account.
+    /// The Region or the account of a resource ARN is malformed.
     Part,
-    /// This resource of IAM names a Region.
+    /// This IAM ARN names a Region, although IAM is global.
     RegionOfIam(&'p str),
-    /// A resource of IAM is of no kind that IAM has.
+    /// An IAM ARN has an unknown resource type.
     KindOfIam,
-    /// This resource names a Region, and belongs to none.
+    /// This ARN names a Region, although its resource type has none.
     Region(&'p str),
-    /// This resource names an account, and belongs to none.
+    /// This ARN names an account, although its resource type has none.
     Account(&'p str),
 }
 
-/// Refuses what IAM takes in no new policy. The resources of key policies are those of KMS to judge.
+/// Rejects a new policy that IAM would not accept. Key policies always pass, because KMS validates
+/// their resources.
 pub fn require_accepted(policy: &Policy) -> Result<(), Unaccepted<'_>> {
     let mut statements = policy.statements().iter();
     match policy.grammar() {
@@ -87,7 +88,7 @@ pub fn require_accepted(policy: &Policy) -> Result<(), Unaccepted<'_>> {
     }
 }
 
-/// Whether IAM has resources like this, the last part of an ARN.
+/// Returns whether `resource`, the last part of an ARN, has a resource type that IAM knows.
 pub fn is_iam_resource(resource: &str) -> bool {
     resource == "root" || has_beginning(IAM_RESOURCES, resource)
 }
@@ -99,16 +100,22 @@ fn can_be_trust(actions: Option<&Listed<String>>) -> bool {
     }
 }
 
-/// What has wildcards may mean one of these actions.
+/// Returns whether a trust policy may name `action`. An `sts` pattern with wildcards is accepted,
+/// because it might match one of the permitted actions.
 fn can_be_assuming(action: &str) -> bool {
     let Some((service, name)) = action.split_once(':') else {
         return true;
     };
-    let is_known = |name: &str| OF_ASSUMING.iter().any(|one| one.eq_ignore_ascii_case(name));
+    let is_known = |name: &str| {
+        TRUST_ACTIONS
+            .iter()
+            .any(|one| one.eq_ignore_ascii_case(name))
+    };
     service == "*" || service.eq_ignore_ascii_case("sts") && (has_wildcard(name) || is_known(name))
 }
 
-/// IAM User Guide, "Resource": parts that an incomplete ARN lacks are `*`, and a service has no wildcards.
+/// IAM User Guide, "Resource": the missing parts of an incomplete ARN default to `*`, and the
+/// service must not contain wildcards.
 fn require_resource(resource: &str) -> Result<(), Unaccepted<'_>> {
     if is_everything(resource) {
         return Ok(());
@@ -134,14 +141,14 @@ fn require_resource(resource: &str) -> Result<(), Unaccepted<'_>> {
     match service {
         "iam" if is_stated(region) => Err(Unaccepted::RegionOfIam(resource)),
         "iam" if !is_everything(last) && !is_iam_resource(last) => Err(Unaccepted::KindOfIam),
-        "s3" if !has_beginning(S3_RESOURCES_OF_REGIONS, last) => require_nowhere(resource, place),
-        "route53" if last.starts_with("hostedzone/") => require_nowhere(resource, place),
+        "s3" if !has_beginning(S3_RESOURCES_OF_REGIONS, last) => require_global(resource, place),
+        "route53" if last.starts_with("hostedzone/") => require_global(resource, place),
         _ => Ok(()),
     }
 }
 
-/// Refuses a place for what belongs to no Region and no account.
-fn require_nowhere<'p>(
+/// Rejects a Region or an account in the ARN of a resource type that has neither.
+fn require_global<'p>(
     resource: &'p str,
     [region, account]: [&str; 2],
 ) -> Result<(), Unaccepted<'p>> {
@@ -167,7 +174,7 @@ fn has_wildcard(text: &str) -> bool {
     text.contains(['*', '?'])
 }
 
-/// A rule and no list: AWS has a new partition every few years.
+/// Checks the form instead of a fixed list, because AWS adds a partition every few years.
 fn is_partition(text: &str) -> bool {
     has_wildcard(text) || text.eq_ignore_ascii_case("aws") || text.starts_with("aws-")
 }
@@ -178,7 +185,8 @@ fn is_region(text: &str) -> bool {
     text.is_empty() || has_wildcard(text) || begins && text.bytes().all(is_plain)
 }
 
-/// Twelve digits, or a name under which AWS itself owns things: `aws`, `aws-marketplace`, `cloudfront`.
+/// Accepts twelve digits, or a name under which AWS itself owns resources, such as `aws`,
+/// `aws-marketplace` or `cloudfront`.
 fn is_account(text: &str) -> bool {
     let is_number = text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_digit());
     let is_of_aws = text.starts_with("aws") || text == "cloudfront";

@@ -1,14 +1,14 @@
-//! What a request says for the condition keys that statements ask for. Those of a long policy ask for the same few, so each of these
-//! is looked up once a decision.
+//! Caches the values of condition keys during one decision. The statements of a long policy tend to
+//! test the same few keys, so each of those is looked up only once.
 
 use std::cell::OnceCell;
 
 use crate::context::{Context, Undetermined, Values};
 
-/// Keys beyond these are looked up whenever they are asked for.
+/// The number of keys that are cached. Further keys are looked up on every use.
 const REMEMBERED: usize = 4;
 
-/// The answers to the statements that bear on one decision.
+/// The condition values that the statements of one decision have looked up.
 pub(crate) struct Answers<'a> {
     context: &'a dyn Context,
     given: [OnceCell<(&'a str, Result<Values<'a>, Undetermined>)>; REMEMBERED],
@@ -26,7 +26,8 @@ impl<'a> Answers<'a> {
         self.context
     }
 
-    /// What `test` says of the values of `key`, which is folded; fails when they cannot be had.
+    /// Applies `test` to the values of `key`, which must be case-folded. Fails if the values cannot
+    /// be determined.
     pub(crate) fn test(
         &self,
         key: &'a str,

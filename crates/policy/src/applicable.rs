@@ -7,14 +7,14 @@ use crate::context::Undetermined;
 use crate::decision::{At, PolicyType};
 use crate::document::Effect;
 
-/// A statement that names the caller, the action and the resource of a case.
+/// A statement that matches the caller, the action and the resource of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Applicable {
     /// Its position.
     pub at: At,
     /// Its effect.
     pub effect: Effect,
-    /// How closely it names the caller.
+    /// How directly it names the caller.
     pub word: Word,
 }
 

@@ -1,4 +1,4 @@
-//! Amazon Resource Names, taken apart and put together again without loss.
+//! Parses and formats Amazon Resource Names (ARNs) without loss.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 /// The longest ARN accepted, in bytes (KMS API, KeyIdType and the principal types: 2,048).
 pub const ARN_BYTES_MAX: usize = 2048;
 
-/// Why a text is not an ARN.
+/// The error for text that is not a valid ARN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidArn;
 
@@ -22,7 +22,7 @@ pub struct Arn {
 }
 
 impl Arn {
-    /// Puts an ARN together; fails where parsing its text would not give the same parts back.
+    /// Builds an ARN from its parts. Fails if parsing the result would not return the same parts.
     pub fn new(
         partition: &str,
         service: &str,

@@ -1,7 +1,9 @@
-//! The names by which policies and grants speak of AWS's services. A rule and no list: AWS adds services all the time, and
-//! a policy that names a new one must not be refused.
+//! Recognizes the service principal names in policies and grants. It checks their form instead of a
+//! fixed list, because AWS keeps adding services and a policy that names a new one must be
+//! accepted.
 
-/// What the names end in: the domains of AWS's partitions, and that of services which no client calls.
+/// The suffixes of service principals: the domains of AWS's partitions, and the domain of internal
+/// services that no client calls.
 const DOMAINS: &[&str] = &[
     "amazonaws.com",
     "amazonaws.com.cn",
@@ -13,11 +15,12 @@ const DOMAINS: &[&str] = &[
     "aws.internal",
 ];
 
-/// The only services with names elsewhere.
+/// The only service principals outside those domains.
 const ALEXA: &[&str] = &["alexa-appkit.amazon.com", "alexa-connectedhome.amazon.com"];
 
-/// Whether an AWS service can have this name: `s3.amazonaws.com`, `logs.eu-west-1.amazonaws.com`,
-/// `delivery.logs.amazonaws.com`. Names are case-sensitive (IAM API, CreateServiceLinkedRole) and have no capitals.
+/// Returns whether `name` has the form of an AWS service principal, such as `s3.amazonaws.com`,
+/// `logs.eu-west-1.amazonaws.com` or `delivery.logs.amazonaws.com`. Names are case-sensitive (IAM
+/// API, CreateServiceLinkedRole) and in lower case.
 pub fn is_aws_service(name: &str) -> bool {
     let is_below = |domain: &&str| {
         let labels = name.strip_suffix(*domain);

@@ -1,27 +1,29 @@
-//! What a decision is about: who asks for what, on whose resource, under which policies.
+//! The input of an authorization decision: the caller, the action, the resource and the policies
+//! that apply.
 
 use strongroom_base::id::AccountId;
 
 use crate::compiled::CompiledPolicy;
 use crate::context::Context;
 
-/// Who makes a request.
+/// The principal that makes a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Caller<'c> {
-    /// The account the caller belongs to; of no meaning for services and web identities.
+    /// The caller's account. It is meaningless for services and web identities.
     pub account: AccountId,
-    /// The caller's ARN, as aws sts get-caller-identity shows it; of no meaning for services and web identities.
+    /// The caller's ARN, as `aws sts get-caller-identity` shows it. It is meaningless for services
+    /// and web identities.
     pub arn: &'c str,
-    /// What the caller is.
+    /// The type of principal.
     pub kind: CallerKind<'c>,
 }
 
-/// What a caller is, and the names by which policies know it besides its ARN.
+/// The type of a principal, with the identifiers besides its ARN by which policies can name it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallerKind<'c> {
-    /// The root of the account.
+    /// The account's root user.
     Root,
-    /// An IAM user, also under GetSessionToken.
+    /// An IAM user, including its sessions from GetSessionToken.
     User {
         /// The unique id, `AIDA…`.
         id: &'c str,
@@ -42,43 +44,46 @@ pub enum CallerKind<'c> {
         /// Its name, `s3.amazonaws.com`.
         principal: &'c str,
     },
-    /// Somebody an identity provider vouches for, as trust policies meet it. No principal but the provider
-    /// names it, not even `*`.
+    /// A user of an identity provider, as trust policies see it. Only a principal that names the
+    /// provider matches it; `*` does not.
     WebIdentity {
-        /// The provider, by host or by the ARN of its record.
+        /// The provider's host name or ARN.
         provider: &'c str,
     },
 }
 
 impl CallerKind<'_> {
-    /// Whether only resource policies and grants speak of the caller: it has no account's policies.
+    /// Returns whether the caller belongs to no account, so that only resource policies and grants
+    /// apply to it.
     pub(crate) fn is_outside_accounts(&self) -> bool {
         matches!(self, Self::Service { .. } | Self::WebIdentity { .. })
     }
 }
 
-/// What a request is about.
+/// The resource of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Resource<'r> {
     /// The ARN; `None` for actions that have no resource.
     pub arn: Option<&'r str>,
-    /// The account that owns it, or that the action is on.
+    /// The account that owns the resource or, without a resource, the account that the action
+    /// affects.
     pub owner: AccountId,
 }
 
-/// The policy of the resource, and how it combines with the caller's own.
+/// The resource's policy, and how it combines with the caller's identity policies.
 #[derive(Clone, Copy, Debug)]
 pub enum ResourcePolicy<'p> {
-    /// There is none: actions on the account, IAM.
+    /// There is no resource policy, as for IAM and for actions on the account.
     None,
-    /// Nobody has access but through it: key policies, trust policies.
+    /// All access requires this policy's permission, as with key policies and trust policies.
     Sole(&'p CompiledPolicy),
-    /// It grants beside identity policies: other services, in simulations.
+    /// The policy allows access in addition to identity policies, as in other services and in
+    /// simulations.
     Beside(&'p CompiledPolicy),
 }
 
 impl<'p> ResourcePolicy<'p> {
-    /// The policy, if there is one.
+    /// Returns the policy, if there is one.
     pub fn policy(self) -> Option<&'p CompiledPolicy> {
         match self {
             Self::None => None,
@@ -87,7 +92,7 @@ impl<'p> ResourcePolicy<'p> {
     }
 }
 
-/// How closely a resource policy or a grant names the caller; the later, the closer.
+/// How directly a resource policy or a grant names the caller. Later variants are more direct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Word {
     /// The caller's account.
@@ -101,20 +106,20 @@ pub enum Word {
 /// A grant whose operations and constraints fit the request and whose grantee is the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrantMatch {
-    /// How closely the grantee names the caller.
+    /// How directly the grantee principal names the caller.
     pub speaks: Word,
     /// The account of the principal that issued the grant.
     pub issuer: AccountId,
 }
 
-/// One request and everything that bears on it.
+/// A request with all the policies, grants and condition keys that affect its authorization.
 #[derive(Clone, Copy)]
 pub struct Case<'c> {
     /// The action, `kms:Encrypt`.
     pub action: &'c str,
-    /// What it is on.
+    /// The resource that the action affects.
     pub resource: Resource<'c>,
-    /// Who asks.
+    /// The principal that makes the request.
     pub caller: &'c Caller<'c>,
     /// The condition keys.
     pub context: &'c dyn Context,
@@ -126,14 +131,15 @@ pub struct Case<'c> {
     pub identity: &'c [&'c CompiledPolicy],
     /// The caller's permissions boundary.
     pub boundary: Option<&'c CompiledPolicy>,
-    /// The session's policies; `None` when the session has no limits of its own, empty when nothing passes them.
+    /// The session policies. `None` means that the session is unrestricted, and an empty list
+    /// allows nothing.
     pub session: Option<&'c [&'c CompiledPolicy]>,
-    /// The grants that fit, in the order they are to be tried.
+    /// The matching grants, in the order in which they are tried.
     pub grants: &'c [GrantMatch],
 }
 
 impl<'c> Case<'c> {
-    /// The permissions boundary, which only principals of accounts have.
+    /// Returns the permissions boundary, unless the caller belongs to no account.
     pub(crate) fn own_boundary(&self) -> Option<&'c CompiledPolicy> {
         let is_outside = self.caller.kind.is_outside_accounts();
         self.boundary.filter(|_| !is_outside)

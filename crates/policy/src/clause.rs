@@ -1,5 +1,5 @@
-//! Conditions made ready for evaluation. A value that cannot be read fits nothing, and a key with several
-//! values never passes for one with a single value.
+//! Conditions compiled for evaluation. An unparsable value matches nothing, and a multivalued key
+//! is never treated as a single-valued one.
 
 use std::net::IpAddr;
 
@@ -17,7 +17,7 @@ use crate::value::{Decimal, is_base64, parse_block, parse_bool, parse_date, same
 /// One key of a condition block.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Clause {
-    /// Folded.
+    /// The case-folded key.
     key: Box<str>,
     written_key: Box<str>,
     set: Option<SetOperator>,
@@ -28,18 +28,18 @@ pub(crate) struct Clause {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Polarity {
-    /// Some policy value fits.
+    /// The condition holds if any policy value matches.
     Positive,
-    /// No policy value fits.
+    /// The condition holds if no policy value matches.
     Negated,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Test {
-    /// Presence itself: what "true" and "false" accept.
+    /// The `Null` operator: `true` accepts an absent key, and `false` a present one.
     Null(Box<[bool]>),
     Text(Box<[Template]>),
-    /// Plain values are folded.
+    /// A case-insensitive comparison. Values without variables are case-folded in advance.
     FoldedText(Box<[Template]>),
     Pattern(Box<[Template]>),
     Arn(Box<[Template]>),
@@ -59,7 +59,7 @@ enum Relation {
     GreaterOrEquals,
 }
 
-/// Whether a policy value is one that `comparison` can read.
+/// Returns whether `value` is a valid policy value for `comparison`.
 pub(crate) fn is_readable(comparison: Comparison, value: &str, version: Version) -> bool {
     use Comparison as C;
     let template = || Template::parse(value, version);
@@ -131,7 +131,8 @@ impl Clause {
             })
     }
 
-    /// Returns its key, and the literal beginnings of which a single value must have one.
+    /// Returns the key and a list of literal prefixes, if the clause can hold only for a single
+    /// value that starts with one of them.
     pub(crate) fn required_prefixes(&self) -> Option<(&str, Vec<&str>)> {
         let (Test::Pattern(patterns), Polarity::Positive, None, false) =
             (&self.test, self.polarity, self.set, self.if_exists)
@@ -142,7 +143,8 @@ impl Clause {
         Some((&self.key, prefixes.collect::<Option<_>>()?))
     }
 
-    /// Returns the result of an order of the time, if it is the same at both ends of `period`.
+    /// Returns the result of an ordering comparison with the current time, if that result is the
+    /// same at both ends of `period`.
     #[cold]
     fn holds_throughout(
         &self,
@@ -288,7 +290,7 @@ impl Test {
         }
     }
 
-    /// Whether some policy value fits the request's.
+    /// Returns whether any policy value matches the request's `value`.
     fn fits(&self, value: &str, context: &dyn Context) -> Result<bool, Undetermined> {
         Ok(match self {
             Self::Null(_) => false,
@@ -373,8 +375,9 @@ fn equals_folded(
     Ok(text.is_some_and(|text| same_folded(&text, value)))
 }
 
-/// How many times as long, in bytes, one text can be as another of the same lower case: U+212A has three bytes for
-/// one, and a character at most three for two.
+/// An upper bound on the ratio of the byte lengths of two strings with the same lower-case form.
+/// Folding shrinks U+212A from three bytes to one, and grows a character by at most three bytes for
+/// two.
 const FOLDING_GROWTH_MAX: usize = 5;
 
 fn same_folded(one: &str, other: &str) -> bool {
@@ -407,7 +410,8 @@ fn is_arn_like(
     })
 }
 
-/// Cuts the pattern at its first five colons, as [`cut`] does a text.
+/// Matches an ARN part by part. The pattern is split at its first five colons, as [`cut`] splits an
+/// ARN.
 fn symbols_fit_parts(symbols: &[Symbol], parts: [&str; 6]) -> bool {
     let mut patterns = symbols.splitn(6, |symbol| *symbol == Symbol::Char(':'));
     parts.iter().all(|part| {

@@ -23,7 +23,7 @@ pub fn allows_more(before: &Case<'_>, after: &Case<'_>) -> bool {
     if !is_possibly_allowed(before) || before.boundary.is_some() && after.boundary.is_none() {
         return true;
     }
-    // Conditions decide. A new condition may be one that somebody can meet.
+    // The result depends on conditions. Assume that a caller can satisfy any new condition.
     let [old_allows, old_denies] = [Effect::Allow, Effect::Deny].map(|one| terms(before, one));
     let [new_allows, new_denies] = [Effect::Allow, Effect::Deny].map(|one| terms(after, one));
     let is_new = |new: &Term<'_>| {

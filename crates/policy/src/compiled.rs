@@ -1,4 +1,4 @@
-//! Policies made ready for evaluation: nothing is parsed when a request is decided.
+//! Policies compiled for evaluation, so that no policy is parsed while a request is authorized.
 
 pub(crate) mod collections;
 pub(crate) mod excerpt;
@@ -16,11 +16,11 @@ use crate::policy::{Grammar, Policy};
 use crate::resource::{Cut, ResourcePattern, cut};
 use crate::spellings;
 
-/// A policy as decisions read it.
+/// A policy compiled for evaluation.
 #[derive(Debug)]
 pub struct CompiledPolicy {
     statements: Box<[CompiledStatement]>,
-    /// Only a long policy has one.
+    /// An index of the statements, built only for long policies.
     index: Option<Box<Index>>,
 }
 
@@ -36,14 +36,14 @@ struct CompiledStatement {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Resources {
-    /// The grammar has none: whatever the policy belongs to.
+    /// A trust policy has no Resource element, and applies to the role that it belongs to.
     Implied,
-    /// The grammar lets them be absent, and then nothing matches.
+    /// The optional Resource element is absent, so the statement matches nothing.
     Nothing,
     Listed(Listed<ResourcePattern>),
 }
 
-/// The side of a case that statements are held against.
+/// The parts of a request that statements are matched against.
 pub(crate) struct Question<'q> {
     action: &'q str,
     resource: Option<Cut<'q>>,
@@ -51,7 +51,8 @@ pub(crate) struct Question<'q> {
     /// The caller's permissions boundary.
     boundary: Option<&'q CompiledPolicy>,
     answers: Answers<'q>,
-    /// The effect whose statements match if they depend on an undetermined key. Requests have none.
+    /// The effect whose statements are assumed to match if they depend on an undetermined key. It
+    /// is `None` when a real request is authorized.
     pub(crate) favoured: Option<Effect>,
 }
 
@@ -69,7 +70,7 @@ impl<'q> Question<'q> {
 }
 
 impl CompiledPolicy {
-    /// Prepares `policy`.
+    /// Compiles `policy`.
     pub fn new(policy: &Policy) -> Self {
         let statements = policy.statements().iter();
         let statements: Box<[_]> = statements
@@ -81,17 +82,18 @@ impl CompiledPolicy {
         }
     }
 
-    /// How many statements there are; at least one.
+    /// Returns the number of statements, which is at least one.
     pub fn statement_count(&self) -> usize {
         self.statements.len()
     }
 
-    /// The Sid of the statement at `index`, counted from 0; `None` where it has none.
+    /// Returns the Sid of the statement at the zero-based `index`, if it has one.
     pub fn sid(&self, index: usize) -> Option<&str> {
         self.statements.get(index)?.sid.as_deref()
     }
 
-    /// The effect of the statement at `index`, counted from 0; `None` past the last one.
+    /// Returns the effect of the statement at the zero-based `index`, or `None` if it is out of
+    /// range.
     pub fn effect(&self, index: usize) -> Option<Effect> {
         Some(self.statements.get(index)?.effect)
     }
@@ -155,8 +157,9 @@ impl CompiledPolicy {
         })
     }
 
-    /// The first statement of this effect that matches the caller, action, resource and conditions of `case`. Of the
-    /// policies of the case only the boundary counts, and only in that there is one. Statements are counted from 0.
+    /// Returns the zero-based index of the first statement with `effect` that matches the caller,
+    /// action, resource and conditions of `case`. The policies in `case` are ignored, except that
+    /// the presence of a permissions boundary affects NotPrincipal.
     pub fn first_match(
         &self,
         effect: Effect,
@@ -165,7 +168,8 @@ impl CompiledPolicy {
         self.first_matching(effect, &Question::of(case))
     }
 
-    /// Every statement, of either effect, that matches as in [`Self::first_match`], in their order.
+    /// Returns the indexes of all statements, of either effect, that match as in
+    /// [`Self::first_match`], in document order.
     pub fn matches(&self, case: &Case<'_>) -> Result<Vec<usize>, Undetermined> {
         let question = Question::of(case);
         let mut found = Vec::new();
@@ -208,7 +212,7 @@ impl CompiledPolicy {
     ) -> Result<Option<(Word, usize)>, Undetermined> {
         let mut best: Option<(Word, usize)> = None;
         for (index, statement) in self.of(Effect::Allow) {
-            // An identity policy in the wrong place must not speak of everyone.
+            // An identity policy that is passed as a resource policy must not match every caller.
             if statement.principals.is_none() {
                 continue;
             }
@@ -222,7 +226,8 @@ impl CompiledPolicy {
         Ok(best)
     }
 
-    /// Returns the index, effect and word of each statement that matches but for its conditions.
+    /// Returns the index, effect and principal match of each statement that matches if its
+    /// conditions are ignored.
     pub(crate) fn applicable(&self, question: &Question<'_>) -> Vec<(usize, Effect, Word)> {
         let statements = self.statements.iter().enumerate();
         let applicable = statements.filter_map(|(index, statement)| {
@@ -246,7 +251,7 @@ impl CompiledPolicy {
         }
     }
 
-    /// Returns the word and the conditions of each statement of this effect that matches.
+    /// Returns the principal match and the conditions of each matching statement with `effect`.
     pub(crate) fn matching_clauses<'q>(
         &'q self,
         effect: Effect,
@@ -284,7 +289,8 @@ impl CompiledStatement {
         }
     }
 
-    /// Whether the statement matches, and how closely it names the caller; without principals, directly.
+    /// Returns how directly the statement names the caller, or `None` if it does not match. A
+    /// statement without principals names the caller directly.
     fn matches<'q>(&'q self, question: &Question<'q>) -> Result<Option<Word>, Undetermined> {
         let Some(word) = self.names(question) else {
             return Ok(None);

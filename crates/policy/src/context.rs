@@ -1,17 +1,17 @@
-//! The condition keys of a request, as the evaluator asks for them. A key that cannot be had is never
-//! taken for an absent one.
+//! The evaluator's access to the condition keys of a request. A key whose lookup fails is never
+//! treated as absent.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// What a request says for a condition key.
+/// The values of a condition key in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Values<'v> {
     /// The request has no such key.
     Absent,
-    /// The value of a key that has one.
+    /// The value of a single-valued key.
     One(Cow<'v, str>),
-    /// The values of a key that can have several, however many it has.
+    /// The values of a multivalued key, which may be any number.
     Many(Vec<Cow<'v, str>>),
     /// The values of several names that differ only in case, such as the tags `env` and `Env`.
     Spellings(Vec<(String, Values<'v>)>),
@@ -45,13 +45,14 @@ impl<'v> Values<'v> {
     }
 }
 
-/// The value cannot be had, because a look-up failed: the decision is no.
+/// The value of a condition key is unknown because a lookup failed. The request is denied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Undetermined;
 
-/// Where the values of condition keys come from.
+/// A source of values for condition keys.
 pub trait Context {
-    /// The values of `key`, which is lower-case as [`folded`] makes it; fails when they cannot be had.
+    /// Returns the values of `key`, which must be in lower case as [`folded`] returns it. Fails if
+    /// they cannot be determined.
     fn values(&self, key: &str) -> Result<Values<'_>, Undetermined>;
 
     /// Returns the first and the last second of the requests in question, if their time is
@@ -61,12 +62,12 @@ pub trait Context {
     }
 }
 
-/// The form under which condition keys are compared: Unicode lower case.
+/// Returns the form in which condition keys are compared: Unicode lower case.
 pub fn folded(key: &str) -> String {
     key.to_lowercase()
 }
 
-/// Whether `key` is `name` once it is [`folded`], as `name` is.
+/// Returns whether `key` equals `name` once it is [`folded`]. `name` must already be folded.
 pub fn folds_to(key: &str, name: &str) -> bool {
     if !key.is_ascii() {
         return folded(key) == name;
@@ -86,17 +87,17 @@ enum Held {
 }
 
 impl MapContext {
-    /// No keys.
+    /// Returns a context without keys.
     pub const fn new() -> Self {
         Self(BTreeMap::new())
     }
 
-    /// Gives `key`, in any case, this one value, whatever it had.
+    /// Sets the case-insensitive `key` to a single value, replacing any earlier values.
     pub fn set_one(&mut self, key: &str, value: impl Into<String>) {
         self.0.insert(folded(key), Held::One(value.into()));
     }
 
-    /// Makes `key`, in any case, one that can have several values and has these, whatever it had.
+    /// Makes the case-insensitive `key` multivalued with `values`, replacing any earlier values.
     pub fn set_many(&mut self, key: &str, values: Vec<String>) {
         self.0.insert(folded(key), Held::Many(values));
     }

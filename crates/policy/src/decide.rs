@@ -1,5 +1,5 @@
-//! The one decision about a request (docs/design/authorization.md, "Policy evaluation"). Every error on the way
-//! means no.
+//! Decides whether a request is allowed (docs/design/authorization.md, "Policy evaluation"). Any
+//! error during evaluation denies the request.
 
 use crate::case::{CallerKind, Case, GrantMatch, ResourcePolicy, Word};
 use crate::compiled::{CompiledPolicy, Question};
@@ -7,7 +7,7 @@ use crate::context::Undetermined;
 use crate::decision::{At, Decision, Denial, Matched, Outcome, PolicyType};
 use crate::document::Effect;
 
-/// Decides `case`. Pure: the same case always has the same decision.
+/// Evaluates `case`. The function is pure: the same case always yields the same decision.
 pub fn decide(case: &Case<'_>) -> Decision {
     let weighing = Weighing {
         case,
@@ -64,7 +64,7 @@ impl<'c> Weighing<'c> {
         })
     }
 
-    /// Step 1.
+    /// Step 1: finds the first matching Deny in any policy.
     fn explicit_deny(&self) -> Result<Option<At>, Undetermined> {
         let case = self.case;
         let boundary = case.boundary.as_slice();
@@ -95,7 +95,7 @@ impl<'c> Weighing<'c> {
         policies
     }
 
-    /// Step 2: each must allow; the last one's statement is shown.
+    /// Step 2: every guardrail must allow the request. Returns the last guardrail's matching Allow.
     fn guardrails(&self) -> Result<Option<At>, Denial> {
         if self.case.caller.kind.is_outside_accounts() {
             return Ok(None);
@@ -114,7 +114,7 @@ impl<'c> Weighing<'c> {
         Ok(last)
     }
 
-    /// Steps 3 and 4.
+    /// Steps 3 and 4: combines the resource policy with the caller's own policies.
     fn combine(&self) -> Result<Matched, Denial> {
         let Some(policy) = self.case.resource_policy.policy() else {
             return self.without_resource_policy();
@@ -124,7 +124,7 @@ impl<'c> Weighing<'c> {
         };
         let path = self.path(word)?;
         let beside = matches!(self.case.resource_policy, ResourcePolicy::Beside(_));
-        if beside && path == Path::Own && self.is_owners() {
+        if beside && path == Path::Own && self.is_same_account() {
             return self.own();
         }
         let policy_type = PolicyType::Resource;
@@ -141,13 +141,13 @@ impl<'c> Weighing<'c> {
     }
 
     fn without_resource_policy(&self) -> Result<Matched, Denial> {
-        if self.is_owners() {
+        if self.is_same_account() {
             return self.own();
         }
         Err(Denial::Missing(PolicyType::Resource))
     }
 
-    /// The resource policy does not name the caller.
+    /// Decides a request whose caller no matching Allow of the resource policy names.
     fn unnamed(&self) -> Result<Matched, Denial> {
         match self.case.resource_policy {
             ResourcePolicy::Beside(_) => self.without_resource_policy(),
@@ -157,7 +157,8 @@ impl<'c> Weighing<'c> {
         }
     }
 
-    /// What a resource policy's word still leaves to be asked.
+    /// Returns which of the caller's policies must also allow the request, given how directly the
+    /// resource policy names the caller.
     fn path(&self, word: Word) -> Result<Path, Denial> {
         if self.case.caller.kind.is_outside_accounts() {
             return match word {
@@ -165,14 +166,14 @@ impl<'c> Weighing<'c> {
                 Word::Role | Word::Account => Err(Denial::Missing(PolicyType::Resource)),
             };
         }
-        if self.is_owners() {
+        if self.is_same_account() {
             Ok(Path::at_home(word))
         } else {
             Ok(Path::Own)
         }
     }
 
-    /// Step 5; `missing` is why step 4 says no.
+    /// Step 5: tries the grants. `missing` is the policy type that lacked an Allow in step 4.
     fn grants(&self, missing: PolicyType) -> Result<Matched, Denial> {
         let mut reason = missing;
         for (index, grant) in self.case.grants.iter().enumerate() {
@@ -192,7 +193,7 @@ impl<'c> Weighing<'c> {
     fn grant_path(&self, grant: &GrantMatch) -> Path {
         let outside = self.case.caller.kind.is_outside_accounts();
         let own_issuer = grant.issuer == self.case.caller.account;
-        if outside || self.is_owners() || own_issuer {
+        if outside || self.is_same_account() || own_issuer {
             Path::at_home(grant.speaks)
         } else {
             Path::Own
@@ -273,24 +274,24 @@ impl<'c> Weighing<'c> {
     }
 
     /// Whether the caller belongs to the account that owns the resource.
-    fn is_owners(&self) -> bool {
+    fn is_same_account(&self) -> bool {
         self.case.caller.account == self.case.resource.owner
     }
 }
 
-/// What must still allow.
+/// The policies that must also allow a request after a resource policy or a grant has.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Path {
-    /// Nothing.
+    /// No further policy.
     Yes,
-    /// Boundary, then session.
+    /// The permissions boundary, then the session policies.
     Limits,
-    /// Identity, then boundary, then session.
+    /// The identity policies, then the permissions boundary, then the session policies.
     Own,
 }
 
 impl Path {
-    /// The path of a word inside one account.
+    /// Returns the path for access within one account.
     fn at_home(word: Word) -> Self {
         match word {
             Word::Direct => Self::Yes,

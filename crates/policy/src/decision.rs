@@ -1,4 +1,4 @@
-//! What was decided, and the statement that made it.
+//! The result of an authorization decision, and the statements that caused it.
 
 use std::fmt;
 
@@ -8,36 +8,36 @@ use crate::context::Undetermined;
 /// A decision with its reasons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Decision {
-    /// Yes or no.
+    /// Whether the request is allowed.
     pub outcome: Outcome,
-    /// What took part in a yes; empty for a no.
+    /// The statements and the grant that allowed the request. Empty for a denial.
     pub matched: Matched,
 }
 
 impl Decision {
-    /// Whether the answer is yes.
+    /// Returns whether the request is allowed.
     pub fn is_allowed(&self) -> bool {
         self.outcome == Outcome::Allowed
     }
 }
 
-/// Yes or no.
+/// Whether a request is allowed or denied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Yes.
+    /// The request is allowed.
     Allowed,
-    /// No, and why.
+    /// The request is denied for this reason.
     Denied(Denial),
 }
 
-/// Why the answer is no.
+/// The reason for a denial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Denial {
-    /// This statement denies.
+    /// This Deny statement matches.
     Explicit(At),
-    /// No policy of this type allows.
+    /// No policy of this type allows the request.
     Missing(PolicyType),
-    /// A condition key could not be had.
+    /// The value of a condition key could not be determined.
     Undetermined,
 }
 
@@ -69,14 +69,14 @@ impl From<Undetermined> for Denial {
     }
 }
 
-/// The kinds of policies a decision weighs, in the order they are asked for a Deny.
+/// The types of policy, in the order in which they are searched for a Deny.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PolicyType {
-    /// What an account's administrators forbid everyone in it.
+    /// A limit that an account's administrators impose on all of its principals.
     Guardrail,
     /// The policy of the resource: a key policy, a trust policy.
     Resource,
-    /// The caller's own policies, inline, attached and of its groups.
+    /// The caller's identity policies: inline, attached and inherited from groups.
     Identity,
     /// The caller's permissions boundary.
     Boundary,
@@ -123,32 +123,32 @@ impl fmt::Display for PolicyType {
     }
 }
 
-/// Where a statement stands, counted from 0.
+/// The location of a statement among the policies of a case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct At {
     /// The type of its policy.
     pub policy_type: PolicyType,
-    /// Which of the policies of that type in the case.
+    /// The zero-based index of the policy among those of its type.
     pub policy: usize,
-    /// Which statement of it.
+    /// The zero-based index of the statement in that policy.
     pub statement: usize,
 }
 
-/// What took part in a yes, by the path taken.
+/// The statements and the grant that allowed a request. Only those that were needed are set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Matched {
     /// The Allow of the last guardrail.
     pub guardrail: Option<At>,
-    /// The statement that gave the word.
+    /// The Allow of the resource policy that names the caller.
     pub resource: Option<At>,
-    /// The Allow of the caller's own policies; `None` for a root, and where they were not needed.
+    /// The Allow of the identity policies. `None` for a root user, or if none was needed.
     pub identity: Option<At>,
     /// The Allow of the boundary, where there is one and it was needed.
     pub boundary: Option<At>,
     /// The Allow of the session policies, where there are some and they were needed.
     pub session: Option<At>,
-    /// How closely the resource policy names the caller, where that counted.
+    /// How directly the resource policy names the caller, if that affected the decision.
     pub word: Option<Word>,
-    /// Which grant decided, counted from 0.
+    /// The zero-based index of the grant that allowed the request.
     pub grant: Option<usize>,
 }

@@ -1,4 +1,4 @@
-//! What a policy document says, element by element, after the grammar has been checked.
+//! The elements of a policy document whose grammar has been checked.
 
 use std::str::FromStr;
 
@@ -13,12 +13,12 @@ pub enum Version {
     V2012,
 }
 
-/// What a matching statement does.
+/// The effect of a matching statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Effect {
-    /// Allows, unless something denies.
+    /// Allows the request, unless a Deny matches.
     Allow,
-    /// Denies, whatever allows.
+    /// Denies the request, overriding every Allow.
     Deny,
 }
 
@@ -32,14 +32,14 @@ pub enum Listed<T> {
 }
 
 impl<T> Listed<T> {
-    /// The values as listed, whichever form lists them.
+    /// Returns the listed values of either form.
     pub fn values(&self) -> &[T] {
         match self {
             Self::These(values) | Self::AllBut(values) => values,
         }
     }
 
-    /// The same form of other values.
+    /// Maps the values and keeps the form.
     pub(crate) fn map<U>(&self, change: impl FnMut(&T) -> U) -> Listed<U> {
         match self {
             Self::These(values) => Listed::These(values.iter().map(change).collect()),
@@ -55,7 +55,8 @@ pub struct Statement {
     pub sid: Option<String>,
     /// Allow or Deny.
     pub effect: Effect,
-    /// Whom it speaks of; `None` in identity policies, which speak of whom they are attached to.
+    /// The principals. `None` in identity policies, which apply to the identity that they are
+    /// attached to.
     pub principals: Option<Listed<Principal>>,
     /// Action patterns, `service:name` or `*`, compared without regard to case.
     pub actions: Option<Listed<String>>,
@@ -92,11 +93,11 @@ pub struct Operator {
 pub enum SetOperator {
     /// Some request value satisfies the comparison.
     ForAnyValue,
-    /// Every request value satisfies it; true of none.
+    /// Every request value satisfies the comparison. This is also true if there are no values.
     ForAllValues,
 }
 
-/// Writes the comparisons once: the enum, and its names in policies.
+/// Generates the `Comparison` enum and its names in policies from one list.
 macro_rules! comparisons {
     ($($name:ident)*) => {
         /// The comparison of a condition operator, named as in policies.
@@ -133,7 +134,7 @@ impl Comparison {
     }
 }
 
-/// A text that is no condition operator.
+/// The error for an unknown condition operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnknownOperator;
 

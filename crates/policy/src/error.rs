@@ -1,4 +1,4 @@
-//! Why a policy document is refused, in words its author can act on.
+//! Errors in policy documents, with messages that tell the author what to fix.
 
 use std::fmt;
 
@@ -8,16 +8,16 @@ use crate::json::{DEPTH_MAX, JsonError};
 /// Why a policy is refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PolicyError {
-    /// More bytes than a document of its grammar may have. KMS answers LimitExceededException.
+    /// The document exceeds the size limit of its grammar. KMS returns LimitExceededException.
     TooLarge {
-        /// The most bytes.
+        /// The limit, in bytes.
         limit: usize,
     },
     /// A character outside U+0009, U+000A, U+000D and U+0020 to U+00FF (KMS API, PolicyType).
     Character,
-    /// Not JSON from this byte on.
+    /// The document is not valid JSON.
     Syntax {
-        /// Where, in bytes from the start.
+        /// The byte offset of the error.
         offset: usize,
     },
     /// An object has two members of one name.
@@ -25,36 +25,36 @@ pub enum PolicyError {
         /// The name.
         member: String,
     },
-    /// Nested deeper than any policy is.
+    /// The JSON is nested more deeply than any valid policy.
     TooDeep,
-    /// The document outside its statements breaks the grammar.
+    /// A top-level element violates the grammar.
     Document(Problem),
     /// A statement breaks the grammar.
     Statement {
-        /// Which, counted from 1.
+        /// The statement's number, counted from 1.
         number: usize,
-        /// How.
+        /// The violation.
         problem: Problem,
     },
     /// A statement names something that can never be a principal.
     Principal {
-        /// Which statement, counted from 1.
+        /// The statement's number, counted from 1.
         number: usize,
-        /// The member of the element that holds it: `AWS`, `Service`, …
+        /// The principal type under which the value is listed: `AWS`, `Service`, …
         member: String,
         /// The value, as written.
         value: String,
     },
 }
 
-/// What breaks the grammar.
+/// A violation of the policy grammar.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Problem {
     /// The element is not known here; element names are case-sensitive.
     Unknown(String),
     /// A required element is absent.
     Missing(&'static str),
-    /// An element and its `Not` form stand side by side.
+    /// Both an element and its `Not` form are present.
     Both(&'static str, &'static str),
     /// The element has the wrong JSON type.
     Type(&'static str),
@@ -100,7 +100,7 @@ impl fmt::Display for PolicyError {
                 write!(out, "The policy is nested deeper than {DEPTH_MAX} levels.")
             }
             Self::Document(problem) => write!(out, "The policy is malformed: {problem}."),
-            // OverlyPermissiveCondition is a whole text of AWS's own.
+            // AWS has a complete message for OverlyPermissiveCondition, so it gets no prefix.
             Self::Statement {
                 problem: problem @ Problem::OverlyPermissive,
                 ..
@@ -113,7 +113,7 @@ impl fmt::Display for PolicyError {
                     "Statement {number} of the policy is malformed: {problem}."
                 )
             }
-            // KMS API, PutKeyPolicy: the text names no principal.
+            // KMS API, PutKeyPolicy: the message does not name the invalid principal.
             Self::Principal { .. } => {
                 write!(
                     out,

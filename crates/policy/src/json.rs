@@ -21,10 +21,10 @@ pub(crate) enum Json {
     Object(Vec<(String, Json)>),
 }
 
-/// Why a text is not read.
+/// A JSON parsing error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum JsonError {
-    /// Not JSON (RFC 8259) from this byte on.
+    /// The text is not valid JSON (RFC 8259) at this byte offset.
     Syntax { offset: usize },
     /// An object has two members of this name.
     Duplicate { name: String },
@@ -33,7 +33,7 @@ pub(crate) enum JsonError {
 }
 
 impl Json {
-    /// Reads `text`, all of it.
+    /// Parses `text`, which must contain exactly one value.
     pub(crate) fn parse(text: &str) -> Result<Self, JsonError> {
         let mut reader = Reader { text, offset: 0 };
         let value = reader.value(0)?;
@@ -44,8 +44,8 @@ impl Json {
         Ok(value)
     }
 
-    /// Where the items of the member `name` of the object that is `text` stand; one that is no list stands for the
-    /// list of itself.
+    /// Returns the locations of the items of the member `name` in the JSON object `text`. A value
+    /// that is not an array counts as a single item.
     pub(crate) fn places(text: &str, name: &str) -> Result<Vec<Place>, JsonError> {
         let mut reader = Reader { text, offset: 0 };
         reader.skip_space();
@@ -197,7 +197,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// After an element: whether the list closes here; otherwise a comma must follow.
+    /// Consumes the delimiter after an element. Returns `true` for `close` and `false` for a comma.
     fn ends(&mut self, close: &str) -> Result<bool, JsonError> {
         self.skip_space();
         if self.take(close) {

@@ -1,5 +1,8 @@
-//! ARNs and the IAM policy language: what a policy document says, kept in the order it was written, and what it
-//! decides. Pure: no I/O, no clock; no input makes it panic, and no error allows anything.
+//! Parses ARNs and IAM policies, and evaluates requests against them. Documents keep the order in
+//! which they were written.
+//!
+//! The crate is pure: it does no I/O and reads no clock. No input makes it panic, and no error
+//! allows a request.
 
 mod acceptance;
 mod answers;

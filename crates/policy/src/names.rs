@@ -1,4 +1,4 @@
-//! Whether a Principal or NotPrincipal element speaks of a caller, and how closely.
+//! Matches Principal and NotPrincipal elements against a caller.
 
 use strongroom_base::id::AccountId;
 
@@ -7,7 +7,7 @@ use crate::compiled::CompiledPolicy;
 use crate::document::{Effect, Listed};
 use crate::principal::{IdentityKind, Principal};
 
-/// A Principal or NotPrincipal element, ready to be compared.
+/// A compiled Principal or NotPrincipal element.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Names(Listed<Name>);
 
@@ -28,8 +28,8 @@ impl Names {
         Self(principals.map(Name::new))
     }
 
-    /// How closely a statement of this effect with this element names the caller, who has this permissions
-    /// boundary; `None` when it does not.
+    /// Returns how directly this element names the caller in a statement with `effect`, or `None`
+    /// if it does not match. `boundary` is the caller's permissions boundary.
     pub(crate) fn word(
         &self,
         effect: Effect,
@@ -38,10 +38,11 @@ impl Names {
     ) -> Option<Word> {
         match (&self.0, effect) {
             (Listed::These(names), _) => words(names, caller).max(),
-            // The language has NotPrincipal with Allow; nobody safe uses it, so it never matches.
+            // The language permits NotPrincipal with Allow, but it has no safe use, so it never
+            // matches.
             (Listed::AllBut(_), Effect::Allow) => None,
-            // IAM User Guide, "NotPrincipal": with Deny, it denies whoever has a permissions boundary, whatever it
-            // lists.
+            // IAM User Guide, "NotPrincipal": with Deny, it denies every caller that has a
+            // permissions boundary, even a listed one.
             (Listed::AllBut(names), Effect::Deny) => {
                 let spared = boundary.is_none() && spares(names, caller);
                 (!spared).then_some(Word::Direct)
@@ -54,7 +55,8 @@ fn words(names: &[Name], caller: &Caller<'_>) -> impl Iterator<Item = Word> {
     names.iter().filter_map(|name| name.word(caller))
 }
 
-/// NotPrincipal spares a caller only if each of the caller's names is listed.
+/// NotPrincipal exempts a caller only if it lists all of the caller's identities: the caller itself
+/// and, where they apply, its role and its account.
 fn spares(names: &[Name], caller: &Caller<'_>) -> bool {
     let listed = |wanted| words(names, caller).any(|word| word == wanted);
     let everyone = names.iter().any(|name| name.is_anyone_to(caller));

@@ -1,5 +1,5 @@
-//! From JSON to statements: the grammars of policies (IAM User Guide, "Grammar of the IAM JSON policy
-//! language"). Refuses what it does not know.
+//! Parses JSON into statements (IAM User Guide, "Grammar of the IAM JSON policy language"). Unknown
+//! elements are rejected.
 
 use crate::clause::is_readable;
 use crate::document::{Condition, Effect, Listed, Operator, SetOperator, Statement, Version};
@@ -12,7 +12,7 @@ use crate::template::Template;
 
 type Members = [(String, Json)];
 
-/// A document outside its statements' inner grammar.
+/// The top-level elements of a policy document.
 pub(crate) struct Document {
     pub(crate) version: Version,
     pub(crate) id: Option<String>,
@@ -38,8 +38,9 @@ pub(crate) fn document(json: &Json, grammar: Grammar) -> Result<Document, Policy
     })
 }
 
-/// Refuses a trust policy, whose grammar was checked, for what no new one may say: IAM takes neither NotPrincipal nor the
-/// bare `*` nor a statement without actions. Stored ones may say it, and are decided by.
+/// Applies IAM's further rules for new trust policies to one whose grammar was checked: no
+/// NotPrincipal, no bare `*` as the principal, and no statement without actions. Stored policies
+/// may contain these, and are still evaluated.
 pub(crate) fn require_trust(json: &Json) -> Result<(), PolicyError> {
     let statements = match json {
         Json::Object(members) => find(members, "Statement"),
@@ -69,7 +70,7 @@ fn require_trusting(members: &Members) -> Result<(), Problem> {
     Ok(())
 }
 
-/// What a statement is read as.
+/// The grammar and the language version with which a statement is parsed.
 #[derive(Clone, Copy)]
 struct Language {
     grammar: Grammar,
@@ -176,7 +177,7 @@ fn resources(members: &Members, language: Language) -> Result<Option<Listed<Stri
     };
     let found = patterns(members, "Resource", "NotResource", valid)?;
     let mut values = found.iter().flat_map(|listed| listed.values());
-    // Variables stand behind the fifth colon only.
+    // Variables can occur only after the fifth colon.
     let broken = values.find(|value| {
         let last = value.splitn(6, ':').nth(5).unwrap_or_default();
         Template::parse(last, language.version).is_err()
@@ -272,7 +273,7 @@ fn is_action(text: &str) -> bool {
         && name.bytes().all(name_byte)
 }
 
-/// `*` or what an ARN begins with; the parts it lacks are `*`.
+/// Accepts `*` or a possibly incomplete ARN, whose missing parts default to `*`.
 fn is_resource_or_its_beginning(text: &str) -> bool {
     is_everything(text) || text.starts_with("arn:")
 }
@@ -377,7 +378,7 @@ struct Element<'a, T> {
     form: fn(Vec<T>) -> Listed<T>,
 }
 
-/// The element in the one form that is present.
+/// Returns the element in whichever form is present. Fails if both are.
 fn element<'a, T>(
     members: &'a Members,
     name: &'static str,
@@ -407,7 +408,7 @@ fn optional_text(members: &Members, name: &'static str) -> Result<Option<String>
     }
 }
 
-/// A value may stand for the list of itself.
+/// Returns the items of an array, or any other value as a single item.
 fn one_or_more(value: &Json) -> &[Json] {
     match value {
         Json::Array(items) => items,

@@ -8,11 +8,12 @@ pub(crate) enum Symbol {
     Run,
     /// `?`.
     One,
-    /// Itself, also where it is a `*` that a variable brought in.
+    /// A literal character. A `*` that comes from a variable is one too.
     Char(char),
 }
 
-/// A pattern of actions. One without wildcards is only compared in a decision, not scanned.
+/// An action pattern. It records whether it has wildcards, so that decisions need not scan for
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ActionPattern {
     text: Box<str>,
@@ -49,13 +50,15 @@ pub(crate) fn symbols(pattern: &str) -> impl Iterator<Item = Symbol> + Clone {
     })
 }
 
-/// Whether `text` as a whole fits `pattern`; `same` compares a character of the pattern with one of the text.
+/// Returns whether all of `text` matches `pattern`. `same` compares a character of the pattern with
+/// one of the text.
 pub(crate) fn fits<P>(mut pattern: P, text: &str, same: fn(char, char) -> bool) -> bool
 where
     P: Iterator<Item = Symbol> + Clone,
 {
     let mut text = text.chars();
-    // Where to go on after the last `*` when the present attempt fails: it then takes one more.
+    // The backtracking point after the last `*`. On a mismatch, that `*` consumes one more
+    // character.
     let mut retry: Option<(P, std::str::Chars<'_>)> = None;
     loop {
         match (pattern.next(), text.clone().next()) {
@@ -85,7 +88,7 @@ fn is(wanted: Symbol, found: char, same: fn(char, char) -> bool) -> bool {
     }
 }
 
-/// Whether `text` as a whole fits `pattern`, with case.
+/// Returns whether all of `text` matches `pattern`, case-sensitively.
 pub fn matches(pattern: &str, text: &str) -> bool {
     if is_literal(pattern) {
         return pattern == text;
@@ -96,7 +99,7 @@ pub fn matches(pattern: &str, text: &str) -> bool {
     fits(symbols(pattern), text, |wanted, found| wanted == found)
 }
 
-/// Whether `text` as a whole fits `pattern`, ignoring ASCII case, as actions are compared.
+/// Returns whether all of `text` matches `pattern`, ignoring ASCII case, as actions are compared.
 pub(crate) fn matches_ignoring_case(pattern: &str, text: &str) -> bool {
     if is_literal(pattern) {
         return pattern.eq_ignore_ascii_case(text);
@@ -110,7 +113,7 @@ pub(crate) fn matches_ignoring_case(pattern: &str, text: &str) -> bool {
     })
 }
 
-/// Whether `pattern` has no wildcards, as most have none.
+/// Returns whether `pattern` has no wildcards, which is the common case.
 fn is_literal(pattern: &str) -> bool {
     !pattern.bytes().any(|byte| matches!(byte, b'*' | b'?'))
 }
@@ -120,7 +123,7 @@ fn literal_prefix(pattern: &str) -> Option<&str> {
     pattern.strip_suffix('*').filter(|start| is_literal(start))
 }
 
-/// Whether `pattern` consists of `*` alone and so fits everything.
+/// Returns whether `pattern` consists only of `*`, and so matches everything.
 pub(crate) fn is_everything(pattern: &str) -> bool {
     !pattern.is_empty() && pattern.bytes().all(|byte| byte == b'*')
 }

@@ -1,15 +1,15 @@
-//! Where statements stand in the text of a document, for those who are shown which one decided. Never part of a
-//! decision.
+//! Locates statements in the text of a document, to show users which one decided a request.
+//! Decisions never use this.
 
 use std::ops::Range;
 
 use crate::error::PolicyError;
 use crate::json::Json;
 
-/// Where a statement stands, in bytes from the beginning of the document.
+/// The location of a statement, as byte offsets into the document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// Where what comes before it ends: the bracket or comma of a list. White space may follow.
+    /// The end of the preceding token, such as the list's bracket or comma. White space may follow.
     pub after: usize,
     /// The statement itself.
     pub text: Range<usize>,
@@ -24,12 +24,14 @@ pub struct Position {
     pub column: usize,
 }
 
-/// Where the statements of the document `text` stand, in their order. Fails for what is no document.
+/// Returns the locations of the statements in the document `text`, in order. Fails if `text` cannot
+/// be read as a JSON object.
 pub fn statement_places(text: &str) -> Result<Vec<Place>, PolicyError> {
     Ok(Json::places(text, "Statement")?)
 }
 
-/// The line and column of the byte at `offset` of `text`, or of its end.
+/// Returns the line and column of the byte at `offset`, or of the end of `text` if `offset` is out
+/// of range.
 pub fn position(text: &str, offset: usize) -> Position {
     let before = text.get(..offset).unwrap_or(text);
     let line_start = before.rfind('\n').map_or(0, |end| end + 1);

@@ -1,5 +1,5 @@
-//! Policies: reading, rewriting their principals, and the few questions asked of key policies without
-//! evaluating. Never answers that a policy is safer than it is.
+//! Parses policies, rewrites their principals, and inspects key policies without evaluating them.
+//! No check reports a policy as safer than it is.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ pub const DOCUMENT_BYTES_MAX: usize = 32_768;
 /// The largest identity or trust policy read, in bytes (IAM API, policyDocumentType: 131,072 characters).
 pub const IDENTITY_DOCUMENT_BYTES_MAX: usize = 131_072;
 
-/// What a document may and must say.
+/// The kind of a policy, which determines its permitted and required elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Grammar {
     /// Identity policies, boundaries, session policies and guardrails: no principals; Action and Resource
@@ -65,8 +65,8 @@ impl Policy {
         Ok(policy)
     }
 
-    /// Reads a document that was accepted, as [`Policy::to_pretty`] wrote it: that may be longer than what was accepted,
-    /// and say what IAM refuses in new trust policies.
+    /// Parses a stored document, as [`Policy::to_pretty`] wrote it. It may exceed the size limit
+    /// for new documents, and may contain elements that IAM rejects in new trust policies.
     pub fn parse_kept(text: &str, grammar: Grammar) -> Result<Self, PolicyError> {
         if !only_allowed_characters(text) {
             return Err(PolicyError::Character);
@@ -75,7 +75,8 @@ impl Policy {
     }
 
     fn from_json(json: Json, grammar: Grammar) -> Result<Self, PolicyError> {
-        // An escape must not bring in what could not be written back.
+        // A JSON escape must not introduce a character that would be rejected once it is written
+        // back.
         if !json.all_text(only_allowed_characters) {
             return Err(PolicyError::Character);
         }
@@ -93,9 +94,10 @@ impl Policy {
         })
     }
 
-    /// The same policy with other principals: `change` is given the member (`AWS`, `Service`, …) and the value
-    /// of each, and answers the new value, or `None` to keep it. The bare `*` is kept. All else stays as it was,
-    /// order included. Fails when a new value is no principal.
+    /// Returns a copy of the policy with rewritten principals. `change` receives the type (`AWS`,
+    /// `Service`, …) and the value of each principal, and returns the new value, or `None` to keep
+    /// it. A bare `*` and everything else, including the order, stay unchanged. Fails if a new
+    /// value is not a valid principal.
     pub fn map_principals(
         &self,
         mut change: impl FnMut(&str, &str) -> Option<String>,
@@ -114,12 +116,12 @@ impl Policy {
         Self::from_json(json, self.grammar)
     }
 
-    /// What the document was read as.
+    /// Returns the grammar with which the document was parsed.
     pub fn grammar(&self) -> Grammar {
         self.grammar
     }
 
-    /// The condition keys and variables that the policy asks for, as written.
+    /// Returns the condition keys and variables that the policy uses, as written.
     pub fn condition_keys(&self) -> BTreeSet<String> {
         self.condition_keys_of(&self.statements)
     }
@@ -243,7 +245,7 @@ fn members(json: &mut Json) -> std::slice::IterMut<'_, (String, Json)> {
     }
 }
 
-/// The items of a list; a value may stand for the list of itself.
+/// Returns the items of an array, or any other value as a single item.
 fn items(json: &mut Json) -> std::slice::IterMut<'_, Json> {
     match json {
         Json::Array(items) => items.iter_mut(),

@@ -1,4 +1,4 @@
-//! Whom a statement speaks of. Shapes only: whether the principal exists is the caller's question.
+//! Parses the principals of a statement. Only their syntax is checked here, not their existence.
 
 use strongroom_base::id::AccountId;
 
@@ -18,7 +18,7 @@ pub enum Principal {
     },
     /// One identity of an account, by ARN.
     Identity {
-        /// What it is.
+        /// The type of identity.
         kind: IdentityKind,
         /// The account it belongs to.
         account: AccountId,
@@ -35,7 +35,7 @@ pub enum Principal {
     CanonicalUser(String),
 }
 
-/// What the ARN of a principal names.
+/// The type of identity that a principal's ARN names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum IdentityKind {
     /// An IAM user.
@@ -49,8 +49,8 @@ pub enum IdentityKind {
 }
 
 impl Principal {
-    /// The principal that `value` means under the member `kind` of a Principal element; `None` when it
-    /// can be none. Groups are no principals, and wildcards stand alone.
+    /// Parses `value`, listed under the member `kind` of a Principal element. Returns `None` if it
+    /// is invalid: a group is not a principal, and a wildcard is valid only on its own.
     pub fn parse(kind: &str, value: &str) -> Option<Self> {
         match kind {
             "AWS" => Self::parse_aws(value),

@@ -1,4 +1,4 @@
-//! Resource patterns of statements, and ARNs cut for comparison.
+//! Resource patterns of statements, and ARNs split into parts for comparison.
 
 use crate::context::{Context, Undetermined};
 use crate::document::Version;
@@ -11,7 +11,7 @@ const ARN_BYTES_MAX: usize = 2048;
 /// The six parts of an ARN: five without colons, and all that follows.
 pub(crate) type Cut<'a> = [&'a str; 6];
 
-/// Cuts `text` at its first five colons; `None` when it has fewer.
+/// Splits `text` at its first five colons. Returns `None` if it has fewer.
 pub(crate) fn cut(text: &str) -> Option<Cut<'_>> {
     let mut parts = text.splitn(6, ':');
     let mut next = || parts.next();
@@ -21,18 +21,19 @@ pub(crate) fn cut(text: &str) -> Option<Cut<'_>> {
 /// A value of a Resource or NotResource element.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ResourcePattern {
-    /// `*`: everything, also no resource at all.
+    /// `*`, which matches every resource, and also requests without one.
     Everything,
     Arn {
         heads: [Box<str>; 5],
         last: Template,
     },
-    /// Fits no resource.
+    /// Matches no resource.
     Nothing,
 }
 
 impl ResourcePattern {
-    /// The pattern `text`; parts that an incomplete ARN lacks are `*` (IAM User Guide, "Resource").
+    /// Compiles the pattern `text`. The missing parts of an incomplete ARN default to `*` (IAM User
+    /// Guide, "Resource").
     pub(crate) fn new(text: &str, version: Version) -> Self {
         if is_everything(text) {
             return Self::Everything;
@@ -64,7 +65,7 @@ impl ResourcePattern {
             .then(|| Some(last.text(context, ARN_BYTES_MAX).ok()??.into_owned()))?
     }
 
-    /// Whether the ARN `found` fits; the absent one fits nothing but `*`.
+    /// Returns whether the ARN `found` matches. A request without a resource matches only `*`.
     pub(crate) fn fits(
         &self,
         found: Option<&Cut<'_>>,

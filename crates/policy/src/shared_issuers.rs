@@ -41,7 +41,7 @@ const PUBLIC_ISSUERS: &[&str] = &[
     "www.amazon.com",
     "www.facebook.com",
 ];
-/// The domains of the addresses that they give to anyone.
+/// The mail domains in which those issuers give an address to anyone.
 const PUBLIC_MAIL_DOMAINS: &[&str] = &[
     "gmail.com",
     "googlemail.com",

@@ -1,5 +1,5 @@
-//! Texts of policies with variables (IAM User Guide, "IAM policy elements: Variables and tags"). What a
-//! variable brings in is never a wildcard.
+//! Policy strings with variables (IAM User Guide, "IAM policy elements: Variables and tags"). A
+//! variable's value is always literal, never a wildcard.
 
 use std::borrow::Cow;
 
@@ -7,11 +7,11 @@ use crate::context::{Context, Undetermined, Values, folded};
 use crate::document::Version;
 use crate::pattern::{Symbol, fits, matches, symbols};
 
-/// A text with a `${` that begins no variable.
+/// The error for a `${` that does not start a valid variable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct InvalidVariable;
 
-/// A text of a policy, its variables found.
+/// A policy string, split into text and variables.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Template {
     Plain(Box<str>),
@@ -20,7 +20,7 @@ pub(crate) enum Template {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Piece {
-    /// As written: wildcards count where the place knows them.
+    /// Text as written. Its wildcards are active if the element or operator supports them.
     Text(Box<str>),
     /// `${*}`, `${?}`, `${$}`: the character itself.
     Literal(Box<str>),
@@ -29,20 +29,20 @@ pub(crate) enum Piece {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Variable {
-    /// As written.
+    /// The name as the policy writes it.
     pub(crate) name: Box<str>,
     key: Box<str>,
     default: Option<Box<str>>,
 }
 
-/// A text whose variables have their values.
+/// A pattern whose variables have been substituted.
 pub(crate) enum Resolved<'t> {
     Plain(&'t str),
     Symbols(Vec<Symbol>),
 }
 
 impl Template {
-    /// Finds the variables of `text`, which version 2008-10-17 does not have.
+    /// Parses `text`. Language version 2008-10-17 has no variables.
     pub(crate) fn parse(text: &str, version: Version) -> Result<Self, InvalidVariable> {
         if version == Version::V2008 || !text.contains("${") {
             return Ok(Self::Plain(text.into()));
@@ -83,8 +83,8 @@ impl Template {
         })
     }
 
-    /// The text, wildcards being characters like others; `None` when a variable does not resolve or the text
-    /// has more bytes than there is `room`.
+    /// Substitutes the variables, and treats wildcards as ordinary characters. Returns `None` if a
+    /// variable does not resolve or the substituted text exceeds `room` bytes.
     pub(crate) fn text(
         &self,
         context: &dyn Context,
@@ -105,8 +105,8 @@ impl Template {
         Ok(Some(Cow::Owned(whole)))
     }
 
-    /// The text as a pattern; `None` when a variable does not resolve or brings in more bytes than there is
-    /// `room`, which are those of the text to fit.
+    /// Substitutes the variables to make a pattern. Returns `None` if a variable does not resolve
+    /// or the substituted values exceed `room`, the length in bytes of the text to match.
     pub(crate) fn pattern(
         &self,
         context: &dyn Context,
@@ -126,7 +126,8 @@ impl Template {
             let Some(value) = piece.value(context)? else {
                 return Ok(None);
             };
-            // Many variables with long values must not add up to more than could ever fit.
+            // Bound the expansion: values that are longer in total than the text can never match
+            // it.
             let Some(left) = room.checked_sub(value.len()) else {
                 return Ok(None);
             };
@@ -147,7 +148,7 @@ impl Piece {
 }
 
 impl Variable {
-    /// A key with several values does not resolve, default or not.
+    /// A multivalued key does not resolve, even if the variable has a default.
     fn value<'v>(&'v self, context: &'v dyn Context) -> Result<Option<Cow<'v, str>>, Undetermined> {
         Ok(match context.values(&self.key)? {
             Values::One(value) => Some(value),
@@ -158,7 +159,7 @@ impl Variable {
     }
 }
 
-/// The piece that begins after `${`, and what follows its `}`.
+/// Parses the variable after a `${`. Returns it and the text after its `}`.
 fn variable(text: &str) -> Result<(Piece, &str), InvalidVariable> {
     for literal in ["*", "?", "$"] {
         let after = text.strip_prefix(literal);
@@ -183,7 +184,7 @@ fn variable(text: &str) -> Result<(Piece, &str), InvalidVariable> {
     Ok((Piece::Variable(variable), behind))
 }
 
-/// After a variable's name: `}`, or `, 'default'}`.
+/// Parses the `}` or `, 'default'}` that follows a variable's name.
 fn default(rest: &str) -> Result<(Option<Box<str>>, &str), InvalidVariable> {
     if let Some(behind) = rest.strip_prefix('}') {
         return Ok((None, behind));
@@ -196,7 +197,7 @@ fn default(rest: &str) -> Result<(Option<Box<str>>, &str), InvalidVariable> {
 }
 
 impl Resolved<'_> {
-    /// Whether `text` as a whole fits, with case.
+    /// Returns whether all of `text` matches, case-sensitively.
     pub(crate) fn fits(&self, text: &str) -> bool {
         match self {
             Self::Plain(pattern) => matches(pattern, text),
@@ -205,7 +206,7 @@ impl Resolved<'_> {
     }
 }
 
-/// Whether `text` as a whole fits `pattern`, with case.
+/// Returns whether all of `text` matches `pattern`, case-sensitively.
 pub(crate) fn symbols_fit(pattern: &[Symbol], text: &str) -> bool {
     fits(pattern.iter().copied(), text, |wanted, found| {
         wanted == found

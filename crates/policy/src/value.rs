@@ -10,7 +10,7 @@ pub(crate) use date::parse_date;
 pub(crate) use decimal::Decimal;
 pub(crate) use network::parse_block;
 
-/// The truth value `text` is, case ignored.
+/// Parses `true` or `false`, ignoring case.
 pub(crate) fn parse_bool(text: &str) -> Option<bool> {
     [("true", true), ("false", false)]
         .into_iter()

@@ -1,5 +1,5 @@
-//! Tells a Deny of some members of a collection from a Deny that only lists the permitted actions.
-//! A collection is the set of ARNs that have one prefix, which ends with a slash.
+//! Distinguishes a Deny of some members of a collection from a Deny that only lists the permitted
+//! actions. A collection is the set of ARNs that share a prefix ending in a slash.
 
 use super::{CompiledPolicy, CompiledStatement, Question, Resources};
 use crate::case::Case;
@@ -27,9 +27,9 @@ impl CompiledPolicy {
             .any(|(_, statement)| statement.has_action(action))
     }
 
-    /// Returns the most members that one statement with `effect` matches for the action of `case`,
-    /// whose resource is the collection's prefix. If its conditions are undetermined, a statement
-    /// matches at most `undetermined`.
+    /// Returns the widest coverage of any statement with `effect` for the action of `case`, whose
+    /// resource is the collection's prefix. A statement whose conditions are undetermined covers at
+    /// most `undetermined`.
     pub fn coverage(&self, effect: Effect, case: &Case<'_>, undetermined: Coverage) -> Coverage {
         let prefix = case.resource.arn.unwrap_or_default();
         self.of(effect)
@@ -39,8 +39,9 @@ impl CompiledPolicy {
             .unwrap_or(Coverage::Nothing)
     }
 
-    /// Returns whether a Deny matches `member`, and does not spare `listing`. That case has the
-    /// same resource, the action that reads collections, and no facts about a single member.
+    /// Returns whether a Deny matches `member` and does not exempt `listing`. The `listing` case
+    /// has the same resource, the action that reads collections, and no facts about a single
+    /// member.
     pub fn denies_member(
         &self,
         member: &Case<'_>,
@@ -69,10 +70,11 @@ impl CompiledPolicy {
             .collect()
     }
 
-    /// A Deny spares a listing that its NotAction names, if it singles out no member: it covers the
-    /// outermost collection whole, or else the widest one that this policy allows listing.
-    // INVARIANT: neither the requested collection nor another policy has a say, or a longer path or
-    // a narrow session would reveal a denied subtree.
+    /// Returns whether `deny` exempts a listing. It does if its NotAction names the listing action
+    /// and it singles out no member: it covers the whole of the outermost collection, or else of
+    /// the widest collection that this policy allows the caller to list.
+    // INVARIANT: neither the requested collection nor another policy affects the result. Otherwise
+    // a longer path or a narrow session would reveal a denied subtree.
     fn spares(&self, deny: &CompiledStatement, listing: &Case<'_>) -> Result<bool, Undetermined> {
         if !matches!(deny.actions, Some(Listed::AllBut(_))) || deny.has_action(listing.action) {
             return Ok(false);
@@ -99,7 +101,7 @@ impl CompiledPolicy {
 }
 
 impl CompiledStatement {
-    /// Ignores the actions.
+    /// Returns the statement's coverage of the collection `prefix`, ignoring its actions.
     fn coverage(&self, listing: &Case<'_>, prefix: &str) -> Coverage {
         self.coverage_at_most(listing, prefix, Coverage::Part)
     }

@@ -55,7 +55,8 @@ struct Rule {
 }
 
 impl StatementPool {
-    /// Returns the excerpt of `policy`, and an estimate of the bytes that it shares with no other.
+    /// Returns the excerpt of `policy`, and the estimated bytes that it shares with no other
+    /// excerpt.
     pub fn excerpt(&mut self, policy: &Policy, actions: &[&str]) -> (Excerpt, usize) {
         if self.rules.len() > self.sweep_above {
             self.rules.retain(|rule| Arc::strong_count(rule) > 1);
@@ -85,7 +86,8 @@ impl StatementPool {
 }
 
 impl Excerpt {
-    /// Returns a policy that decides as the original for `actions`, the list of this excerpt.
+    /// Returns a policy that is equivalent to the original for `actions`, which must be the list
+    /// that this excerpt was made with.
     pub fn policy(&self, actions: &[&str]) -> CompiledPolicy {
         let statements = self.0.iter().map(|rule| {
             let covered = with_bits(actions).filter(|(bit, _)| rule.actions & bit != 0);

@@ -11,24 +11,24 @@ use crate::document::{Effect, Listed};
 use crate::pattern::ActionPattern;
 use crate::resource::ResourcePattern;
 
-/// A shorter policy is scanned faster.
+/// Shorter policies get no index, because a linear scan is faster.
 const STATEMENTS_MIN: usize = 16;
 
 #[derive(Debug, Default)]
 pub(super) struct Index {
     denials: Vec<usize>,
-    /// The Allow statements that require no literal beginning.
+    /// The Allow statements that require no literal prefix.
     general: Vec<usize>,
-    /// By the last part of the resource's ARN.
+    /// Allow statements, by the prefix that they require of the last part of the resource's ARN.
     by_resource: Prefixes,
-    /// By the value of a condition key.
+    /// Allow statements, by the prefix that they require of a condition key's value.
     by_key: BTreeMap<Box<str>, Prefixes>,
 }
 
-/// Statements by the literal beginnings that they require of one text.
+/// Maps literal prefixes of one request value to the statements that require them.
 #[derive(Debug, Default)]
 struct Prefixes {
-    /// Those of all its statements, so that the text is looked up only if one of them asks for it.
+    /// The actions of all these statements. The value is looked up only if one of them matches.
     actions: Vec<ActionPattern>,
     lengths: BTreeSet<usize>,
     statements: BTreeMap<Box<str>, Vec<usize>>,
@@ -76,7 +76,7 @@ impl Index {
         found
     }
 
-    /// Returns `None` unless the statement requires a literal beginning.
+    /// Indexes an Allow. Returns `None` if it requires no literal prefix.
     fn add_allow(&mut self, number: usize, statement: &CompiledStatement) -> Option<()> {
         let Some(Listed::These(actions)) = &statement.actions else {
             return None;

@@ -1,4 +1,4 @@
-//! Base64 with padding (RFC 4648 §4), compared by the bytes it stands for.
+//! Base64 with padding (RFC 4648 §4), compared by its decoded bytes.
 
 /// Whether `text` is base64 with padding.
 pub(crate) fn is_base64(text: &str) -> bool {
@@ -8,12 +8,12 @@ pub(crate) fn is_base64(text: &str) -> bool {
         && digits.bytes().all(|byte| sextet(byte).is_some())
 }
 
-/// Whether two texts that are base64 stand for the same bytes.
+/// Returns whether both texts are valid base64 and decode to the same bytes.
 pub(crate) fn same_bytes(one: &str, other: &str) -> bool {
     is_base64(one) && is_base64(other) && bytes(one).eq(bytes(other))
 }
 
-/// The bytes; bits after the last whole byte mean nothing.
+/// Decodes `text`, ignoring any bits after the last whole byte.
 fn bytes(text: &str) -> impl Iterator<Item = u8> {
     let padding = text.bytes().rev().take_while(|byte| *byte == b'=').count();
     let groups = text.as_bytes().chunks(4);

@@ -4,7 +4,7 @@ use super::decimal::{Decimal, NUMBER_BYTES_MAX};
 
 const DAY_SECONDS: i64 = 86_400;
 
-/// The seconds since 1970 that `text` means.
+/// Parses `text` into seconds since 1970.
 pub(crate) fn parse_date(text: &str) -> Option<Decimal> {
     if text.len() > NUMBER_BYTES_MAX {
         return None;
@@ -28,7 +28,7 @@ fn calendar(text: &str) -> Option<Decimal> {
     seconds(day + time - offset, fraction)
 }
 
-/// What is still to be read.
+/// The unparsed remainder of the input.
 struct Rest<'t>(&'t str);
 
 impl<'t> Rest<'t> {
@@ -37,7 +37,7 @@ impl<'t> Rest<'t> {
         Some(())
     }
 
-    /// A number of exactly so many digits, at most `max`.
+    /// Reads a number that has exactly `digits` digits and is at most `max`.
     fn number(&mut self, digits: usize, max: i64) -> Option<i64> {
         let (number, rest) = self.0.split_at_checked(digits)?;
         if !number.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -118,14 +118,15 @@ fn days_before(year: i64) -> i64 {
     passed * 365 + leaps
 }
 
-/// `whole` seconds and a fraction that is always added, as a number.
+/// Returns `whole` plus the fraction, which is added even if `whole` is negative.
 fn seconds(whole: i64, fraction: &str) -> Option<Decimal> {
     let fraction = fraction.trim_end_matches('0');
     let parts = fraction.bytes().map(|byte| byte - b'0').enumerate();
     let (negative, size, last) = match whole < 0 {
         false => (false, whole, None),
         true if fraction.is_empty() => (true, -whole, None),
-        // Below zero the size is what is missing to the next whole second: each digit's complement.
+        // For a negative sum, the magnitude's fraction is 1 minus `fraction`: the complement of
+        // each digit.
         true => (true, -whole - 1, Some(fraction.len() - 1)),
     };
     let parts = parts.map(|(index, digit)| match last {

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 /// The longest number, in bytes.
 pub(crate) const NUMBER_BYTES_MAX: usize = 64;
 
-/// The largest exponent, and the smallest below zero.
+/// The largest absolute value of an exponent.
 const EXPONENT_MAX: i32 = 400;
 
 /// `±0.d₁d₂… × 10^magnitude`, where neither the first nor the last digit is 0. Zero has no digits.
@@ -18,7 +18,8 @@ pub(crate) struct Decimal {
 }
 
 impl Decimal {
-    /// Reads `[+-]?digits[.digits][e[+-]digits]`, one run of digits around the point being dispensable.
+    /// Parses `[+-]?digits[.digits][e[+-]digits]`. The digits on one side of the point may be
+    /// omitted.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if text.len() > NUMBER_BYTES_MAX {
             return None;
@@ -37,7 +38,7 @@ impl Decimal {
         Self::from_digits(negative, digits().map(|byte| byte - b'0'), point)
     }
 
-    /// The number of these digits, of which the first `point` stand before the decimal point.
+    /// Builds a number from `digits`, of which the first `point` precede the decimal point.
     pub(crate) fn from_digits(
         negative: bool,
         digits: impl Iterator<Item = u8>,

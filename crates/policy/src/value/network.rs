@@ -1,4 +1,4 @@
-//! Addresses and blocks of addresses; version 4 and version 6 never meet.
+//! IP addresses and CIDR blocks. IPv4 and IPv6 never match each other.
 
 use strongroom_base::network::Network;
 
