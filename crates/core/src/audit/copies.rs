@@ -12,12 +12,12 @@ use tokio::time::timeout;
 use super::log::LogPosition;
 use crate::nodes::{NodeId, Nodes};
 
-/// The folder of the copies, in that of the audit log.
+/// The subfolder of the audit folder that holds the copies.
 pub const COPIES_FOLDER: &str = "copies";
 /// How long [`Holders::wait`] waits for a node that has kept up so far.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The other nodes, as holders of this node's log.
+/// Tracks the copies of this node's log on the other nodes.
 #[derive(Default)]
 pub struct Holders {
     holders: watch::Sender<BTreeMap<NodeId, Holder>>,
@@ -31,7 +31,7 @@ pub struct Holder {
     pub end: Option<LogPosition>,
     /// Why it is behind, and since when.
     pub lag: Option<(Lag, Instant)>,
-    /// Whether nothing waits for it until it has caught up.
+    /// Whether [`Holders::wait`] skips this node until it has caught up.
     is_late: bool,
 }
 

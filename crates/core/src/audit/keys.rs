@@ -1,5 +1,6 @@
-//! The keys that sign the audit log: checkpoints by Ed25519, digest files by RSA-2048. Private halves are in the
-//! key process alone; what is here are tokens and public halves, and no other use of the keys is ever asked for.
+//! The keys that sign the audit log: Ed25519 for checkpoints and RSA-2048 for digest files. Only
+//! the key process sees the private keys. This module holds their tokens and public keys, and never
+//! uses them for another purpose.
 
 mod checkpoints;
 pub mod upkeep;
@@ -21,7 +22,7 @@ use crate::storage::repository::Repository;
 pub use checkpoints::Checkpoints;
 pub use upkeep::{look_after_checkpoint_keys, look_after_digest_keys};
 
-/// The folder of the checkpoint keys' public halves, in that of the audit log.
+/// The subfolder of the audit folder that holds the public checkpoint keys.
 pub const PUBLIC_KEYS_FOLDER: &str = "keys";
 
 /// A digest file's signature.
@@ -33,7 +34,7 @@ pub struct DigestSignature {
     pub signature: Vec<u8>,
 }
 
-/// The public half of a digest key, as ListPublicKeys tells it (CloudTrail API, PublicKey).
+/// A public digest key, as ListPublicKeys returns it (CloudTrail API, PublicKey).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DigestPublicKey {
     /// The DER RSAPublicKey (RFC 8017 §A.1.1).
@@ -46,12 +47,12 @@ pub struct DigestPublicKey {
     pub valid_until: UnixMillis,
 }
 
-/// Why nothing was signed.
+/// The reason why signing failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unsigned {
-    /// There is no key yet; one is being made.
+    /// The signing key has not been created yet.
     NoKey,
-    /// The key process refused or is gone.
+    /// The key process refused the command or is unavailable.
     KeyProcess(CallError),
 }
 
@@ -70,7 +71,7 @@ impl From<CallError> for Unsigned {
     }
 }
 
-/// The keys of an open service. They follow the records: [`AuditKeys::refresh`].
+/// The audit keys of an unsealed server. [`AuditKeys::refresh`] reloads them from the store.
 pub struct AuditKeys {
     key_process: KeyProcess,
     held: ArcSwap<Held>,
@@ -80,9 +81,9 @@ pub struct AuditKeys {
 
 #[derive(Default)]
 struct Held {
-    /// The newest that signs.
+    /// The newest checkpoint key that still has its token.
     checkpoint: Option<CheckpointKey>,
-    /// The oldest first.
+    /// The digest keys, oldest first.
     digests: Vec<DigestKey>,
 }
 
@@ -97,7 +98,7 @@ struct DigestKey {
 }
 
 impl AuditKeys {
-    /// No keys yet.
+    /// Returns an empty set of keys.
     pub(crate) fn new(key_process: KeyProcess) -> Self {
         Self {
             key_process,
@@ -106,9 +107,9 @@ impl AuditKeys {
         }
     }
 
-    /// Takes the keys as the records have them now.
+    /// Reloads the keys from the store.
     pub(crate) fn refresh(&self, records: &Repository) -> Result<(), Failure> {
-        // Of two at one time, the one that stores last must have read last.
+        // The lock serializes refreshes, so that an older read never overwrites a newer one.
         let mut previous = self
             .refreshing
             .lock()
@@ -128,12 +129,12 @@ impl AuditKeys {
         Ok(())
     }
 
-    /// Asks the key process to sign where the log of `writer` stands after `sequence` records. Asked at once,
-    /// whenever the answer is awaited.
+    /// Asks the key process to sign the state of the log of `writer` after `sequence` records. The
+    /// command is sent immediately, even if the future is awaited later.
     ///
     /// # Errors
-    /// [`Unsigned`]; among them [`CheckpointRefused`](strongroom_hsm_api::Code::CheckpointRefused) when the
-    /// key process signed this sequence or a later one already.
+    /// [`Unsigned`], with [`CheckpointRefused`](strongroom_hsm_api::Code::CheckpointRefused) if the
+    /// key process has already signed this sequence number or a later one.
     pub fn sign_checkpoint(
         &self,
         writer: [u8; 16],
@@ -163,8 +164,9 @@ impl AuditKeys {
         }
     }
 
-    /// Signs `message`, at most 4,096 bytes, for a digest that ends at `time`: by the key of that time, so that
-    /// who looks for the keys of a period finds it even when the digest is late; else by the newest.
+    /// Signs `message`, of at most 4,096 bytes, for a digest that ends at `time`. It uses the key
+    /// that was valid at that time, so that a verifier that lists the period's keys finds it even
+    /// if the digest is late. If there is no such key, it uses the newest.
     ///
     /// # Errors
     /// [`Unsigned`].
@@ -185,16 +187,16 @@ impl AuditKeys {
         })
     }
 
-    /// The fingerprint of the key that [`AuditKeys::sign_digest`] would sign with: a digest names it, so it must be
-    /// known before.
+    /// Returns the fingerprint of the key that [`AuditKeys::sign_digest`] would use. A digest
+    /// contains this fingerprint, so it is needed before signing.
     pub fn digest_fingerprint(&self, time: UnixMillis) -> Option<String> {
         let held = self.held.load();
         let (key, _) = held.digest_key(time)?;
         Some(key.fingerprint.clone())
     }
 
-    /// The public halves of the digest keys that are or were valid at some time from `start` to `end`, the
-    /// oldest first.
+    /// Returns the public digest keys that are valid at any time from `start` to `end`, oldest
+    /// first.
     pub fn public_keys(&self, start: UnixMillis, end: UnixMillis) -> Vec<DigestPublicKey> {
         let held = self.held.load();
         let all = held.digests.iter().map(|key| &key.public);

@@ -1,6 +1,9 @@
-//! The audit log on disk (docs/design/audit.md): records in the operating system's hands before the reply they
-//! tell of, synced at most 10 ms later, chained, and signed for by the key process. A record that cannot be
-//! written fails its call; a failed sync ends the process. Nothing here waits for the key process.
+//! The audit log on disk (docs/design/audit.md). A record is written to the operating system before
+//! its call's response is sent, and synced at most 10 ms later. Records form a hash chain, and the
+//! key process signs checkpoints of it.
+//!
+//! A record that cannot be written fails its call, and a failed sync aborts the process. Writing
+//! never waits for the key process.
 
 mod compressed;
 pub mod content;
@@ -51,17 +54,17 @@ use writer::{Done, Writer};
 use crate::threads::sharded::locked;
 use crate::threads::workers::{self, WORKERS_MAX};
 
-/// The most records that wait to be written.
+/// The maximum number of records that are queued for writing.
 const WAITING_MAX: usize = 4096;
-/// Room in the keeper's queue: answers of the key process, calls to look around, and to settle.
+/// The capacity of the keeper thread's queue of signatures, wake-ups and flush requests.
 const MESSAGES_MAX: usize = 64;
 
-/// What must have happened to a record before its call is answered.
+/// The durability that a record must reach before its call's response is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// It is in the operating system's hands: a crash of the process cannot lose it.
+    /// It is written to the operating system, so a crash of the process cannot lose it.
     Written,
-    /// It is on the disk.
+    /// It is synced to disk.
     Synced,
 }
 
@@ -74,32 +77,32 @@ pub enum Arrival {
     Committed,
 }
 
-/// Sees each encoded record that the log accepts.
+/// A callback that receives each encoded record that the log accepts.
 pub type Observer = Box<dyn Fn(&[u8], Arrival) + Send + Sync>;
 
-/// The record could not be written: the call it tells of must not succeed.
+/// The record could not be written, so the call that it describes must fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotWritten;
 
-/// What may differ between servers.
+/// The settings of the audit log.
 #[derive(Clone, Copy, Debug)]
 pub struct AuditOptions {
-    /// The most that is kept allocated for a full disk, in bytes.
+    /// The maximum disk space that is preallocated for use while the disk is full, in bytes.
     pub reserve_bytes: u64,
 }
 
 impl AuditOptions {
-    /// A server's: 64 MiB.
+    /// The settings for production, with a reserve of 64 MiB.
     pub const SERVER: Self = Self {
         reserve_bytes: 64 << 20,
     };
-    /// For development: 4 MiB.
+    /// The settings for development, with a reserve of 4 MiB.
     pub const DEVELOPMENT: Self = Self {
         reserve_bytes: 4 << 20,
     };
 }
 
-/// The open end of the audit log. When it is dropped, what waits is written and synced.
+/// The handle for appending to the audit log. Dropping it writes and syncs all queued records.
 pub struct AuditLog {
     folder: PathBuf,
     /// Changes only while the writer is locked.
@@ -122,11 +125,12 @@ struct Origin {
     start: LogPosition,
 }
 
-/// What writers and the keeper share.
+/// The state that writers share with the keeper thread.
 struct Shared {
     writer: Mutex<Writer>,
     cells: Arc<Cells>,
-    /// Records of one turn of a runtime, which are written at once: for each worker, and for everybody else.
+    /// The records queued during one turn of a runtime, which are written together. Each worker has
+    /// one batch, and all other threads share another.
     batches: [Mutex<Vec<Entry>>; 1 + WORKERS_MAX],
     messages: Weak<mpsc::SyncSender<Message>>,
 }
@@ -140,13 +144,14 @@ struct Entry {
 }
 
 impl AuditLog {
-    /// Opens the log in `folder`, which is made if need be, in a segment of its own that goes on from the last
-    /// intact frame: what a crash left behind it stays as it is. If the folder lacks the end that
-    /// [`AuditLog::note_end`] noted, the log goes on from that end instead, and reports it as lost. On a full
-    /// disk it continues the last segment, if that is intact.
+    /// Opens the log in `folder`, creating the folder if necessary. A new segment continues from
+    /// the last intact frame, and any bytes that a crash left after that frame stay untouched. If
+    /// the end that [`AuditLog::note_end`] recorded is missing from the folder, the log continues
+    /// from that end instead, and reports it as lost. On a full disk it appends to the last
+    /// segment, if that is intact.
     ///
     /// # Errors
-    /// When the folder cannot be read, or no segment can be begun.
+    /// If the folder cannot be read, or no segment can be started.
     pub fn open(folder: &Path, env: &Env, options: AuditOptions) -> io::Result<Self> {
         make_folder(folder)?;
         replacement::finish(folder)?;
@@ -161,7 +166,8 @@ impl AuditLog {
             ending.intact_length = None;
             ending.last_number = ending.last_number.max(end.position.segment);
             witness.lost.get_or_insert(end);
-            // Otherwise the next start could take the new segment for the rest of a pruned log.
+            // Otherwise the next start could mistake the new segment for the remainder of a pruned
+            // log.
             if let Err(error) = witness.write(folder) {
                 tracing::warn!(%error, "cannot note that the audit log has lost its end");
             }
@@ -213,7 +219,7 @@ impl AuditLog {
         })
     }
 
-    /// Where its segments are.
+    /// Returns the folder that holds the segments.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
@@ -226,25 +232,26 @@ impl AuditLog {
     /// Appends one record's payload.
     ///
     /// # Errors
-    /// [`NotWritten`] when it is no record's payload, too much waits, or it cannot be written.
+    /// [`NotWritten`] if the payload is not a valid record, the queue is full, or the write fails.
     pub async fn append(&self, payload: Vec<u8>, durability: Durability) -> Result<(), NotWritten> {
         let wait = self.send(payload, durability, Claim::Ordinary, Arrival::Direct)?;
         wait.await.map_err(|_| NotWritten)?
     }
 
-    /// Appends a record durably, with the part of the reserve that `claim` opens on a full disk.
+    /// Appends a record durably. On a full disk, it may use the part of the reserve that `claim`
+    /// permits.
     ///
     /// # Errors
-    /// As of [`AuditLog::append`].
+    /// The same as [`AuditLog::append`].
     pub async fn append_reserved(&self, payload: Vec<u8>, claim: Claim) -> Result<(), NotWritten> {
         let wait = self.send(payload, Durability::Synced, claim, Arrival::Direct)?;
         wait.await.map_err(|_| NotWritten)?
     }
 
-    /// Appends committed records that share their syncs; all are on the disk when this succeeds.
+    /// Appends records from the outbox, which share their syncs. On success, all are on disk.
     ///
     /// # Errors
-    /// [`NotWritten`] when one of them is not written; others may be.
+    /// [`NotWritten`] if one of them fails; others may have been written.
     pub async fn append_all<'p>(
         &self,
         payloads: impl Iterator<Item = &'p [u8]>,
@@ -281,11 +288,12 @@ impl AuditLog {
         Ok(())
     }
 
-    /// Appends records, each with its event id, as [`AuditLog::append_all`] does, but for those that the log is
-    /// known to hold since they were moved before, or since the start.
+    /// Appends pairs of event ID and payload as [`AuditLog::append_all`] does. It skips records
+    /// that the log already holds, because they were moved earlier or were found when it was
+    /// opened.
     ///
     /// # Errors
-    /// As of [`AuditLog::append_all`].
+    /// The same as [`AuditLog::append_all`].
     pub(crate) async fn append_once(
         &self,
         records: &[(String, Vec<u8>)],
@@ -301,7 +309,8 @@ impl AuditLog {
         Ok(())
     }
 
-    /// Returns what tells this log from those of other nodes. A restored backup keeps it.
+    /// Returns the ID that distinguishes this log from those of other nodes. A restored backup
+    /// keeps it.
     pub fn id(&self) -> [u8; 16] {
         locked(&self.origin).id
     }
@@ -312,11 +321,12 @@ impl AuditLog {
         LogPosition::start_of(locked(&self.origin).start.segment)
     }
 
-    /// Replaces the log of a server whose store takes changes that another run made, whose log had
-    /// reached `last_segment`. Call it before the records open. It blocks, and its effect is durable.
+    /// Replaces the log of a server whose store adopts the changes of another run, whose log had
+    /// reached `last_segment`. Call it before the store's records are opened. It blocks, and its
+    /// effect is durable.
     ///
     /// # Errors
-    /// As of [`AuditLog::replace`].
+    /// The same as [`AuditLog::replace`].
     pub fn replace_reverted(&self, env: &Env, last_segment: u64) -> io::Result<()> {
         let fork = Fork {
             log: self.id(),
@@ -405,7 +415,7 @@ impl AuditLog {
     /// Stops reporting a lost end, on a server that cannot replace its log. It blocks.
     ///
     /// # Errors
-    /// As of [`AuditLog::note_end`].
+    /// The same as [`AuditLog::note_end`].
     pub fn accept_lost_end(&self) -> io::Result<()> {
         self.shared.writer().set_lost(None);
         self.note_end()
@@ -421,17 +431,18 @@ impl AuditLog {
         self.known().add(event_ids);
     }
 
-    /// Forgets the ids of records that the log holds: they cannot come again.
+    /// Forgets these event IDs, once their outbox entries are deleted and cannot be moved again.
     pub(crate) fn forget_known<'i>(&self, event_ids: impl Iterator<Item = &'i String>) {
         self.known().forget(event_ids);
     }
 
-    /// Forgets the ids of the records that the log held at the start: the outbox holds none of them any more.
+    /// Forgets the event IDs that were found when the log was opened, once the outbox holds none of
+    /// them.
     pub(crate) fn forget_start(&self) {
         self.known().forget_start();
     }
 
-    /// Whether `payload` can be appended at all.
+    /// Returns whether `payload` is a record within the size limit.
     pub(crate) fn takes(payload: &[u8]) -> bool {
         let is_record = PayloadKind::of(payload) == Some(PayloadKind::Record);
         is_record && payload.len() <= PAYLOAD_BYTES_MAX
@@ -442,21 +453,22 @@ impl AuditLog {
         self.observer.get_or_init(|| observer);
     }
 
-    /// From now on `signer` signs checkpoints, also of what was written before.
+    /// Makes `signer` sign checkpoints, including for records that are already written.
     pub fn set_signer(&self, signer: Arc<dyn CheckpointSigner>) {
         self.signing.set(Some(signer));
         self.shared.call_keeper();
     }
 
-    /// From now on nothing is signed, as while the domain is sealed.
+    /// Stops signing checkpoints, as when the domain is sealed.
     pub fn clear_signer(&self) {
         self.signing.set(None);
     }
 
-    /// Waits until everything appended is synced, and signed for unless nobody answers.
+    /// Waits until all appended records are synced and, unless the signer fails to reply, covered
+    /// by a checkpoint.
     ///
     /// # Errors
-    /// [`NotWritten`] when too much waits.
+    /// [`NotWritten`] if the keeper's queue is full.
     pub async fn settle(&self) -> Result<(), NotWritten> {
         let messages = self.messages.as_ref().ok_or(NotWritten)?;
         self.shared.write_all_batches();
@@ -466,8 +478,8 @@ impl AuditLog {
         wait.await.map_err(|_| NotWritten)?
     }
 
-    /// Starts a new segment if the limits in force call for one, and then replaces them. Returns a number that changes
-    /// whenever a segment begins.
+    /// Starts a new segment if the current limits require one, and then applies `limits`. Returns a
+    /// number that changes whenever a segment begins.
     pub fn limit_segments(&self, limits: SegmentLimits) -> u64 {
         self.shared.writer().limit_segments(limits)
     }
@@ -496,17 +508,18 @@ impl AuditLog {
         self.shared.call_keeper();
     }
 
-    /// Tells how many outbox entries cannot be read.
+    /// Sets the number of unreadable outbox entries that the status reports.
     pub(crate) fn set_passed_over(&self, entries: u64) {
         self.shared.cells.set_passed_over(entries);
     }
 
-    /// How the log is.
+    /// Returns the current status of the log.
     pub fn status(&self) -> AuditStatus {
         self.shared.cells.status()
     }
 
-    /// Whether the reserve is whole: ordinary changes are refused while it is not.
+    /// Returns whether the reserve is fully allocated. Ordinary changes are refused while it is
+    /// not.
     pub fn has_room(&self) -> bool {
         self.shared.cells.reserve() == ReserveState::Whole
     }
@@ -534,7 +547,7 @@ impl AuditLog {
         let number = workers::number();
         if self.shared.add_to_batch(number, entry) {
             let shared = Arc::clone(&self.shared);
-            // Runs when everything that can go on now has, and may have added to the batch.
+            // This runs after the other ready tasks, which may add to the batch first.
             strongroom_workers::spawn(async move { shared.write_batch(number) });
         }
         Ok(wait)
@@ -547,11 +560,11 @@ impl AuditLog {
 
 impl Drop for AuditLog {
     fn drop(&mut self) {
-        // Their runtimes may be gone.
+        // The runtimes that would write these batches may have shut down.
         self.shared.write_all_batches();
         self.messages = None;
         if let Some(keeper) = self.keeper.take() {
-            // Whoever opens the log next must find its end.
+            // Wait for the final sync, so that the next open finds the whole log.
             let _ = keeper.join();
         }
     }
@@ -567,9 +580,10 @@ impl Shared {
         Some(batch.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Whether it is the first of its batch, which has to be written then.
+    /// Returns whether `entry` is the first of its batch, in which case the caller must schedule
+    /// the write.
     fn add_to_batch(&self, number: usize, entry: Entry) -> bool {
-        // A record that is dropped is answered so.
+        // Dropping the entry closes its channel, so its caller gets `NotWritten`.
         self.batch(number).is_some_and(|mut batch| {
             batch.push(entry);
             batch.len() == 1
@@ -589,7 +603,7 @@ impl Shared {
         if written.calls_keeper {
             self.call_keeper();
         }
-        written.tell();
+        written.send_results();
     }
 
     fn write_all_batches(&self) {
@@ -598,8 +612,8 @@ impl Shared {
 
     fn call_keeper(&self) {
         if let Some(messages) = self.messages.upgrade() {
-            // With a full queue it looks around by itself.
-            let _ = messages.try_send(Message::LookAround);
+            // If the queue is full, the keeper wakes up anyway.
+            let _ = messages.try_send(Message::Wake);
         }
     }
 }

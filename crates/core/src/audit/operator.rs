@@ -1,4 +1,5 @@
-//! The operator for whom the current task works. The server's own records name that person.
+//! Tracks the operator on whose behalf the current task runs, so that the server's own audit
+//! records can name that person.
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::Value;

@@ -1,5 +1,6 @@
-//! The audit outbox: records of mutations, committed with what they tell of, on their way to the audit log. None is
-//! lost and none is written twice; a damaged entry is passed over and never in the way of later ones.
+//! The audit outbox. The record of a mutation is committed together with the change, and this
+//! module then moves it to the audit log. No record is lost or written twice. A damaged entry is
+//! skipped, and never blocks later ones.
 
 mod logged;
 
@@ -16,16 +17,16 @@ use crate::failure::{Cause, Failure};
 use crate::state::State;
 use crate::storage::repository::{Changes, OutboxEntry};
 
-/// The most records moved at one time; one commit deletes as many.
+/// The number of records that are moved at once, and deleted in one commit.
 const PAGE: usize = 250;
-/// What is left then waits for the next tick.
+/// The number of pages that one run moves. The rest waits for the next tick.
 const PAGES_PER_TURN: usize = 32;
-/// The most damaged entries that are told apart.
+/// The maximum number of damaged entries that are tracked.
 const DAMAGED_MAX: usize = 65_536;
 /// The most entries that stay because no other node has their records.
 const UNCOPIED_MAX: usize = 1000;
 
-/// The one who moves records, and what could not be moved.
+/// The state of moving records from the outbox to the log.
 #[derive(Default)]
 pub struct Outbox {
     damaged: Mutex<Damaged>,
@@ -47,7 +48,7 @@ impl Damaged {
     }
 }
 
-/// Moves what is in the outbox to the audit log.
+/// Moves the records in the outbox to the audit log.
 pub async fn empty(state: &State, log: &AuditLog, outbox: &Outbox) -> Result<(), Failure> {
     let mut damaged = outbox.damaged.lock().await;
     let mut after = None;
@@ -66,7 +67,7 @@ pub async fn empty(state: &State, log: &AuditLog, outbox: &Outbox) -> Result<(),
                 _ => damaged.note(entry.event_id.into_bytes()),
             }
         }
-        // The store has them in an order of its own.
+        // The store does not return them in chronological order.
         readable.sort_by_key(|(time, _)| *time);
         skip_logged(state, log, outbox, &readable).await?;
         let entries = readable.into_iter().map(|(_, entry)| entry).collect();
@@ -109,8 +110,9 @@ async fn skip_logged(
     Ok(())
 }
 
-/// A crash between writing and deleting leaves a record in both: the log knows which it holds.
-/// Up to `room` entries stay while no other node has their records.
+/// Appends `entries` to the log, and deletes them from the outbox. A crash between the two steps
+/// leaves a record in both, so the log skips those that it already holds. Up to `room` entries stay
+/// in the outbox while no other node has their records.
 async fn move_all(
     state: &State,
     log: &AuditLog,

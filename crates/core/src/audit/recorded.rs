@@ -1,5 +1,6 @@
-//! What the audit may record of what was asked for and answered: member by member along the shape, nothing that is not
-//! decided to be recorded. Never bytes, secrets, tokens, or members that no shape has.
+//! Selects the parts of requests and responses that audit records may contain. It follows the API
+//! model member by member, and records only the kinds of value that are explicitly permitted: never
+//! blobs, secrets, tokens or members outside the model.
 
 use std::borrow::Cow;
 
@@ -16,12 +17,13 @@ use crate::storage::records::key_stores::{BackingKey, KeyStoreLink};
 mod names;
 use names::Names;
 
-/// Members that are never recorded, besides bytes and what the model calls sensitive: tokens that open something, and
-/// structures with nothing but secrets in them.
-/// No valid request has so many texts that are withheld. Of one with more, no text is recorded.
+/// The maximum number of withheld strings, which no valid request reaches. With more, the whole
+/// error message is masked.
 const WITHHELD_MAX: usize = 64;
-/// The length of a one-time code: what is shorter is no whole one.
+/// The length of a one-time code. A shorter string cannot be a complete code.
 const CODE_BYTES: usize = 6;
+/// Members that are never recorded, besides blobs and those that the model marks as sensitive:
+/// tokens that grant access, and structures that contain only secrets.
 const WITHHELD: &[&str] = &[
     "AuthenticationCode1",
     "AuthenticationCode2",
@@ -39,22 +41,23 @@ const WITHHELD: &[&str] = &[
     "XksProxyAuthenticationCredential",
 ];
 
-/// What stands in a text in place of what is withheld.
+/// The replacement for a withheld value in a message.
 const MASK: &str = "***";
-/// What is shorter is no token of any kind.
+/// The length below which a string cannot be a token.
 const TOKEN_LENGTH_MIN: usize = 16;
 
-/// What may be recorded of the input of an operation of `service`.
+/// Returns the recordable part of the input of an operation of `service`.
 pub fn input(service: &Service, model: &Model, json: &Json<'_>) -> Value {
     value(model, json, Names::of(service)).unwrap_or_else(|| Value::Object(Vec::new()))
 }
 
-/// What may be recorded of `json`, which was read as a value of shape `model`.
+/// Returns the recordable part of `json`, a value of the shape `model`.
 pub fn parameters(model: &Model, json: &Json<'_>) -> Value {
     value(model, json, Names::Small).unwrap_or_else(|| Value::Object(Vec::new()))
 }
 
-/// What may be recorded of an answer. Only for what has no secrets in it: they would be written on the way.
+/// Returns the recordable part of a response. Use it only for shapes without secrets, because it
+/// serializes the whole response before filtering.
 pub fn output<S: Shape>(output: &S) -> Value {
     match json::parse(&shape::encode(output)) {
         Ok(json) => parameters(S::MODEL, &json),
@@ -62,8 +65,8 @@ pub fn output<S: Shape>(output: &S) -> Value {
     }
 }
 
-/// What may be recorded of the text of a refusal: it repeats what does not satisfy its shape, and so may hold what is
-/// withheld of `input`.
+/// Masks the withheld values of `input` in the error message `text`. A validation error quotes the
+/// invalid value, which may be one of them.
 pub fn message(input: &Input<'_>, text: String) -> String {
     let mut withheld = Vec::new();
     match input {
@@ -86,7 +89,7 @@ pub fn message(input: &Input<'_>, text: String) -> String {
         .fold(text, |text, secret| text.replace(secret, MASK))
 }
 
-/// The texts of members that are withheld, but for those too short to open anything.
+/// Collects the strings of withheld members, except those that are too short to be tokens.
 fn collect_withheld<'j>(json: &'j Json<'_>, found: &mut Vec<&'j str>) {
     let Json::Object(members) = json else {
         return;
@@ -128,7 +131,7 @@ pub fn key_store(link: &KeyStoreLink) -> Vec<(String, Value)> {
     Vec::from(members.map(|(name, text)| (name.to_owned(), Value::Text(text))))
 }
 
-/// A date as CloudTrail tells those of parameters.
+/// Formats a date as CloudTrail does in request parameters.
 pub fn date(time: UnixMillis) -> Value {
     java_medium(time).into()
 }
@@ -172,7 +175,7 @@ fn is_bulk_data(member: &Member) -> bool {
     matches!(member.name, "MetricData" | "EntityMetricData")
 }
 
-/// Strings; in maps of strings other scalars stand for their texts.
+/// Converts a scalar to text. Maps of strings also accept numbers and booleans.
 fn text(json: &Json<'_>) -> Option<Value> {
     match json {
         Json::String(text) | Json::Number(text) => Some(text.as_ref().into()),

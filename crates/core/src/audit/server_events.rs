@@ -1,4 +1,5 @@
-//! The records of what the server did by itself, or for its operators (CloudTrail User Guide, non-API events).
+//! Builds the audit records of actions that the server performs on its own or for an operator
+//! (CloudTrail User Guide, non-API events).
 
 use strongroom_audit::{Identity, Outcome, Record, Resource, Value};
 use strongroom_base::Env;
@@ -11,9 +12,9 @@ use crate::key_process::anchor::Mismatch;
 use crate::storage::key::Key;
 use crate::storage::repository::Changes;
 
-/// Where that is told which belongs to no Region, as it is of IAM.
+/// The Region in which global events are recorded, as for IAM.
 const HOME_REGION: &str = "us-east-1";
-/// The service that operators talk to.
+/// The service name in the records of operator actions.
 const OPERATORS: &str = "strongroom";
 const ROLLBACK_EVENT: &str = "AcceptRollback";
 /// The operation that opens a standby's store.
@@ -30,12 +31,12 @@ pub fn ends_restore(record: &Record) -> bool {
         && RESTORING_EVENTS.contains(&record.operation.as_str())
 }
 
-/// The bytes of a record, for the log or its outbox.
+/// Encodes a record for the log or the outbox.
 pub fn encoded(record: &Record) -> Result<Vec<u8>, Failure> {
     Ok(record.encode()?)
 }
 
-/// The record of `operation` of KMS on `key`.
+/// Returns the record of the KMS `operation` on `key`.
 pub(crate) fn of_key(env: &Env, operation: &str, key: &Key) -> Record {
     let (account, region) = (&key.name.account, &key.name.region);
     Record {
@@ -44,7 +45,7 @@ pub(crate) fn of_key(env: &Env, operation: &str, key: &Key) -> Record {
     }
 }
 
-/// The record of `operation` of KMS on `key`, with what is told of it besides.
+/// Returns the record of the KMS `operation` on `key`, with `details`.
 pub(crate) fn of_key_with(env: &Env, operation: &str, key: &Key, details: Value) -> Record {
     Record {
         details: Some(details),
@@ -52,7 +53,7 @@ pub(crate) fn of_key_with(env: &Env, operation: &str, key: &Key, details: Value)
     }
 }
 
-/// Adds that the keys related to the primary `key` were brought up to date (KMS Developer Guide,
+/// Adds the record that the replicas of the primary `key` were synchronized (KMS Developer Guide,
 /// "SynchronizeMultiRegionKey").
 pub fn put_synchronized(env: &Env, changes: Changes, key: &Key) -> Result<Changes, Failure> {
     let record = of_key(env, "SynchronizeMultiRegionKey", key);
@@ -84,7 +85,7 @@ pub fn of_server(env: &Env, operation: &str) -> Result<Record, Cause> {
     of_account(env, operation, &account)
 }
 
-/// The record of an operator's going on with a store that does not fit its anchor.
+/// Returns the record of an operator accepting a store that does not match its rollback anchor.
 pub fn of_rollback(env: &Env, mismatch: &Mismatch, reason: &str) -> Result<Record, Cause> {
     let tell = |position: Option<Position>| match position {
         Some(position) => format!("{}:{}", position.epoch, position.sequence),
@@ -102,7 +103,7 @@ pub fn of_rollback(env: &Env, mismatch: &Mismatch, reason: &str) -> Result<Recor
     })
 }
 
-/// The record of what somebody of `account` did with a control of a development server.
+/// Returns the record of a principal of `account` using a control of a development server.
 pub fn of_control(
     env: &Env,
     operation: &str,

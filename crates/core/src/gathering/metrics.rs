@@ -1,4 +1,4 @@
-//! The CloudWatch series of all nodes, summed when they are read.
+//! Reads CloudWatch series from all nodes, and merges them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ impl Message for Samples {
     type Reply = Option<BTreeMap<Minute, Sample>>;
 }
 
-/// Asks for the first `limit` series of an account in a Region after a place.
+/// Asks for the first `limit` series of an account in a Region that follow the cursor `after`.
 #[derive(Encode, Decode)]
 struct List {
     #[cbor(n(0), with = "text")]
@@ -44,7 +44,7 @@ impl Message for List {
     type Reply = Option<Part>;
 }
 
-/// The first series of a list, by their places.
+/// A page of series, keyed by their positions in the store.
 #[derive(Default, Encode, Decode)]
 struct Part {
     #[n(0)]
@@ -125,7 +125,7 @@ pub(super) fn register(kms: &Arc<Kms>) {
     kms.handle(|kms, list: List| async move { list.own(&kms).await.ok() });
 }
 
-/// Returns what `series` measured in `minutes`, and how many records this node read for it. A
+/// Returns the samples of `series` in `minutes`, and the number of records that this node read. A
 /// minute can appear once for each node.
 pub async fn samples(
     kms: &Kms,

@@ -44,7 +44,7 @@ pub(super) fn register(kms: &Arc<Kms>) {
     });
 }
 
-/// Returns the last use of `key`, unless it never was used.
+/// Returns the last use of `key` on any node, or `None` if it was never used.
 pub async fn key_use(kms: &Kms, key: &KeyName) -> Result<Option<KeyUsageRecord>, Failure> {
     let others = match kms.nodes() {
         Some(nodes) => nodes
@@ -101,7 +101,7 @@ pub async fn known_use(
     kms.signers.uses.last(kms, id)
 }
 
-/// Fails with `exception` if a silent standby may have used what looks unused since `known`.
+/// Fails with `exception` if an unreachable standby may have a use that is later than `known`.
 pub fn check_standbys(
     kms: &Kms,
     known: Option<Millis>,

@@ -152,7 +152,7 @@ fn freed_grantees(subject: &Subject<'_>, former: Option<&Policy>, new: &Policy) 
     }
 }
 
-/// Returns false only if no caller is both.
+/// Returns `false` only if no caller can match both principals.
 fn may_overlap(one: &Principal, other: &Principal) -> bool {
     match (account_in(one), account_in(other)) {
         (Some(one), Some(other)) => one == other,
@@ -171,7 +171,8 @@ fn is_provider(principal: &Principal) -> bool {
     matches!(principal, Principal::Federated(_))
 }
 
-/// Returns the name of a service that acts for any account. That of the disks does not.
+/// Returns the name of a service principal that acts for any account, which excludes the disk
+/// service.
 fn service(principal: &Principal) -> Option<&str> {
     match principal {
         Principal::Service(name) if name.ends_with(".amazonaws.com") => Some(name),

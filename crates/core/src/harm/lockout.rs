@@ -11,8 +11,8 @@ use strongroom_policy::{Effect, Listed, Principal};
 use super::statements::{Part, unmatched};
 use super::{Subject, enumerate, exposure};
 
-/// Describes what the call's policy, or its deletion, takes from the stored `former` policy of the
-/// resource `label`.
+/// Describes the access that the call's new policy, or its deletion, removes compared with the
+/// stored `former` policy of the resource `label`.
 pub fn sentence(
     subject: &Subject<'_>,
     label: &str,

@@ -1,5 +1,5 @@
-//! Asks the evaluator of real requests what a principal could be allowed, under policies that need
-//! not be stored yet. No answer here authorizes anything.
+//! Uses the real policy evaluator to find out what a principal could be allowed to do, under
+//! policies that need not be stored yet. Its results never authorize a request.
 
 use std::borrow::Cow;
 use std::ops::ControlFlow;
@@ -22,13 +22,13 @@ use crate::storage::repository::{EntityName, EntityRecord, Repository};
 use crate::storage::scan;
 use crate::threads::aside::aside;
 
-/// Stands for any user or session. No real one has this name.
+/// A placeholder for the name of any user or session. No real one can have this name.
 pub const ANYBODY: &str = "#anybody";
 /// The cost of a decision, in comparisons of two names.
 const DECISION_COST: usize = 64;
 /// The most decisions for one change.
 const DECISIONS_MAX: usize = 1_000_000;
-/// The decisions after which other calls get their turn.
+/// The number of decisions after which the search yields to other calls.
 const DECISIONS_AT_ONCE: usize = 512;
 
 /// An account as it is stored, or as a commit will leave it.
@@ -49,7 +49,7 @@ pub struct Principal {
     /// The unique ID of a user or role, or else the account's ID.
     pub id: String,
     pub arn: String,
-    /// `None` if they are unknown, or the caller's choice.
+    /// Its tags. `None` if they are unknown, or if the caller can choose them.
     pub tags: Option<Vec<TagRecord>>,
     pub policies: Policies<Named>,
     account: AccountId,
@@ -85,7 +85,7 @@ pub struct Budget {
     paused_at: usize,
 }
 
-/// Why a change could not be judged. It is then reported.
+/// Why a change could not be analyzed. Such a change is always reported.
 #[derive(Debug)]
 pub enum Unchecked {
     Failed(Failure),
@@ -197,7 +197,8 @@ impl Principal {
         identity.any(|named| named.policy.could_allow(action))
     }
 
-    /// Returns whether `request` can be allowed where the `former` one of its caller was denied.
+    /// Returns whether `request` can be allowed in a case in which `former`, the earlier principal
+    /// and request, was denied.
     pub fn gains(&self, request: &Request<'_>, former: Option<(&Self, &Request<'_>)>) -> bool {
         match former {
             Some((principal, earlier)) => principal.with_case(earlier, |before| {
@@ -227,7 +228,7 @@ impl Principal {
         session
     }
 
-    /// Returns how a sentence names it.
+    /// Returns its name for use in a message, such as `user alice`.
     pub fn label(&self) -> String {
         match self.kind {
             Kind::User => format!("user {}", self.name),
@@ -299,7 +300,8 @@ impl Principal {
 }
 
 impl Principal {
-    /// Returns `None` unless `key` describes the principal, who cannot choose its value.
+    /// Returns the values of `key` if it describes the principal and the caller cannot choose them,
+    /// and otherwise `None`.
     fn fixed(&self, key: &str) -> Option<Result<Values<'_>, Undetermined>> {
         if let Some(name) = key.strip_prefix("aws:principaltag/") {
             let tags = self.tags.as_ref().ok_or(Undetermined);
@@ -345,7 +347,7 @@ impl Context for Keys<'_> {
 }
 
 impl Budget {
-    /// Counts `decisions` and one cheap step, and lets other calls go first when that is due.
+    /// Charges for `decisions` and one cheap step, and periodically yields to other calls.
     pub async fn spend(&mut self, decisions: usize) -> Result<(), Unchecked> {
         self.spent += 1 + decisions * DECISION_COST;
         if self.spent > DECISIONS_MAX * DECISION_COST {

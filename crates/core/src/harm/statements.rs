@@ -12,8 +12,8 @@ use strongroom_policy::{
 /// A statement, and some of its principals.
 pub(super) type Part<'p> = (&'p Statement, Vec<&'p Principal>);
 
-/// Returns the statements of `policy` with this effect, each with the principals for whom no
-/// statement of `other` does as much.
+/// Returns the statements of `policy` with `effect`, each with the principals for which no
+/// statement of `other` covers it.
 pub(super) fn unmatched<'p>(
     effect: Effect,
     policy: Option<&'p Policy>,
@@ -79,7 +79,8 @@ pub(super) fn may_share_action(one: &Statement, other: &Statement) -> bool {
         .any(|one| others.iter().any(|other| may_overlap(one, other)))
 }
 
-/// `${…}` is a variable in one version of the language, and text in the other.
+/// Returns whether the policies can be compared as text. `${…}` is a variable in one version of the
+/// language, and literal text in the other.
 fn read_alike(one: &Policy, other: &Policy) -> bool {
     let has_variable = |statement: &Statement| {
         let resources = statement.resources.iter().flat_map(Listed::values);

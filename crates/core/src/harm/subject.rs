@@ -1,4 +1,5 @@
-//! The audit record that a declaration inspects, and the description that it returns.
+//! The input and the output of a check for harmful changes: the audit record that it inspects, and
+//! the description that it returns.
 
 use std::slice;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use crate::kms::Kms;
 use crate::storage::key::Key;
 use crate::storage::repository::Changes;
 
-/// The longest policy in an undo. Receivers reject or cut long messages.
+/// The size limit of a policy in an undo command. Receivers reject or truncate long messages.
 const POLICY_BYTES_MAX: usize = 10 * 1024;
 /// The most names in one sentence.
 pub const NAMES_SHOWN_MAX: usize = 5;
@@ -32,7 +33,7 @@ pub struct Subject<'s> {
 #[derive(Clone)]
 pub struct Description {
     pub sentence: String,
-    /// A command that runs as it is printed.
+    /// A command that reverses the change, and can be run exactly as printed.
     pub undo: Option<String>,
     pub next_step: Option<String>,
     /// The names of its resources, if the audit record does not list them as such.
@@ -138,12 +139,13 @@ impl Description {
         }
     }
 
-    /// Says only which operation was called.
+    /// Returns a description that only names the operation.
     pub fn of_call(subject: &Subject<'_>) -> Self {
         Self::new(format!("{} was called.", subject.operation()), None)
     }
 
-    /// For a change whose reversal needs input that only the reader has.
+    /// Returns a description with advice instead of a command, for a change whose reversal needs
+    /// input that only the reader has.
     pub fn advising(sentence: String, next_step: String) -> Self {
         Self {
             next_step: Some(next_step),
@@ -151,7 +153,8 @@ impl Description {
         }
     }
 
-    /// Adds the sentence of another harm of the same change, whose way back takes precedence.
+    /// Appends the sentence about another harm of the same change, whose undo command and advice
+    /// take precedence.
     #[must_use]
     pub fn and(self, other: Option<Self>) -> Self {
         match other {
@@ -208,7 +211,7 @@ pub fn enumerate(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     shown.join(", ")
 }
 
-/// Makes a name that a caller chose one word of a shell command.
+/// Quotes `text`, which a caller may have chosen, as a single shell word.
 pub fn quote(text: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:=@+,".contains(&byte);
     match !text.is_empty() && text.bytes().all(is_plain) {

@@ -41,7 +41,7 @@ impl Nodes {
         locked(&self.addresses).insert(id, address);
     }
 
-    /// Returns whether etcd now leads other nodes to this one.
+    /// Publishes this node's address. Returns whether other nodes can now find it through etcd.
     async fn publish_address(&self) -> Result<bool, SharedError> {
         let (roster, shared) = (self.roster(), &*self.options.shared);
         let own = roster.member(self.id());
@@ -65,7 +65,7 @@ impl Nodes {
     async fn look_up_addresses(&self) -> Result<(), SharedError> {
         let roster = self.roster();
         for member in roster.joined().filter(|member| member.id != self.id()) {
-            // What a node says itself is newer than what it once wrote.
+            // An address that a node announces directly is newer than the one in etcd.
             if self.peer(member.id).directions.is_in_contact(self.now()) {
                 continue;
             }

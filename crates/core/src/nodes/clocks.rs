@@ -10,7 +10,7 @@ use super::Nodes;
 
 /// Two clocks agree within the tolerance of request signatures.
 const DIFFERENCE_MAX: Duration = Duration::from_secs(5 * 60);
-/// How long another node's reading counts.
+/// How long a reading of another node's clock stays valid.
 const READING_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// Another node's system clock, and when it was reported.
@@ -47,7 +47,7 @@ impl Nodes {
         disagreeing.map(|(name, _)| name).collect()
     }
 
-    /// Returns what the clock of each node that answers shows now.
+    /// Returns the estimated current time on each node that has reported its clock recently.
     fn other_clocks(&self) -> Vec<(String, UnixMillis)> {
         let (roster, now) = (self.roster(), self.now());
         let clocks = roster.joined().filter_map(|member| {

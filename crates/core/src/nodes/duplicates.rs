@@ -1,6 +1,7 @@
-//! Finds two processes of one node without etcd. Each node deals with one process of every other
-//! node, and accepts another only when the first has been silent for a lease. A process that
-//! learns of an earlier one is a duplicate until it restarts, so that it never displaces it.
+//! Detects two processes that run as the same node, without relying on etcd. Each node accepts one
+//! process of every other node, and accepts another only after the first has been silent for a
+//! lease. A process that learns of an earlier one stays a duplicate until it restarts, so that it
+//! never displaces the original.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 /// How long a process runs before it asks other nodes, so that its predecessor has fallen silent.
 const PROBE_DELAY: Duration = Duration::from_millis(2500);
-/// How long a duplicate is announced after its last sign.
+/// How long a duplicate is reported after it was last seen.
 const NOTICE: Duration = Duration::from_secs(15);
 
 pub(super) const DUPLICATE: &str = "another process already runs as this node, as after cloning a \
@@ -32,7 +33,7 @@ pub(super) const DUPLICATE: &str = "another process already runs as this node, a
 const STOP_COPY: &str = "stop the cloned machine, or the server of the copied data folder; to add a \
     node, join it with its own name and an empty data folder";
 
-/// What this node knows of the processes of all nodes.
+/// The processes that this node has seen for each node.
 #[derive(Default)]
 pub(super) struct Instances {
     /// The process that counts as each node, and when it was last heard.

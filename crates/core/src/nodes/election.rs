@@ -75,7 +75,7 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
             && (impairment != Some(NO_TARGET)
                 || !is_recent(vacancy.or(Some(now)), nodes.scaled(ABSTENTION)))
         {
-            // If its peers are dead, it must not offer them the lead at once.
+            // Its peers may be down, so it must not immediately step down in their favour.
             if impairment == Some(UNREACHED) {
                 last_offer = Some(now);
             }
@@ -103,7 +103,7 @@ impl Nodes {
         self.lacks_target.store(lacks_target, Ordering::Relaxed);
     }
 
-    /// Returns why another node might lead better, if there is one.
+    /// Returns the reason, if any, why another node might be a better leader.
     fn impairment(&self) -> Option<&'static str> {
         if self.cannot_reach_majority() {
             return Some("it cannot reach most other nodes; check its firewall and DNS");

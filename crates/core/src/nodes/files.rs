@@ -61,14 +61,14 @@ pub struct Invitation {
     pub encrypted_secret: Vec<u8>,
 }
 
-/// What a node last found out while it was unsealed, for commands that have no key.
+/// The node's last known membership status, saved while unsealed for commands that have no key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// Nothing unusual.
+    /// It is an ordinary member.
     Member,
     /// It was invited and has never served, so the other nodes may not know of it.
     Joining,
-    /// etcd does not continue its copy.
+    /// The history in etcd does not continue this node's copy of the store.
     Stranded,
     /// It was removed from the cluster.
     Removed,

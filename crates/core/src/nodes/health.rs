@@ -28,7 +28,7 @@ pub(super) async fn compare_settings(nodes: Arc<Nodes>) {
 }
 
 impl Nodes {
-    /// Returns what needs an operator in this node, its peers and the shared store.
+    /// Returns the problems of this node, its peers and the shared store that need an operator.
     pub fn health(&self) -> Vec<Finding> {
         let mut findings = self.task_findings();
         findings.extend(self.duplicate_findings());
@@ -50,7 +50,7 @@ impl Nodes {
             .as_ref()
             .and_then(|it| match it.is_history_lost {
                 true => Some(explained(Condition::EtcdHistoryLost, &it.text)),
-                // The errors vary from call to call, but a cause must not.
+                // The error text varies from call to call, but a finding's cause must be stable.
                 false => self
                     .is_without_store()
                     .then(|| Condition::EtcdUnavailable.found(NO_ETCD, it.text.as_str())),

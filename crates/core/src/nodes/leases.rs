@@ -34,7 +34,8 @@ const ALTERED: &str = "records in etcd were changed by something other than a no
 pub struct Lease {
     /// When it ends, on the monotonic clock.
     pub until: Instant,
-    /// It covers whoever has all commits up to this index, as the copy does.
+    /// The lease is valid for any reader that has all commits up to this index, as the local copy
+    /// does.
     pub(crate) index: u64,
 }
 
@@ -80,7 +81,7 @@ impl Nodes {
         self.now().0 < Duration::from_nanos(self.lease_end.load(Ordering::Acquire))
     }
 
-    /// Follows the lease.
+    /// Returns a receiver that observes changes to the lease.
     pub fn lease(&self) -> watch::Receiver<Lease> {
         self.lease.subscribe()
     }
@@ -105,7 +106,7 @@ impl Nodes {
                 self.found().await?;
                 return Err(Problem::passing("the cluster is being created"));
             }
-            // Whoever moved the store may already be making changes.
+            // The server that moved the store may already be making changes.
             Ok(Err(Fault::Moved)) => {
                 self.set_store_silent(false);
                 self.end_lease();
@@ -115,7 +116,8 @@ impl Nodes {
                 self.set_store_silent(true);
                 return Err(fault.into());
             }
-            // Such an etcd shows no change that the copy lacks, and so says as little as a silent one.
+            // Such an etcd cannot reveal changes that the copy lacks, so it is treated as
+            // unreachable.
             Ok(Err(fault @ (Fault::Empty | Fault::Foreign | Fault::RolledBack { .. })))
                 if self.index() > 0 =>
             {
@@ -189,14 +191,15 @@ impl Nodes {
         !self.is_leaving.load(Ordering::SeqCst) && !self.is_clock_wrong() && !self.is_duplicate()
     }
 
-    /// Lets the lease run from `since`, when no commit after `index` had reached any node.
+    /// Extends the lease, counting from `since`: a time at which no commit after `index` had
+    /// reached any node.
     pub(super) fn extend_lease(
         &self,
         since: Instant,
         index: u64,
         is_eligible: impl FnOnce(&Member) -> bool,
     ) {
-        // Under the lock of the lease, so that no renewal follows the end of it.
+        // This holds the lease's lock, so that a renewal cannot race with `end_lease`.
         self.lease.send_if_modified(|lease| {
             let roster = self.roster();
             let own = roster.member(self.id());
@@ -204,7 +207,7 @@ impl Nodes {
             let Some(own) = own.filter(|_| self.may_act()) else {
                 return false;
             };
-            // Other nodes wait for as long as the roster says.
+            // Other nodes wait only for the lease duration that the roster records.
             let until = Instant(since.0 + own.lease().min(self.options.lease));
             if until <= lease.until {
                 return false;

@@ -1,5 +1,5 @@
-//! Answers other nodes. Each message is authorized against the present roster, so a removal also
-//! applies to connections that are already open.
+//! Serves messages from other nodes. Each message is authorized against the current roster, so a
+//! removal also applies to connections that are already open.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

@@ -24,9 +24,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(2);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The pause after the leader has refused this node.
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
-/// How long an orderly end tries to tell the other nodes.
+/// How long a graceful shutdown tries to notify the other nodes.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Begins the name of an invitation that a join credential has obtained.
+/// The name prefix of an invitation that was obtained with a join credential.
 const JOINING: &str = "joining:";
 /// The most revoked join credentials that are remembered.
 const REVOKED_MAX: usize = 1000;
@@ -64,7 +64,8 @@ impl Message for Enroll {
 /// Tells the leader that the sender has ended its lease.
 #[derive(Encode, Decode)]
 struct Leave {
-    /// The sender's [`Member::state_changes`], so that a late message cannot end a later stay.
+    /// The sender's [`Member::state_changes`], so that a delayed message has no effect after the
+    /// node has rejoined.
     #[n(0)]
     state_changes: u64,
 }
@@ -112,7 +113,8 @@ impl Leave {
 }
 
 impl Joiner<'_> {
-    /// Checks the request, withdraws any earlier invitation for it, and names the new one.
+    /// Validates the request, withdraws any earlier invitation for this node, and returns the new
+    /// invitation's name.
     fn make_room(self, roster: &mut Roster) -> Result<String, String> {
         let mut revoked = roster.revoked.iter().flatten();
         if revoked.any(|id| id == self.credential) {
@@ -500,7 +502,7 @@ impl Nodes {
         }
     }
 
-    /// Commits the roster as `change` leaves it, unless that is as it was.
+    /// Applies `change` to the roster, and commits the result if it differs.
     async fn change_roster<T>(
         &self,
         change: impl FnOnce(&mut Roster) -> Result<T, String>,

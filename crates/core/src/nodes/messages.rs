@@ -15,15 +15,16 @@ use super::{LinkError, Member, MemberState, NodeId, Nodes};
 use crate::threads::queue::{Party, body};
 use crate::threads::sharded::locked;
 
-/// How long a message waits for a leader, and how often it looks for one.
+/// How long a message waits for a leader to be elected.
 pub(super) const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 const LEADER_PAUSE: Duration = Duration::from_millis(50);
 /// How long a former leader may take to reply, beyond waiting for one lease.
 const FORMER_LEADER_WAIT: Duration = Duration::from_secs(2);
-/// How long a read waits for the part that another node has.
+/// How long a read waits for another node's part of the result.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What one node asks another. Add only optional fields, so that neighbouring versions agree.
+/// A request from one node to another. Add only optional fields, so that adjacent versions stay
+/// compatible.
 pub trait Message: Encode<()> + for<'b> Decode<'b, ()> + Send + Sync + 'static {
     /// Its unique name.
     const KIND: &'static str;
@@ -93,7 +94,8 @@ impl Nodes {
         M: Message<Reply = Option<R>>,
         R: for<'b> Decode<'b, ()>,
     {
-        // The current request's body stays here during the wait, even if only the leader can tell whose it is.
+        // The current request's body stays in memory during the wait, so it is accounted for, even
+        // if only the leader can identify its sender.
         if body::assign(Party::Anonymous).is_err() {
             let cause = "too many requests wait for the leader";
             return Err(LinkError::NotSent(cause.to_owned()));
@@ -144,8 +146,8 @@ impl Nodes {
         roster.joined().filter(is_present).map(|it| it.id).collect()
     }
 
-    /// Returns what each other present node has for `message`. Fails if one does not answer, since
-    /// the result would be incomplete; a retry succeeds once that node is marked absent.
+    /// Returns the reply of each other present node to `message`. Fails if one does not answer,
+    /// because the result would be incomplete; a retry succeeds once that node is marked absent.
     pub(crate) async fn gather<M, R>(self: &Arc<Self>, message: &M) -> Result<Vec<R>, StoreError>
     where
         M: Message<Reply = Option<R>>,
@@ -186,7 +188,7 @@ impl Nodes {
         asking.join_all().await
     }
 
-    /// Asks a node that the roster does not yet describe as `peer` does.
+    /// Asks a node at the address and with the key in `peer`, which the roster may not have yet.
     pub(super) async fn ask_member<M: Message>(
         &self,
         peer: &Member,

@@ -1,7 +1,8 @@
 //! Lets etcd decide which process acts as this node, since a cloned machine has the same keys.
 //!
-//! A newcomer challenges the owner's row. A running owner clears the challenge, which it must do
-//! before etcd renews its lease. So after a challenge has stood for a lease, it has none from etcd.
+//! A new process challenges the owner's row in etcd. A running owner must clear the challenge
+//! before etcd renews its lease. So once a challenge has stood for a whole lease, the former owner
+//! holds no lease from etcd.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -25,7 +26,7 @@ use crate::threads::sharded::locked;
 const WAITING: &str = "checking that no other process runs as this node; wait for one lease";
 const NO_ANSWER: &str = "etcd has not recorded that this process runs; check its members";
 
-/// What this process last knew of the row.
+/// This process's last known state of the owner's row.
 #[derive(Clone, Copy)]
 pub(super) enum Ownership {
     Unknown,
@@ -83,7 +84,8 @@ impl Nodes {
     ) -> Result<(), Problem> {
         match self.claim(row, sent).await {
             Ok(()) => Ok(()),
-            // A full etcd takes no change that this process could miss, and must not stop its reads.
+            // A full etcd accepts no change that this process could miss, so it must not stop this
+            // node's reads.
             Err(Obstacle::Store(SharedError::Full(_))) if self.has_sought_original() => Ok(()),
             Err(Obstacle::Waiting | Obstacle::Store(SharedError::Full(_))) => {
                 Err(Problem::passing(WAITING))
@@ -145,7 +147,8 @@ impl Nodes {
         }
     }
 
-    /// Returns since when `found` has left a challenge unanswered. Fails if it has answered one.
+    /// Challenges the owner `found`, and returns the time since which the challenge has been
+    /// unanswered. Fails if that owner has cleared an earlier challenge.
     async fn challenge(&self, found: Owner, found_at: Revision) -> Result<Instant, Obstacle> {
         let known = *locked(&self.ownership);
         match known {

@@ -25,7 +25,7 @@ const REPLY_DELAY_MAX: Duration = Duration::from_millis(500);
 pub(super) const COMPARE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long [`Nodes::catch_up`] waits.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
-/// A lease is assumed to last this much longer, plus a hundredth, for clocks that run apart.
+/// The margin that is added to another node's lease, besides 1% of it, to allow for clock drift.
 const LEASE_MARGIN: Duration = Duration::from_millis(100);
 
 /// Tells a node the sender's position, and asks for its own.
@@ -41,7 +41,7 @@ pub(super) struct Compare {
     address: Option<String>,
 }
 
-/// How far a node is.
+/// The reply to a comparison: a node's position and condition.
 #[derive(Encode, Decode)]
 pub(super) struct Compared {
     #[n(0)]
@@ -68,7 +68,7 @@ impl Message for Compare {
     type Reply = Option<Compared>;
 }
 
-/// What this node knows of another.
+/// The last known state of another node.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Peer {
     /// The highest position that it has reported.
@@ -196,7 +196,8 @@ impl Peer {
 }
 
 impl View {
-    /// Returns when `member` has stopped serving, unless it has a commit made by `committed`.
+    /// Returns the latest time at which `member` can serve without a commit that was made by
+    /// `committed`.
     pub(super) fn lease_end(&self, member: &Member, committed: Instant) -> Instant {
         let last_renewal = match (member.state, self.since.get(&member.id)) {
             _ if !member.may_hold_lease() => return Instant(Duration::ZERO),
@@ -208,7 +209,7 @@ impl View {
 }
 
 impl Nodes {
-    /// Waits until every other node has all that this one has, or has lost its lease.
+    /// Waits until every other node has all of this node's commits, or has lost its lease.
     pub async fn settle(&self) {
         let (index, reached) = {
             let view = self.view.borrow();
@@ -232,7 +233,8 @@ impl Nodes {
         }
     }
 
-    /// Waits until every other node can read what this one's key process now wraps.
+    /// Waits until every other node has the domain keys with which this node's key process now
+    /// wraps, or has lost its lease.
     pub async fn settle_seal(&self) {
         let (index, reached) = self.view.borrow().seal_changed;
         if index > 0 {
@@ -263,7 +265,8 @@ impl Nodes {
         self.reach(index, self.scaled(CATCH_UP_TIMEOUT)).await
     }
 
-    /// Returns when the node `id` has stopped serving, unless it has a commit made by `committed`.
+    /// Returns the latest time at which the node `id` can serve without a commit that was made by
+    /// `committed`.
     pub fn lease_end_of(&self, id: NodeId, committed: Instant) -> Instant {
         let view = self.view.borrow();
         let member = view.roster.member(id);

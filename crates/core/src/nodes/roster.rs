@@ -1,4 +1,5 @@
-//! The list of nodes: one sealed record, so that every change of it has a place in the one history.
+//! The list of nodes. It is a single sealed record, so that every change to it is ordered within
+//! the store's history.
 
 use std::io;
 use std::time::Duration;
@@ -13,7 +14,7 @@ pub(super) const MEMBERS_MAX: usize = 32;
 /// The most removed nodes that are remembered, so that they can be told of their removal.
 const RETIRED_MAX: usize = 64;
 
-/// Where a node is in its life.
+/// The lifecycle state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum MemberState {

@@ -1,4 +1,4 @@
-//! What operators see of the cluster, and why a node does not serve.
+//! The cluster status that operators see, and the reasons why a node is not serving.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::{Member, MemberState, Message, NodeId, Nodes};
 use crate::threads::sharded::locked;
 
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long [`Nodes::wait_until_serving`] waits, and how often it looks.
+/// How long [`Nodes::wait_until_serving`] waits.
 const SERVING_WAIT_MAX: Duration = Duration::from_secs(15);
 const SERVING_PAUSE: Duration = Duration::from_millis(20);
 
@@ -44,7 +44,7 @@ pub struct NodeStatus {
     /// `serving`, `waiting`, `unreachable` or `invited`.
     #[n(6)]
     pub state: String,
-    /// What is wrong, and the remedy.
+    /// A description of its problem, with the remedy.
     #[n(7)]
     pub problem: Option<String>,
     /// The last commit in its copy; absent if it does not answer.
@@ -144,7 +144,7 @@ impl From<Fault> for Problem {
 }
 
 impl Problems {
-    /// Returns the problem that explains the most.
+    /// Returns the most fundamental problem, which may explain the others.
     fn first(&self) -> Option<&Problem> {
         let all = [&self.store, &self.election, &self.membership];
         all.into_iter().flatten().next()
@@ -283,7 +283,7 @@ impl Nodes {
     }
 }
 
-/// Returns what the roster says about a node that does not answer.
+/// Returns the status of a node that does not answer, as far as the roster has it.
 fn silent(member: &Member, state: &str, problem: Option<String>) -> NodeStatus {
     NodeStatus {
         id: member.id,

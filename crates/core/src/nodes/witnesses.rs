@@ -1,5 +1,6 @@
-//! What a node needs from the others before it serves or leads after a gap. A restored etcd looks
-//! right to a node that missed the lost commits, so etcd's word is not enough.
+//! The confirmation that a node needs from its peers before it serves or leads after losing contact
+//! with etcd. A restored etcd looks consistent to a node that missed the lost commits, so etcd's
+//! confirmation alone is not enough.
 
 use std::sync::atomic::Ordering;
 
@@ -9,7 +10,8 @@ use super::{Member, MemberState, Nodes};
 use crate::threads::sharded::locked;
 
 impl Nodes {
-    /// Lets this node serve on etcd's word alone. Returns whether it was waiting for other nodes.
+    /// Lets this node serve on etcd's confirmation alone. Returns whether it was waiting for other
+    /// nodes.
     pub fn resume_alone(&self) -> bool {
         self.was_confirmed_lately() && !self.is_established.swap(true, Ordering::SeqCst)
     }
@@ -46,8 +48,9 @@ impl Nodes {
         }
     }
 
-    /// Succeeds once an established node has answered, or a majority of this node and the present
-    /// ones. `peers` is what was known before etcd last confirmed the copy.
+    /// Succeeds once an established node has answered, or once the answering nodes and this one
+    /// form a majority of the present nodes. `peers` is their state from before etcd last confirmed
+    /// the copy.
     pub(super) fn check_witnesses(&self, peers: &[(Member, Peer)]) -> Result<(), Problem> {
         self.note_confirmation()?;
         let roster = self.roster();

@@ -53,7 +53,8 @@ impl CredentialUses {
     /// Returns the last use of `id` that this node has noted or any node has stored. A damaged
     /// record is an error, because `None` means unused.
     pub fn last(&self, state: &State, id: &str) -> Result<Option<CredentialUsageRecord>, Failure> {
-        // In this order, or a use could leave memory between the two reads and be in neither.
+        // The buffer is read first. Otherwise a flush between the two reads could hide a use from
+        // both.
         let noted = self.noted(&id.to_owned());
         let stored = state
             .records

@@ -1,5 +1,6 @@
-//! When keys and credentials were last used: noted in memory by every use, and stored in batches. A
-//! use must never wait for this, so a crash loses what was noted since.
+//! Tracks when keys and credentials were last used. Each use is buffered in memory, and the buffer
+//! is stored in batches. A request never waits for that, so a crash loses the uses since the last
+//! flush.
 
 mod deferred;
 
@@ -27,15 +28,16 @@ pub use deferred::load as load_deferred;
 
 /// The time between two flushes.
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(30);
-/// The most keys of a shard whose last use is in memory only. A use of one more is not noted.
+/// The maximum number of buffered keys in a shard. Uses of further keys are dropped.
 const SHARD_KEYS_MAX: usize = SHARD_ENTRIES_DEFERRED_MAX + 4_096;
 /// A shard of this size starts a flush at the next tick.
 const SHARD_KEYS_HIGH: usize = SHARD_ENTRIES_DEFERRED_MAX + 2_048;
-/// A use does not wait for the turn of its shard if the stored one is older than this.
+/// A use is stored without waiting for its shard's turn if the stored use is older than this.
 const STORED_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 /// How long a node waits for the leader to store one commit.
 const NODE_COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
-/// A commit relies on every key it writes for, and may rely on 64.
+/// The number of uses in one commit. A commit depends on each key that it writes a use for, and may
+/// depend on at most 64 records.
 pub const KEYS_PER_COMMIT: usize = 64;
 
 /// The record of a last use.
@@ -99,7 +101,7 @@ pub struct Use<'u> {
     pub operation: &'u str,
     /// When it succeeded.
     pub time: Millis,
-    /// The event id under which the caller's account is told of it.
+    /// The ID of the audit event in the caller's account.
     pub event_id: &'u str,
     /// The request id.
     pub request_id: &'u str,
@@ -115,7 +117,7 @@ impl Use<'_> {
         }
     }
 
-    /// Writes it in the place of an earlier one, where its texts have room.
+    /// Overwrites `known` with this use, reusing its allocations.
     fn replace(&self, known: &mut KeyUsageRecord) {
         self.operation.clone_into(&mut known.operation);
         known.time = self.time;
@@ -125,7 +127,8 @@ impl Use<'_> {
 }
 
 impl LastUses {
-    /// Notes that a call of `account` used `keys`. Each owner is told of it under an event id of its own.
+    /// Records that a call of `account` used `keys`. A key of another account gets the event ID
+    /// that its owner sees.
     pub fn note(&self, account: &AccountId, used: Use<'_>, keys: &[KeyName]) {
         for key in keys {
             if key.account == *account {
@@ -224,7 +227,7 @@ impl<U: Usage> LastUses<U> {
         self.keys.shard(key).get(key).cloned()
     }
 
-    /// Forgets what is noted of `key`, unless it was used again since.
+    /// Removes the buffered use of `key` if it still equals `stored`.
     pub fn forget(&self, key: &U::Key, stored: &U) {
         let mut shard = self.keys.shard(key);
         if shard.get(key) == Some(stored) {
@@ -240,7 +243,7 @@ impl<U: Usage> LastUses<U> {
         self.keys.shards().map(|shard| shard.len())
     }
 
-    /// Whether it is time to bring them to the store; then the next time is reckoned from `now`.
+    /// Returns whether a flush is due and, if so, restarts the interval at `now`.
     fn is_due(&self, now: Instant) -> bool {
         let mut flushed = locked(&self.flushed);
         let last = *flushed.get_or_insert(now);
@@ -253,13 +256,13 @@ impl<U: Usage> LastUses<U> {
     }
 }
 
-/// The last use of `key`, unless it never was used.
+/// Returns the last use of `key`, or `None` if it was never used.
 pub fn of(
     state: &State,
     uses: &LastUses,
     key: &KeyName,
 ) -> Result<Option<KeyUsageRecord>, Failure> {
-    // In this order, or a use could leave memory between the two looks and be in neither.
+    // The buffer is read first. Otherwise a flush between the two reads could hide a use from both.
     let noted = uses.noted(key);
     let stored = state.records.key_usage(key)?.map(|stored| stored.record);
     Ok(noted.into_iter().chain(stored).max_by_key(|used| used.time))
@@ -289,7 +292,7 @@ pub async fn flush_if_due<U: Usage>(state: &State, uses: &LastUses<U>) -> Result
     first.and(stored).and(saved).map(|_| true)
 }
 
-/// Brings all last uses to the store. Those of keys that are gone are dropped.
+/// Stores all buffered uses, and drops those of deleted keys.
 pub async fn flush<U: Usage>(
     state: &State,
     uses: &LastUses<U>,
@@ -327,7 +330,7 @@ async fn store_all<U: Usage>(
         }
         for one in page.chunks(1).take_while(|_| !deadline.has_passed()) {
             match store(state, uses, one).await {
-                // It stays noted until the next time.
+                // After a conflict, the use stays buffered for the next flush.
                 Ok(()) | Err(Failure::Conflict) => {}
                 Err(failure) if failure.is_damage() => damage = Err(failure),
                 Err(other) => return Err(other),
@@ -368,7 +371,7 @@ fn was_idle<U: Usage>(state: &State, key: &U::Key, used: &U) -> bool {
     }
 }
 
-// The commit relies on the keys: what it writes must not outlive the key it is about.
+// The commit depends on the keys' records, so that a use never outlives its key.
 async fn store<U: Usage>(
     state: &State,
     uses: &LastUses<U>,
@@ -398,7 +401,7 @@ async fn store<U: Usage>(
     Ok(())
 }
 
-/// The changes that remove the last use of a key with it.
+/// Adds the removal of the last use of `key` to the changes that delete the key.
 pub(crate) fn remove(state: &State, key: &KeyName, changes: Changes) -> Result<Changes, Failure> {
     Ok(match state.records.key_usage(key)? {
         Some(stored) => changes.delete_key_usage(key, stored.version),

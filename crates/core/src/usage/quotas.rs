@@ -1,5 +1,6 @@
-//! Quotas: how often an account may call, and how much it may have. Without configuration there are only those of IAM and CloudHSM, and
-//! nothing else is counted. What AWS fixes for everybody, such as 50 tags, is checked where it is changed.
+//! Quotas on an account's request rates and resources. Without configuration, only those of IAM and
+//! CloudHSM apply, and nothing else is counted. Limits that AWS fixes for everybody, such as 50
+//! tags, are checked by the operations that they restrict.
 
 mod counted;
 pub mod iam;
@@ -22,14 +23,14 @@ use resources::Keys;
 pub use resources::Resources;
 pub use resources::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX, KEY_STORES_MAX};
 
-/// What counts where nothing is said.
+/// The values of the quotas that the configuration does not set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Defaults {
     /// No quota.
     #[default]
     None,
-    /// AWS's own.
+    /// AWS's default quotas.
     Aws,
 }
 
@@ -44,7 +45,8 @@ pub struct Quotas {
 }
 
 impl Quotas {
-    /// The quotas that are written, for these operations. Errors: a name that no quota has, or more than there can be.
+    /// Builds the configured quotas for `operations`. Fails if a name is unknown or a value exceeds
+    /// its maximum.
     pub fn new(
         defaults: Defaults,
         requests: &BTreeMap<String, u32>,
@@ -72,7 +74,8 @@ impl Quotas {
         *self.sections.get()
     }
 
-    /// Counts a call of `op` by an account in a Region. Errors: ThrottlingException when it called too often in this second.
+    /// Counts a call of `op` by an account in a Region. Fails with ThrottlingException if the
+    /// account has exceeded its quota for the current second.
     pub(crate) fn spend(
         &self,
         state: &State,
@@ -84,7 +87,8 @@ impl Quotas {
         self.requests.spend(op, input, (account, region), second)
     }
 
-    /// Takes room for one key more of `account` in `region`. Errors: LimitExceededException.
+    /// Reserves quota for one more key of `account` in `region`. Fails with LimitExceededException
+    /// if none is left.
     pub(crate) async fn take_key(
         &self,
         state: &State,
@@ -96,19 +100,19 @@ impl Quotas {
     }
 }
 
-/// How many aliases a key may have under `quotas`.
+/// Returns how many aliases a key may have under `quotas`.
 pub fn aliases_per_key(quotas: Option<&Quotas>) -> usize {
     let quota = quotas.and_then(|quotas| quotas.resources.aliases_per_key);
     quota.unwrap_or(ALIASES_PER_KEY_MAX)
 }
 
-/// How many grants a key may have under `quotas`.
+/// Returns how many grants a key may have under `quotas`.
 pub fn grants_per_key(quotas: Option<&Quotas>) -> u32 {
     let quota = quotas.and_then(|quotas| quotas.resources.grants_per_key);
     quota.unwrap_or(GRANTS_PER_KEY_MAX)
 }
 
-/// How many custom key stores an account may have in a Region under `quotas`.
+/// Returns how many custom key stores an account may have in a Region under `quotas`.
 pub fn key_stores(quotas: Option<&Quotas>) -> usize {
     let quota = quotas.and_then(|quotas| quotas.resources.custom_key_stores);
     quota.unwrap_or(KEY_STORES_MAX)

@@ -1,5 +1,5 @@
-//! The days on which secrets were read, until the store has them. Secrets Manager stores them, and
-//! a serving standby reports them to the main site instead.
+//! Buffers the days on which secrets were read. Secrets Manager flushes them to the store, and a
+//! serving standby reports them to the main site instead.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,11 +10,13 @@ use crate::state::State;
 use crate::storage::records::Millis;
 use crate::threads::sharded::{SHARDS, Sharded};
 
-/// The maximum number of secrets with notes. A later read notes what did not fit.
+/// The maximum number of secrets in the buffer. A read that does not fit is dropped, and a later
+/// one records the day.
 const SECRETS_MAX: usize = 65_536;
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
-/// The days of reads, by version ID. An ID that no version has dates only the secret.
+/// The day of the last read, by version ID. An unknown version ID updates only the date of the
+/// secret itself.
 pub type Days = BTreeMap<String, Millis>;
 
 /// The reads that are not stored yet.

@@ -1,8 +1,8 @@
-//! The metrics that CloudWatch shows: noted in memory by every use, and brought to the store each minute.
-//! A use must never wait for this; so a crash loses what was noted since.
+//! The metrics that CloudWatch shows. Samples are buffered in memory, and flushed to the store each
+//! minute. A request never waits for that, so a crash loses the samples since the last flush.
 //!
-//! Source: KMS Developer Guide, "Monitoring KMS keys with Amazon CloudWatch"; CloudWatch API, GetMetricStatistics, of
-//! how long samples are kept.
+//! Sources: KMS Developer Guide, "Monitoring KMS keys with Amazon CloudWatch"; for retention,
+//! CloudWatch API, GetMetricStatistics.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -39,13 +39,15 @@ pub use noted::Place;
 pub use sample::Detail;
 pub use time::{Minute, Minutes};
 
-/// Each account has its own, because a call holds it while its commit waits for a turn.
+/// The lock on an account's stored series. Each account has its own, because a call holds it while
+/// its commit waits for a turn.
 const ACCOUNT_LOCK: LockClass = LockClass("stored series");
-/// The most series that are in memory only; what more measure is dropped.
+/// The maximum number of buffered series. Samples of further series are dropped.
 pub const SERIES_MAX: usize = SHARDS * SHARD_ENTRIES_DEFERRED_MAX + 65_536;
-/// The most kinds of requests whose present minute is counted apart.
+/// The maximum number of separate counters for the current minute.
 const REQUESTS_MAX: usize = SERIES_MAX;
-/// The most minutes of one series that are in memory only, as when the store cannot be written.
+/// The maximum number of buffered minutes of one series, which accumulate while the store cannot be
+/// written.
 pub const MINUTES_MAX: usize = 180;
 
 /// Returns a dimension of a series.
@@ -54,7 +56,7 @@ pub fn dimension(name: MetricDimension, value: impl Into<String>) -> DimensionRe
     DimensionRecord { name, value }
 }
 
-/// What requests have in common that are counted together.
+/// The operation and keys by which requests are counted.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Request {
     operation: Operation,
@@ -65,7 +67,7 @@ struct Request {
     other_source: Option<Box<KeyName>>,
 }
 
-/// How many requests there were in a minute, which may still go on.
+/// The number of requests in a minute, which may be the current one.
 struct Count {
     minute: Minute,
     requests: u32,
@@ -95,41 +97,42 @@ impl Request {
 /// The measurements of all series.
 #[derive(Default)]
 pub struct Measurements {
-    /// What the store does not have yet.
+    /// The buffered samples that are not stored yet.
     pub noted: Noted,
-    /// What belongs to `noted`, too, but of the present minute: a request then costs an addition.
+    /// The request counts of the current minute. They are merged into `noted` later, so that a
+    /// request costs only an increment.
     requests: Sharded<Request, Count>,
-    /// The latencies of the present minute, which also belong to `noted`.
+    /// The latencies of the current minute, which are also merged into `noted` later.
     calls: calls::Calls,
     dropped: AtomicU64,
-    /// Held while measurements move to the store: who reads meanwhile would find them in both places.
+    /// Held while samples move to the store, because a concurrent reader would count them twice.
     moving: RwLock<()>,
-    /// Has the [`ACCOUNT_LOCK`], which comes before `moving`.
+    /// Provides the [`ACCOUNT_LOCK`], which must be taken before `moving`.
     locks: LockTable,
     schedule: Mutex<Schedule>,
 }
 
-/// When what was done last.
+/// The progress of the periodic work.
 #[derive(Default)]
 struct Schedule {
     sampled: Option<Minute>,
     flushed: Option<Instant>,
     turns: Turns,
-    /// How many dropped measurements the log was told of.
+    /// The number of dropped samples that has already been logged.
     told: u64,
-    /// Where the search for what is too old goes on, in the local and the main records.
+    /// The cursors of the retention sweep, in the local and the main store.
     swept: [Option<Cursor>; 2],
-    /// A failure of that search since the last flush, which the next flush reports.
+    /// A failure of that sweep since the last flush, which the next flush reports.
     sweep_failure: Option<Failure>,
 }
 
 impl Measurements {
-    /// How many measurements were dropped for want of room since the start.
+    /// Returns the number of samples that were dropped for lack of room since the start.
     pub fn dropped(&self) -> u64 {
         self.dropped.load(Ordering::Relaxed)
     }
 
-    /// What the store does not have yet of `series`.
+    /// Returns the buffered samples of `series`.
     pub fn noted(&self, series: &Series) -> BTreeMap<Minute, Sample> {
         self.settle_all();
         self.noted
@@ -139,8 +142,8 @@ impl Measurements {
             .unwrap_or_default()
     }
 
-    /// The series of an account in a Region that the store does not have all of yet, from a place on: `limit` at most, and where
-    /// they go on, if they do.
+    /// Returns up to `limit` buffered series of an account in a Region, starting at `from`, and the
+    /// position of the next page if there is one.
     pub fn noted_in(
         &self,
         account: &AccountId,
@@ -153,7 +156,7 @@ impl Measurements {
         self.noted.page(from, limit, home, |one, _| one.clone())
     }
 
-    /// Held while the series of `account` are read: none of them changes in the store meanwhile.
+    /// Returns a guard that keeps the stored series of `account` from changing while they are read.
     pub async fn reading(&self, account: &AccountId) -> impl Sized + use<'_> {
         let own = self.locks.read(ACCOUNT_LOCK, account).await;
         (own, self.moving.read().await)
@@ -190,8 +193,8 @@ impl Measurements {
         }
     }
 
-    /// Notes what was counted apart. A shard of requests is held until its counts are noted, or who reads meanwhile would find
-    /// them nowhere.
+    /// Merges the separate counters into the buffered series. Each shard stays locked until its
+    /// counts are merged, or a concurrent reader would miss them.
     pub fn settle_all(&self) {
         for mut shard in self.requests.shards() {
             for (request, count) in shard.drain() {
@@ -237,7 +240,7 @@ impl Measurements {
         self.dropped.fetch_add(count, Ordering::Relaxed);
     }
 
-    /// Forgets what the store has of `series` now.
+    /// Subtracts the `stored` samples of `series` from the buffer.
     fn forget(&self, series: &Series, stored: &BTreeMap<Minute, Sample>) {
         let mut shard = self.noted.shard(series);
         let Some(minutes) = shard.get_mut(series) else {
@@ -262,8 +265,8 @@ impl Measurements {
     }
 }
 
-/// Notes that `operation` succeeded at `time` with `keys`: one, or of ReEncrypt source and destination, which
-/// may be the same. Each account that owns one of them sees it.
+/// Counts a successful `operation` at `time`. `keys` holds one key or, for ReEncrypt, the source
+/// and the destination, which may be the same. Each account that owns one of them sees the request.
 pub fn note_request(
     measurements: &Measurements,
     operation: Operation,
@@ -286,19 +289,18 @@ pub fn note_sample(measurements: &Measurements, series: Series, time: UnixMillis
     measurements.note(series, Minute::of(time), Sample::one(value));
 }
 
-/// Measures what is measured each minute, and brings to the store what was noted, when it is time.
-/// Returns whether it was.
+/// Samples the per-minute metrics, and flushes the buffer if that is due. Returns whether it was.
 pub async fn tick(state: &State, measurements: &Measurements) -> Result<bool, Failure> {
     sample_expiries(state, measurements);
     flushing::flush_if_due(state, measurements).await
 }
 
-/// Once in a minute, notes of each key how long its first material still lasts.
+/// Records, once a minute, the time until each key's imported material expires.
 fn sample_expiries(state: &State, measurements: &Measurements) {
     let minute = Minute::of(state.env.clock.now());
     let sampled = measurements.schedule().sampled.replace(minute);
-    // A new service waits for the next minute: the one before may have sampled in this one.
-    // In a cluster the leader samples for all.
+    // After a start, wait for the next minute, because the previous run may have sampled this one.
+    // In a cluster, only the leader samples.
     if sampled.is_none_or(|sampled| sampled == minute) || state.lead().is_none() {
         return;
     }
@@ -324,7 +326,8 @@ pub fn note_expiries(state: &State, measurements: &Measurements) {
     }
 }
 
-/// What `series` measured in `minutes`, and how many records that took. Called while [`Measurements::reading`] is held.
+/// Returns the samples of `series` in `minutes`, and the number of records read. The caller must
+/// hold [`Measurements::reading`].
 pub fn measured(
     state: &State,
     measurements: &Measurements,
@@ -338,7 +341,8 @@ pub fn measured(
     Ok((found, read))
 }
 
-/// What `series` measured in `minutes`, according to [`State::earlier_records`].
+/// Returns the samples of `series` in `minutes` from [`State::earlier_records`], and the number of
+/// records read.
 pub(crate) fn measured_earlier(
     state: &State,
     series: &Series,

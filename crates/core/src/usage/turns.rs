@@ -15,7 +15,7 @@ pub const SHARD_ENTRIES_DEFERRED_MAX: usize = 8_192;
 
 /// With a journal, only a buffer of up to this size is stored whole.
 pub(super) const JOURNALED_ENTRIES_MAX: usize = 16;
-/// Of a larger one, one shard is stored in this many flushes.
+/// A larger buffer has one shard stored once in this many flushes.
 const JOURNALED_FLUSHES_PER_TURN: usize = 7;
 
 /// The memory of a buffered series that is stored each minute.

@@ -1,5 +1,5 @@
-//! Signs the log's checkpoints with the keys of an open service. Never makes the log wait: the key process is asked
-//! at once, and its answer awaited elsewhere.
+//! Signs the log's checkpoints with the keys of an unsealed server. It never blocks the log: the
+//! command goes to the key process immediately, and a separate task awaits the reply.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub struct Checkpoints {
 }
 
 impl Checkpoints {
-    /// Signs with `keys`; answers are awaited on this runtime.
+    /// Returns a signer that uses `keys` and awaits replies on the current runtime.
     pub fn new(keys: Arc<AuditKeys>) -> Self {
         let runtime = Handle::current();
         Self { keys, runtime }

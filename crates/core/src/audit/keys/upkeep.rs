@@ -1,5 +1,6 @@
-//! Sees to it that there are keys to sign the audit log with: made when missing, replaced before they expire,
-//! their public halves laid beside the log. It never makes a key while those that exist cannot be listed.
+//! Maintains the audit signing keys: creates missing keys, replaces keys before they expire, and
+//! writes the public keys beside the log. It never creates a key while the existing ones cannot be
+//! listed.
 
 use std::io;
 use std::path::Path;
@@ -22,14 +23,16 @@ use crate::storage::records::{AuditKeyRecord, AuditKeyUse, Stored};
 use crate::storage::repository::{AUDIT_KEYS_MAX, Changes};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// CloudTrail user guide, "Validating CloudTrail log file integrity": of public keys, each is good for so long.
+/// The validity period of a digest key (CloudTrail user guide, "Validating CloudTrail log file
+/// integrity").
 const DIGEST_KEY_VALID: Duration = Duration::from_secs(30 * DAY.as_secs());
-/// A digest key is replaced when it is good for no longer than this.
+/// A digest key is replaced this long before it expires.
 const DIGEST_KEY_LEFT: Duration = Duration::from_secs(2 * DAY.as_secs());
-/// How long after its end the private half of a digest key is kept, for digests that are late.
+/// How long a private digest key is kept after it expires, to sign late digests.
 const DIGEST_KEY_KEPT: Duration = Duration::from_secs(30 * DAY.as_secs());
 
-/// Makes a checkpoint key unless there is one that signs, and lays the public halves of all beside the log.
+/// Creates a checkpoint key unless a usable one exists, and writes all public checkpoint keys
+/// beside the log.
 pub async fn look_after_checkpoint_keys(
     state: &State,
     keys: &AuditKeys,
@@ -48,8 +51,8 @@ pub async fn look_after_checkpoint_keys(
     Ok(())
 }
 
-/// Makes a digest key unless there is one that is good for long enough, and gives up the private halves of
-/// those whose time is long over.
+/// Creates a digest key unless a usable one stays valid for long enough, and deletes the private
+/// keys that expired long ago.
 pub async fn look_after_digest_keys(state: &State, keys: &AuditKeys) -> Result<(), Failure> {
     let Some(_lead) = state.lead() else {
         return Ok(());
@@ -63,10 +66,10 @@ pub async fn look_after_digest_keys(state: &State, keys: &AuditKeys) -> Result<(
     if !signs(state, current).await? {
         make(state, keys, &found, AuditKeyUse::Digests, current).await?;
     }
-    give_up_expired(state, keys).await
+    delete_expired_tokens(state, keys).await
 }
 
-/// The keys as they were read.
+/// A snapshot of the stored keys.
 struct Found(Vec<Stored<AuditKeyRecord>>);
 
 impl Found {
@@ -75,7 +78,7 @@ impl Found {
         Ok(Self(state.records.readable_audit_keys()?.records))
     }
 
-    /// The newest with a private half that `fits`.
+    /// Returns the newest key for `signs` that has a private key and satisfies `fits`.
     fn newest(
         &self,
         signs: AuditKeyUse,
@@ -87,8 +90,8 @@ impl Found {
             .max_by_key(|stored| stored.record.created)
     }
 
-    /// The digest key that must go before one more is stored in place of `lost`: the oldest, rather one that
-    /// signs no more.
+    /// Returns the digest key to delete if the store has no room for a replacement of `lost`: the
+    /// oldest one, preferring keys that can no longer sign.
     fn surplus(&self, lost: Option<&Stored<AuditKeyRecord>>) -> Option<&Stored<AuditKeyRecord>> {
         if self.0.len() < AUDIT_KEYS_MAX {
             return None;
@@ -105,8 +108,8 @@ fn end_of(key: &AuditKeyRecord) -> Option<UnixMillis> {
     key.expires.map(UnixMillis::from)
 }
 
-/// Whether there is a key, and the key process opens its token: not that of a domain key that was retired, as
-/// in a store brought back from an old copy.
+/// Returns whether `key` exists and the key process accepts its token. It refuses a token under a
+/// retired domain key, as in a store that was restored from an old copy.
 async fn signs(state: &State, key: Option<&Stored<AuditKeyRecord>>) -> Result<bool, Failure> {
     let Some(token) = key.and_then(|stored| stored.record.token.as_deref()) else {
         return Ok(false);
@@ -118,7 +121,7 @@ async fn signs(state: &State, key: Option<&Stored<AuditKeyRecord>>) -> Result<bo
     }
 }
 
-/// Makes a key in place of `lost`, whose token is worthless.
+/// Creates a key, and removes the unusable token of `lost`, the key that it replaces.
 async fn make(
     state: &State,
     keys: &AuditKeys,
@@ -193,8 +196,8 @@ fn without_token(stored: &Stored<AuditKeyRecord>) -> AuditKeyRecord {
     }
 }
 
-/// What nobody can sign with any more, nobody can forge with.
-async fn give_up_expired(state: &State, keys: &AuditKeys) -> Result<(), Failure> {
+/// Deletes the private keys that expired long ago, so that nobody can forge digests with them.
+async fn delete_expired_tokens(state: &State, keys: &AuditKeys) -> Result<(), Failure> {
     let now = state.env.clock.now();
     let is_over = |key: &AuditKeyRecord| {
         key.token.is_some() && end_of(key).is_some_and(|end| end.plus(DIGEST_KEY_KEPT) < now)
@@ -210,7 +213,7 @@ async fn give_up_expired(state: &State, keys: &AuditKeys) -> Result<(), Failure>
     Ok(())
 }
 
-/// Writes the public halves of all checkpoint keys as `log`/keys/ID.pem, where the files are not so already.
+/// Writes each public checkpoint key to `log`/keys/ID.pem, unless that file is up to date.
 fn publish(keys: &[Stored<AuditKeyRecord>], log: &Path) -> io::Result<()> {
     let folder = log.join(PUBLIC_KEYS_FOLDER);
     make_folder(&folder)?;

@@ -18,17 +18,19 @@ use zstd::bulk::Compressor;
 const MAGIC: [u8; 4] = 0x184d_2a53_u32.to_le_bytes();
 /// The magic number and the length of the skippable frame.
 pub(super) const PREFIX_BYTES: usize = 8;
-/// Another layout, or another hash of the names in a block, takes another byte.
+/// The format version. It must change with the layout, or with the hash of the names in a block.
 const FORMAT: u8 = 1;
-/// Most bytes of a segment are random, so higher levels gain little.
+/// The Zstandard level. Most bytes of a segment are random, so higher levels gain little.
 const LEVEL: i32 = 1;
-/// A smaller segment saves too few blocks of the disk.
+/// Smaller segments are not compressed, because that would save too few disk blocks.
 pub const COMPRESSIBLE_BYTES_MIN: u64 = 16 << 10;
 /// Bounds the memory for a segment, which exceeds its usual limit while the disk is full.
 pub(super) const CONTENT_BYTES_MAX: u64 = 128 << 20;
-/// It exceeds the table of the largest content, and the three frames that a descriptor can have.
+/// The size limit of a skippable frame. It exceeds both the block table of the largest segment and
+/// the three log frames that a descriptor can contain.
 const SKIPPABLE_BYTES_MAX: usize = 2 << 20;
-/// No frame begins with these bytes and no crash leaves them, so every reader stops there with damage.
+/// A marker of damage. No frame begins with these bytes and no crash leaves them, so every reader
+/// stops there and reports damage.
 const DAMAGE: [u8; 16] = [0xff; 16];
 
 /// Describes the content of a compressed segment.
@@ -135,7 +137,8 @@ impl Content {
 
 /// Returns the compressed form of a segment, unless it lacks a header or has a torn or damaged frame.
 ///
-/// INVARIANT: the chain of a compressed segment was intact, so its checksum stands for the chain's.
+/// INVARIANT: only a segment with an intact chain is compressed, so readers can rely on its
+/// checksum instead of verifying the chain.
 pub(super) fn compress(content: &[u8]) -> io::Result<Option<Vec<u8>>> {
     let mut reader = LogReader::new(content);
     let first = reader.next().and_then(Result::ok);

@@ -82,7 +82,7 @@ pub fn attach(log: &Path, source: &Arc<dyn SegmentSource>) {
 /// Returns a reader of the frames of the segment at `path`.
 ///
 /// # Errors
-/// As of [`StoredSegment::content`].
+/// The same as [`StoredSegment::content`].
 pub fn frames(path: &Path) -> io::Result<LogReader<Box<dyn Read + Send>>> {
     Ok(LogReader::new(StoredSegment::open(path)?.reader()?))
 }
@@ -249,7 +249,8 @@ impl StoredSegment {
     /// Returns a part of its content. The last eight bytes need no decompression.
     ///
     /// # Errors
-    /// [`ErrorKind::UnexpectedEof`] if it is shorter; as of [`Self::content`].
+    /// [`ErrorKind::UnexpectedEof`] if the content ends before `range` does, and the errors of
+    /// [`Self::content`].
     pub fn read(&self, range: Range<u64>) -> io::Result<Vec<u8>> {
         let count = range.end.saturating_sub(range.start);
         let bytes = match &self.form {
@@ -276,7 +277,7 @@ impl StoredSegment {
     /// Returns a reader of its content.
     ///
     /// # Errors
-    /// As of [`Self::content`].
+    /// The same as [`Self::content`].
     pub fn reader(self) -> io::Result<Box<dyn Read + Send>> {
         Ok(match self.form {
             Form::Plain { .. } => Box::new(BufReader::new(self.file)),
@@ -305,10 +306,10 @@ impl StoredSegment {
     /// Returns the bytes of its file, or of its copy if it is evicted.
     ///
     /// # Errors
-    /// As of [`Self::content`].
+    /// The same as [`Self::content`].
     pub fn stored(&self) -> io::Result<Vec<u8>> {
         let bytes = read_from(&self.file, 0, self.file.metadata()?.len())?;
-        // Checked after the read, because an eviction may have overtaken it.
+        // Checked after the read, because a concurrent eviction may have truncated the file.
         match (&self.form, self.id()) {
             (Form::Compressed { start, .. }, Some(id)) if self.file.metadata()?.len() == *start => {
                 self.fetch(id)
@@ -334,7 +335,8 @@ impl StoredSegment {
 }
 
 impl Unfetched {
-    /// Returns the cause of `error`, if that is an evicted segment.
+    /// Returns the inner error, if `error` was caused by an evicted segment that could not be
+    /// fetched.
     pub fn of(error: &io::Error) -> Option<&Self> {
         error.get_ref()?.downcast_ref()
     }

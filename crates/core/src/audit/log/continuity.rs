@@ -75,7 +75,7 @@ pub fn breaks(listed: &[(u64, PathBuf)]) -> io::Result<Vec<Break>> {
 /// Returns since when the `listed` segments are continuous, if earlier records are missing.
 ///
 /// # Errors
-/// As of [`breaks`].
+/// The same as [`breaks`].
 pub fn continuous_since(listed: &[(u64, PathBuf)]) -> io::Result<Option<UnixMillis>> {
     let headers = breaks(listed)?.into_iter().map(|found| found.header);
     // The clock may have been set back, so the newest header need not have the latest time.

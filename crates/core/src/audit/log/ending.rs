@@ -1,4 +1,4 @@
-//! Where the log ended: read once, when it is opened. Changes nothing, and takes nothing that is not intact.
+//! Finds the end of the log when it is opened. It modifies nothing, and uses only intact frames.
 
 use std::collections::VecDeque;
 use std::fs::{File, Metadata};
@@ -12,9 +12,10 @@ use super::content::{Unfetched, frames};
 use super::segments::segments;
 use super::{EventIds, LastCheckpoint};
 
-/// The most records at the end whose event ids are taken: far more than move from the outbox at one time.
+/// The maximum number of a segment's last records whose event IDs are collected. It far exceeds the
+/// number that are moved from the outbox at once.
 const RECORDS_MAX: usize = 16_384;
-/// With fewer in the last segment, the one before it is read too.
+/// If the last segment has fewer records, the previous segment is read too.
 const RECORDS_MIN: usize = 1024;
 /// The most segments that are read.
 const SEGMENTS_MAX: usize = 2;
@@ -22,13 +23,13 @@ const SEGMENTS_MAX: usize = 2;
 /// The end of the log.
 #[derive(Default)]
 pub(super) struct Ending {
-    /// The number of the last segment, 0 without any.
+    /// The number of the last segment, or 0 if there is none.
     pub(super) last_number: u64,
     /// The length of that segment, if it is intact and the chain ends with it.
     pub(super) intact_length: Option<u64>,
-    /// The chain, at its last intact frame; none of a log without one.
+    /// The state of the chain at its last intact frame, if there is one.
     pub(super) chain: Option<Chain>,
-    /// The last checkpoint, unless it is too far back.
+    /// The last checkpoint in the segments that were read.
     pub(super) last_checkpoint: Option<LastCheckpoint>,
     /// The event ids of the last records.
     pub(super) event_ids: EventIds,
@@ -36,7 +37,7 @@ pub(super) struct Ending {
     pub(super) damaged: Vec<(PathBuf, Metadata)>,
 }
 
-/// What one segment holds.
+/// The result of scanning one segment.
 #[derive(Default)]
 struct Segment {
     frames: usize,
@@ -52,7 +53,8 @@ impl Ending {
     /// Reads the end of the log in `folder`.
     ///
     /// # Errors
-    /// When a file cannot be read. Damage is no error: the chain goes on before it, and a verifier finds it.
+    /// If a file cannot be read. Damage is not an error: the chain continues from the last intact
+    /// frame before it, and verification reports it.
     pub(super) fn read(folder: &Path) -> io::Result<Self> {
         let mut ending = Self::default();
         let mut read = 0_usize;
@@ -66,7 +68,7 @@ impl Ending {
             if segment.is_damaged {
                 ending.damaged.push((path.clone(), path.metadata()?));
             }
-            // One that was being begun when the process ended holds nothing.
+            // A segment is empty if the process ended while creating it.
             if segment.frames == 0 {
                 continue;
             }
@@ -95,8 +97,8 @@ impl Ending {
 impl Segment {
     fn read(path: &Path) -> io::Result<Self> {
         let mut segment = Self::default();
-        // What a killed process left may be in memory alone: a segment that goes on from it, and an outbox that is
-        // emptied because the log holds its records, must not be on the disk before it.
+        // A killed process may have left data only in the page cache. It must be durable before a
+        // new segment continues from it, and before the outbox deletes the entries of its records.
         File::open(path)?.sync_all()?;
         let (mut reader, mut is_intact) = (frames(path)?, true);
         for frame in reader.by_ref() {

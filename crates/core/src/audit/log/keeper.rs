@@ -1,5 +1,6 @@
-//! The thread that looks after the log: has what is written signed for and synced, while others go on writing. Never
-//! waits for the key process: what is not signed in time is synced without, and signed for later.
+//! The background thread that syncs the log and requests signed checkpoints, while other threads
+//! keep writing. It never blocks on the key process: if a signature is late, the records are synced
+//! without it, and a later checkpoint covers them.
 
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -14,29 +15,29 @@ use crate::audit::log::writer::{Done, Writer};
 
 /// How long a written record may stay unsynced.
 const SYNC_DELAY_MAX: Duration = Duration::from_millis(10);
-/// How long after the first record that is not signed for a checkpoint is asked for, if nobody waits: so that
-/// the answer is there when the sync is due.
+/// The delay from the first unsigned record to the request for a checkpoint, if no caller is
+/// waiting. It lets the signature arrive before the sync is due.
 const ASK_DELAY: Duration = Duration::from_millis(8);
 /// The least time between two checkpoints that nobody waits for. A checkpoint is larger than most
 /// records, so one for each would be most of a quiet log.
 const ASK_INTERVAL_MIN: Duration = Duration::from_millis(250);
-/// For an answer that is later, nobody who waits for a sync waits.
+/// The longest that a caller's sync is delayed for a pending signature.
 const ANSWER_WAIT_MAX: Duration = Duration::from_millis(20);
-/// After an answer that did not come, the next is asked for.
+/// The delay before a failed or unanswered request for a signature is repeated.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 /// How long `settle` waits for a signature: long enough to ask twice.
 const SETTLE_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// What the keeper is told.
+/// A message to the keeper thread.
 pub(super) enum Message {
-    /// The answer to a request for a signature; `None` when there is none.
+    /// The reply to a request for a signature. `checkpoint` is `None` if signing failed.
     Signed {
         request: u64,
         checkpoint: Option<Checkpoint>,
     },
-    /// Something is due at another time now, or somebody else signs.
-    LookAround,
-    /// Sync what is written, signed for if possible.
+    /// Wakes the keeper, because a deadline or the signer has changed.
+    Wake,
+    /// Requests a sync of all written records, with a checkpoint if possible.
     Settle(Done),
 }
 
@@ -51,7 +52,7 @@ pub(super) struct Keeper {
     settling: Vec<(Instant, Done)>,
 }
 
-/// A request for a signature that is not answered.
+/// An outstanding request for a signature.
 struct PendingSignature {
     request: u64,
     at: Instant,
@@ -83,13 +84,13 @@ impl Keeper {
                 Err(mpsc::RecvTimeoutError::Timeout) => {}
                 Err(mpsc::RecvTimeoutError::Disconnected) => return self.sync(),
             }
-            self.do_what_is_due();
+            self.run_due_work();
         }
     }
 
     fn take(&mut self, message: Message) {
         match message {
-            Message::LookAround => {}
+            Message::Wake => {}
             Message::Settle(done) => {
                 let now = self.now();
                 let mut writer = self.shared.writer();
@@ -130,7 +131,7 @@ impl Keeper {
             self.pending = Some(PendingSignature { request, at: now });
             self.asked_at = Some(now);
             let mut writer = self.shared.writer();
-            // What was written meanwhile is not in it.
+            // The checkpoint does not cover records that were written in the meantime.
             let is_all = writer.covered().is_some_and(|(_, now, _)| now == sequence);
             writer.unsigned_since = (!is_all).then_some(now);
         }
@@ -146,7 +147,7 @@ impl Keeper {
             let appended =
                 checkpoint.is_some_and(|checkpoint| writer.append_checkpoint(&checkpoint));
             if !appended && writer.has_unsigned() {
-                // Asked for again after a pause, with what comes until then.
+                // Retry after a pause. That request also covers the records written until then.
                 writer.unsigned_since.get_or_insert(later(now, ASK_AGAIN));
             }
             appended
@@ -156,9 +157,9 @@ impl Keeper {
         }
     }
 
-    // --- When ---
+    // --- Scheduling ---
 
-    fn do_what_is_due(&mut self) {
+    fn run_due_work(&mut self) {
         let now = self.now();
         let is_due = |due: Option<Instant>| due.is_some_and(|due| due <= now);
         let ask_due = self.ask_due(&self.shared.writer());
@@ -196,7 +197,7 @@ impl Keeper {
         }
     }
 
-    /// How long nothing has to be done; for ever when nothing is said.
+    /// Returns the time until the next deadline, or `None` if there is none.
     fn next_due(&self) -> Option<Duration> {
         let next = {
             let writer = self.shared.writer();
@@ -216,7 +217,7 @@ impl Keeper {
         if !self.signing.is_possible() {
             return None;
         }
-        // One at a time, unless it seems that the answer will not come.
+        // Only one request is outstanding, unless its reply appears to be lost.
         if let Some(pending) = &self.pending {
             return Some(later(pending.at, ASK_AGAIN));
         }
@@ -236,7 +237,7 @@ impl Keeper {
         Some(answer.unwrap_or(Instant(Duration::ZERO)).min(latest))
     }
 
-    /// Brings what is written to the disk; what others write meanwhile is for the next time.
+    /// Syncs the written records. Those that are written meanwhile wait for the next sync.
     fn sync(&self) {
         let Some(unsynced) = self.shared.writer().begin_sync() else {
             return;

@@ -1,9 +1,11 @@
-//! Which records the log holds that may come again from the outbox: those at its end when it was opened, and
-//! those moved since whose outbox entry is not known to be gone. Never grows beyond its limit.
+//! Remembers the logged records that the outbox could deliver again: those at the end of the log
+//! when it was opened, and those moved since whose outbox entries may still exist. Its size is
+//! bounded.
 
 use super::EventIds;
 
-/// The most event ids that are remembered. Beyond them a record may be written twice, which its event id tells.
+/// The maximum number of moved event IDs that are remembered. Beyond it, a record may be written
+/// twice, and its event ID identifies the duplicate.
 const KNOWN_MAX: usize = 65_536;
 
 /// Event ids of records that the log holds.
@@ -13,7 +15,7 @@ pub(super) struct Known {
 }
 
 impl Known {
-    /// Those that stood at the end of the log.
+    /// Starts with the event IDs that were found at the end of the log.
     pub(super) fn new(at_start: EventIds) -> Self {
         Self {
             at_start,

@@ -1,5 +1,5 @@
-//! Chooses the segment in which a start goes on. On a full disk that is the last one, which still
-//! has its reserve.
+//! Chooses the segment to write to at startup. On a full disk that is the last one, which still has
+//! its reserve.
 
 use std::fs::OpenOptions;
 use std::io;

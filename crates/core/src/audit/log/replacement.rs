@@ -19,21 +19,21 @@ use crate::audit::copies::{COPIES_FOLDER, copy_folder};
 use crate::audit::server_events::{encoded, of_server};
 use crate::failure::Failure;
 
-/// Lists the replacements that the store does not have yet.
+/// The file that lists the replacements that are not yet recorded in the store.
 const PENDING_FILE: &str = "replaced";
-/// Lists the others, beside the copies.
+/// The file in the folder of copies that lists the recorded replacements.
 const RECORDED_FILE: &str = "predecessors";
 const LIST_BYTES_MAX: u64 = 1 << 20;
 const STAGING_FOLDER: &str = "successor";
 const DIVERGED_FOLDER: &str = "diverged";
 
-/// A place from which a log was continued twice.
+/// A position at which a log diverged into two branches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Fork {
     /// The ID of the log.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub log: [u8; 16],
-    /// Where the frames that only this server's branch has begin.
+    /// The position at which this server's branch diverges.
     #[n(1)]
     pub at: LogPosition,
     /// A position that the other branch reached.
@@ -47,7 +47,7 @@ pub struct Fork {
 /// A log that was replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Replaced {
-    /// Why, and from where.
+    /// The fork that caused the replacement.
     #[n(0)]
     pub fork: Fork,
     /// The first segment of its successor.

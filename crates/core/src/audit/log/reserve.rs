@@ -1,4 +1,4 @@
-//! The reserve: disk space with which the log goes on while the disk is full.
+//! The reserve: preallocated disk space that keeps the log writable while the disk is full.
 //!
 //! The space is allocated to the open segment beyond its end, and a small part to the empty file
 //! that becomes the next segment. Unlike a file that is deleted to make room, it does not become
@@ -20,30 +20,32 @@ const FORMER_FILES: [&str; 2] = ["reserve", "pruning-reserve"];
 pub(super) const NEXT_FILE: &str = "next";
 /// The reserve takes at most an eighth of a small disk.
 const DISK_SHARE: u64 = 8;
-/// The most that calls must leave of the reserve. It holds the records of about 2,000 starts.
+/// The maximum size of the part of the reserve that ordinary calls cannot use. It holds the records
+/// of about 2,000 starts.
 const FLOOR_BYTES_MAX: u64 = 1 << 20;
-/// What a full allocation leaves free. Otherwise the next records would end it again.
+/// The free space that must remain after the whole reserve is allocated. Without it, the next
+/// records would start to consume the reserve again.
 const MARGIN_BYTES: u64 = 1 << 20;
-/// The least that is worth an allocation.
+/// The smallest allocation that is worth making.
 const STEP_BYTES_MIN: u64 = 1 << 16;
 
-/// How much of the reserve there is.
+/// How much of the reserve remains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReserveState {
-    /// Calls have used their part: only those that end access succeed.
+    /// Ordinary calls have used up their share. Only calls that revoke access succeed.
     UsedUp,
     /// The disk cannot replace what the log has used: ordinary changes are refused.
     InUse,
-    /// All of it.
+    /// The reserve is fully allocated.
     Whole,
 }
 
 /// How much of the reserve a record may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claim {
-    /// All but its last part.
+    /// All but the floor, which is kept for the other claims.
     Ordinary,
-    /// Also most of that part, for a record without which the server cannot open or must not close.
+    /// Also most of the floor, for a record that the server needs in order to unseal or to seal.
     Sealing,
     /// All of it, for a statement of pruning and for checkpoints.
     Pruning,
@@ -63,9 +65,9 @@ pub(super) enum Reason {
 
 /// The reserve of one log.
 pub(super) struct Reserve {
-    /// The part of the open segment.
+    /// The space to preallocate for the open segment.
     bytes: u64,
-    /// What ordinary records leave of it.
+    /// The part of that space that ordinary records cannot use.
     floor: u64,
     state: ReserveState,
 }
@@ -164,12 +166,13 @@ impl Reserve {
         });
     }
 
-    /// The part of the next segment, in which calls find room too.
+    /// Returns the space to preallocate for the next segment. It exceeds the floor, so that
+    /// ordinary calls have room there too.
     fn next_bytes(&self) -> u64 {
         2 * self.floor
     }
 
-    /// Allocates the part of the next segment, and returns whether the disk had room for it.
+    /// Preallocates the space of the next segment, and returns whether the disk had room for it.
     fn prepare_next(&self, folder: &Path) -> bool {
         let allocate = |file: File| allocate(&file, 0, held_bytes(&file), self.next_bytes(), 0);
         let file = open_own(OpenOptions::new().create(true), &folder.join(NEXT_FILE));

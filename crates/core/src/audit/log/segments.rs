@@ -1,5 +1,5 @@
-//! The files of the log: `DATA/audit/<number>.log`, each begun with a header of the chain. Never changes a
-//! segment but at its end.
+//! The segment files of the log, `DATA/audit/<number>.log`. Each begins with a header that links it
+//! to the chain. A segment is only ever modified at its end.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -44,7 +44,7 @@ pub fn segment_path(folder: &Path, number: u64) -> PathBuf {
     folder.join(format!("{number:012}.{SUFFIX}"))
 }
 
-/// The segments in `folder` with their numbers, oldest first.
+/// Returns the numbers and paths of the segments in `folder`, oldest first.
 ///
 /// # Errors
 /// When the folder cannot be read.
@@ -80,8 +80,8 @@ pub(super) struct Segment {
 }
 
 impl Segment {
-    /// Begins segment `number` with a header that goes on from `chain`. When that fails there is no such segment
-    /// and the chain is as it was.
+    /// Creates segment `number` with a header that continues `chain`. On failure, no such segment
+    /// is created and the chain is unchanged.
     pub(super) fn create(
         folder: &Path,
         number: u64,
@@ -100,11 +100,12 @@ impl Segment {
         let header = chain.header(number, time.0);
         if let Err(error) = segment.append(&header) {
             *chain = before;
-            // An empty segment that stays is passed over by whoever reads.
+            // If the removal fails, readers skip the empty segment.
             let _ = std::fs::remove_file(&path);
             return Err(error);
         }
-        // The header is durable before anything that follows it: it says which end was gone on from.
+        // The header must be durable before anything that follows it, because it records which end
+        // the segment continues.
         segment.sync();
         if parent.sync_all().is_err() {
             std::process::abort();
@@ -136,8 +137,7 @@ impl Segment {
         }
     }
 
-    /// The segment after this one. When it cannot be begun this one is gone on with, and the number is passed
-    /// over.
+    /// Creates the next segment. On failure, this segment stays in use and the number is skipped.
     pub(super) fn next(&mut self, chain: &mut Chain, time: UnixMillis) -> io::Result<Self> {
         let number = self.number.saturating_add(1);
         let created = Self::create(&self.folder, number, chain, time);
@@ -187,36 +187,37 @@ impl Segment {
         self.is_resumed
     }
 
-    /// Returns the disk space that it has beyond its end.
+    /// Returns the preallocated space beyond its end, in bytes.
     pub(super) fn held(&self) -> u64 {
         self.allocated.saturating_sub(self.end.offset)
     }
 
-    /// Extends that space to `bytes`, if that leaves `margin` bytes of the disk free.
+    /// Extends the preallocated space to `bytes`, if that leaves `margin` bytes of the disk free.
     pub(super) fn hold(&mut self, bytes: u64, margin: u64) -> io::Result<()> {
         space::allocate(&self.file, self.end.offset, self.held(), bytes, margin)?;
         self.allocated = self.allocated.max(self.end.offset.saturating_add(bytes));
         Ok(())
     }
 
-    /// Frees that space, and returns its size.
+    /// Frees the preallocated space, and returns its size.
     pub(super) fn release(&mut self) -> u64 {
         self.allocated = self.end.offset;
         release(&self.file)
     }
 
-    /// Returns whether it can take so many bytes more while the disk has no room for its successor.
+    /// Returns whether `bytes` more fit within the larger limit that applies while the disk has no
+    /// room for a new segment.
     pub(super) fn can_grow(&self, bytes: usize) -> bool {
         self.end.offset.saturating_add(bytes as u64) <= OVERDUE_BYTES_MAX
     }
 
-    /// Whether so many bytes more still belong into it.
+    /// Returns whether `bytes` more fit within the normal size limit.
     pub(super) fn has_room(&self, bytes: usize) -> bool {
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
         self.end.offset.saturating_add(bytes) <= SEGMENT_BYTES_MAX
     }
 
-    /// Appends `bytes`, or nothing.
+    /// Appends all of `bytes`, or nothing on failure.
     pub(super) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         if let Err(error) = (&*self.file).write_all(bytes) {
             self.cut();
@@ -227,7 +228,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Removes what a failed write left, so that the next frame begins where one should.
+    /// Truncates a partial write, so that the next frame starts at a frame boundary.
     fn cut(&mut self) {
         let length = self.file.metadata().map(|file| file.len());
         if length.is_ok_and(|length| length == self.end.offset) {
@@ -240,19 +241,19 @@ impl Segment {
         }
     }
 
-    /// Its file, for whoever syncs it.
+    /// Returns its file, so that it can be synced without holding the writer's lock.
     pub(super) fn file(&self) -> Arc<File> {
         Arc::clone(&self.file)
     }
 
-    /// Brings everything appended to the disk.
+    /// Syncs all appended data to disk.
     pub(super) fn sync(&self) {
         sync(&self.file);
     }
 }
 
-/// Brings everything in `file` to the disk. What a failed sync left there is unknown, so the process ends and the next
-/// start finds out.
+/// Syncs `file` to disk. After a failed sync its content is unknown, so the process aborts and the
+/// next start examines the file.
 pub fn sync(file: &File) {
     if file.sync_data().is_err() {
         std::process::abort();

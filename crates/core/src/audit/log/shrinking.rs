@@ -52,7 +52,7 @@ pub fn compress(log: &Path, path: &Path) -> io::Result<()> {
 /// needs no free space. Returns the bytes that it has freed.
 ///
 /// # Errors
-/// [`ErrorKind::InvalidData`] if the copy differs; as of [`compress`].
+/// [`ErrorKind::InvalidData`] if the copy differs, and the errors of [`compress`].
 pub fn evict(log: &Path, segment: &StoredSegment, copy: Vec<u8>) -> io::Result<u64> {
     let Form::Compressed {
         descriptor,

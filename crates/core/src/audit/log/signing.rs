@@ -1,5 +1,5 @@
-//! Asking the key process for checkpoints: the keeper asks and others go on writing, the answer comes as a message.
-//! Never waits, and takes silence for an answer.
+//! Requests checkpoint signatures from the key process. The keeper sends a request and receives the
+//! reply as a message, so writers never wait. A dropped request counts as a failed one.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
 
@@ -8,7 +8,7 @@ use strongroom_audit::{Checkpoint, CheckpointKeyId};
 
 use super::keeper::Message;
 
-/// What a checkpoint is to say.
+/// The content of a checkpoint that is to be signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ToSign {
     /// The log's id.
@@ -19,10 +19,10 @@ pub struct ToSign {
     pub link: Link,
 }
 
-/// What the key process added and signed.
+/// A checkpoint's signature, and the fields that the key process added before signing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Signature {
-    /// The life of the key process.
+    /// The ID of this run of the key process.
     pub boot: [u8; 16],
     /// Its clock, in milliseconds since the epoch.
     pub time: u64,
@@ -34,12 +34,12 @@ pub struct Signature {
 
 /// Signs checkpoints.
 pub trait CheckpointSigner: Send + Sync {
-    /// Asks for a signature and returns at once, on whatever thread. An `answer` that is dropped says that there is
-    /// none; it is asked again later.
+    /// Requests a signature without blocking, on any thread. Dropping `answer` reports a failure,
+    /// and the request is repeated later.
     fn sign(&self, what: ToSign, answer: SignatureAnswer);
 }
 
-/// Where the signature goes.
+/// The reply channel for one signature.
 pub struct SignatureAnswer {
     messages: Weak<mpsc::SyncSender<Message>>,
     request: u64,
@@ -47,7 +47,7 @@ pub struct SignatureAnswer {
 }
 
 impl SignatureAnswer {
-    /// Gives the keeper the signature.
+    /// Sends the signature to the keeper thread.
     pub fn give(mut self, signed: Signature) {
         let what = self.what;
         self.send(Some(Checkpoint {
@@ -65,7 +65,7 @@ impl SignatureAnswer {
         let messages = std::mem::take(&mut self.messages);
         if let Some(messages) = messages.upgrade() {
             let request = self.request;
-            // For a queue without room it is as if there had been no answer.
+            // If the queue is full, the reply is lost and the keeper repeats its request.
             let _ = messages.try_send(Message::Signed {
                 request,
                 checkpoint,
@@ -80,14 +80,14 @@ impl Drop for SignatureAnswer {
     }
 }
 
-/// Who signs now.
+/// The current signer, if there is one.
 pub(super) struct Signing {
     signer: Mutex<Option<Arc<dyn CheckpointSigner>>>,
     messages: Weak<mpsc::SyncSender<Message>>,
 }
 
 impl Signing {
-    /// Nobody; answers go to `messages`.
+    /// Starts without a signer. Replies are sent to `messages`.
     pub(super) fn new(messages: Weak<mpsc::SyncSender<Message>>) -> Self {
         Self {
             signer: Mutex::new(None),
@@ -103,7 +103,7 @@ impl Signing {
         self.signer().is_some()
     }
 
-    /// Asks whoever signs now; whether anybody does.
+    /// Requests a signature from the current signer. Returns `false` if there is none.
     pub(super) fn ask(&self, request: u64, what: ToSign) -> bool {
         let signer = self.signer().clone();
         let Some(signer) = signer else {

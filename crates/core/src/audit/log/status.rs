@@ -1,5 +1,5 @@
-//! How the log is, for metrics and operators: numbers that writers leave where others read them without
-//! waiting. Never more than numbers.
+//! The status of the log, for metrics and operators. Writers publish it in atomics, so readers
+//! never block. It contains only numbers and flags.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
@@ -10,12 +10,12 @@ use strongroom_base::{Clock, Instant};
 
 use super::ReserveState;
 
-/// How the log is.
+/// A snapshot of the log's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AuditStatus {
     /// Records that wait to be written.
     pub queue: usize,
-    /// For how long the oldest record has been written and not synced; nothing when all are.
+    /// The age of the oldest unsynced record, or `None` if all are synced.
     pub unsynced: Option<Duration>,
     /// Records in the log since it began.
     pub sequence: u64,
@@ -23,9 +23,9 @@ pub struct AuditStatus {
     pub records_written: u64,
     /// The last checkpoint, if there is one.
     pub last_checkpoint: Option<LastCheckpoint>,
-    /// The reserve.
+    /// How much of the reserve remains.
     pub reserve: ReserveState,
-    /// Outbox entries that cannot be read and are passed over.
+    /// The number of unreadable outbox entries that are skipped.
     pub passed_over: u64,
     /// Whether the last write failed for another reason than a full disk.
     pub is_unwritable: bool,
@@ -53,11 +53,11 @@ impl From<&Checkpoint> for LastCheckpoint {
     }
 }
 
-/// Where writers leave the numbers.
+/// The atomics in which writers publish the status.
 pub(super) struct Cells {
     clock: Arc<dyn Clock>,
     queue: AtomicUsize,
-    /// Monotonic milliseconds and one, or 0.
+    /// Monotonic milliseconds plus one, or 0 if all records are synced.
     unsynced_since: AtomicU64,
     sequence: AtomicU64,
     written: AtomicU64,
@@ -92,7 +92,7 @@ impl Cells {
         &*self.clock
     }
 
-    /// What is known when the log is opened.
+    /// Sets the initial values when a log is opened.
     pub(super) fn begin(&self, sequence: u64, last: Option<LastCheckpoint>, reserve: ReserveState) {
         self.sequence.store(sequence, Ordering::Relaxed);
         if let Some(last) = last {
@@ -101,7 +101,7 @@ impl Cells {
         self.set_reserve(reserve);
     }
 
-    /// Takes a place in the queue; whether there was one.
+    /// Reserves one of the queue's `places`. Returns `false` if all are taken.
     pub(super) fn enter_queue(&self, places: usize) -> bool {
         let taken = self
             .queue

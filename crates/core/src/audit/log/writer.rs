@@ -1,5 +1,5 @@
-//! The end of the log, for whoever writes next: chains records and appends them. Never syncs what it need not, and
-//! leaves it to the keeper to have things signed for and synced.
+//! Chains records and appends them to the open segment. It syncs only when it must, and leaves
+//! routine syncs and checkpoints to the keeper thread.
 
 use std::fs::File;
 use std::io;
@@ -21,16 +21,16 @@ use super::status::Cells;
 use super::witness::End;
 use super::{Durability, Entry, LastCheckpoint, NotWritten, ReserveState};
 
-/// How often room for the reserve is looked for.
+/// The interval between attempts to restore the reserve.
 const RETAKE_PAUSE: Duration = Duration::from_secs(1);
-/// A segment with less room than this is left by the keeper, so that nobody has to wait for the next one.
+/// The keeper starts a new segment when less room than this remains, so that no call waits for it.
 const ROOM_MIN: usize = 1 << 20;
-/// What a record of a cryptographic operation seldom exceeds.
+/// A size that the record of a cryptographic operation rarely exceeds.
 const RECORD_BYTES: usize = 256;
 
 pub(super) type Done = oneshot::Sender<Result<(), NotWritten>>;
 
-/// Where the log ends.
+/// The state needed to append to the log.
 pub(super) struct Writer {
     segment: Segment,
     chain: Chain,
@@ -49,35 +49,35 @@ pub(super) struct Writer {
     is_displaced: bool,
     /// Whether the segment stays open only because the disk is full.
     is_overdue: bool,
-    /// Who waits for the next sync.
+    /// The callers that wait for the next sync.
     pub(super) waiting: Vec<Done>,
-    /// Since when something is written and no sync has begun.
+    /// The time of the oldest write that no sync has started to cover.
     pub(super) unsynced_since: Option<Instant>,
-    /// Since when there is a record that no checkpoint was asked for.
+    /// The time of the oldest record for which no checkpoint has been requested.
     pub(super) unsigned_since: Option<Instant>,
-    /// When room for the reserve is looked for.
+    /// The time of the next attempt to restore the reserve.
     pub(super) retake_at: Option<Instant>,
 }
 
-/// What became of records. Told once the writer is free again.
+/// The results of a write, which are sent after the writer's lock is released.
 #[derive(Default)]
 pub(super) struct Written {
     answers: Vec<(Done, Result<(), NotWritten>)>,
-    /// Whether the keeper has something to do that it does not know of.
+    /// Whether the keeper must be woken for new work.
     pub(super) calls_keeper: bool,
 }
 
-/// Records that are written at once.
+/// Records that are appended in a single write.
 struct Run {
     before: Chain,
-    /// The entries of the dictionary before it.
+    /// The number of dictionary entries before this run, for a rollback.
     known: usize,
     claim: Claim,
     bytes: Vec<u8>,
     entries: Vec<(Durability, Done)>,
 }
 
-/// Bytes that lie in the file, and who waits until they are on the disk.
+/// Written data that is not yet synced, and the callers that wait for it.
 pub(super) struct Unsynced {
     pub(super) file: Arc<File>,
     pub(super) end: End,
@@ -219,12 +219,12 @@ impl Writer {
 
     // --- Segments ---
 
-    /// Goes on in another segment if this one is nearly full.
+    /// Starts a new segment if this one is nearly full.
     pub(super) fn leave_full_segment(&mut self) {
         self.make_room(ROOM_MIN);
     }
 
-    /// Goes on in another segment if `bytes` more do not belong into this one.
+    /// Starts a new segment if `bytes` more do not fit into this one.
     fn make_room(&mut self, bytes: usize) {
         if !self.segment.can_grow(bytes) {
             self.begin_segment(Reason::Unusable);
@@ -246,14 +246,15 @@ impl Writer {
         }
     }
 
-    /// Goes on in another segment; in this one if there can be no other, or `reason` can wait for space.
+    /// Starts a new segment. The current one stays in use if that fails, or if the disk is full and
+    /// `reason` can wait.
     pub(super) fn begin_segment(&mut self, reason: Reason) {
         self.is_overdue = !self.reserve.allows(reason, self.segment.folder());
         if self.is_overdue {
             return;
         }
         self.rollover.reset();
-        // What the next segment goes on from must not be lost when that one is not.
+        // The end of this segment must be durable before the next one links to it.
         self.segment.sync();
         // No later check would look at this segment.
         self.check_place();
@@ -359,7 +360,8 @@ impl Writer {
 
     // --- Checkpoints ---
 
-    /// What a checkpoint of everything written so far has to say; `None` until a record is appended.
+    /// Returns the log ID, sequence number and link for a checkpoint of all written records, or
+    /// `None` until a record is appended.
     pub(super) fn covered(&self) -> Option<([u8; 16], u64, Link)> {
         let (sequence, link) = self.chain.covered()?;
         Some((self.chain.writer(), sequence, link))
@@ -370,7 +372,8 @@ impl Writer {
         self.chain.sequence() > self.signed
     }
 
-    /// Whether it was worth appending, and could be.
+    /// Appends `checkpoint`. Returns `false` if it is outdated, belongs to another log, or cannot
+    /// be written.
     pub(super) fn append_checkpoint(&mut self, checkpoint: &Checkpoint) -> bool {
         let lag = self.chain.sequence().saturating_sub(checkpoint.sequence);
         let is_close = usize::try_from(lag).is_ok_and(|lag| lag < LAG_RECORDS_MAX);
@@ -391,7 +394,8 @@ impl Writer {
 
     // --- The disk ---
 
-    /// What the next sync brings to the disk; `None` when all is there.
+    /// Takes the data and the callers for the next sync. Returns `None` if there is nothing to
+    /// sync.
     pub(super) fn begin_sync(&mut self) -> Option<Unsynced> {
         self.unsynced_since.take()?;
         Some(Unsynced {
@@ -401,7 +405,7 @@ impl Writer {
         })
     }
 
-    /// Tells since when something waits for the next sync, after one.
+    /// Records that a sync has made the log durable up to `end`, and updates the status.
     pub(super) fn end_sync(&mut self, end: End) {
         if end.position > self.durable.position {
             self.durable = end;
@@ -409,7 +413,7 @@ impl Writer {
         self.cells.unsynced(self.unsynced_since);
     }
 
-    /// Takes the reserve back if there is room.
+    /// Restores the reserve if the disk has room.
     pub(super) fn retake_reserve(&mut self) {
         self.retake_at = None;
         self.retake(0);
@@ -440,8 +444,8 @@ impl Writer {
 }
 
 impl Written {
-    /// Lets those know who wait for no sync.
-    pub(super) fn tell(self) {
+    /// Sends the results to the callers that need not wait for a sync.
+    pub(super) fn send_results(self) {
         for (done, result) in self.answers {
             // A call whose client is gone does not wait for the answer.
             let _ = done.send(result);

@@ -1,5 +1,5 @@
-//! What CloudTrail calls the members that are recorded: as the API does but with a small first letter, and of S3 as they were sent, in
-//! headers and documents.
+//! The names of members in CloudTrail records: the API's names with a lower-case first letter or,
+//! for S3, the names that were sent in headers and documents.
 
 use strongroom_audit::Value;
 use strongroom_aws::json::{self, Json};
@@ -8,24 +8,25 @@ use strongroom_aws::shape::{Member, Model};
 
 use crate::operation::Service;
 
-/// Members that CloudTrail calls otherwise than the API does.
+/// Members whose names in CloudTrail differ from those in the API.
 const RENAMED: &[(&str, &str)] = &[("CloudHsmClusterId", "clusterId")];
-/// How deep a policy is: itself, its statements, one of them, its conditions, those of an operator, the values of a key.
+/// The depth of a policy: document, statement list, statement, condition block, operator and value
+/// list.
 const POLICY_DEPTH_MAX: usize = 6;
 /// A policy with more values is recorded as its text, for which there is always room.
 const POLICY_VALUES_MAX: usize = 512;
 
-/// How members are called.
+/// A naming convention for members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Names {
-    /// With a small first letter.
+    /// The API's name with a lower-case first letter.
     Small,
     /// As in headers, parameters and XML.
     AsSent,
 }
 
 impl Names {
-    /// Those of what `service` is asked for.
+    /// Returns the convention for requests to `service`.
     pub(super) fn of(service: &Service) -> Self {
         match service.name {
             SIGNING_NAME => Self::AsSent,
@@ -33,7 +34,8 @@ impl Names {
         }
     }
 
-    /// A list of shape `model`. In XML one element does not say that it stands in a list.
+    /// Returns the recorded form of a list of the shape `model`. In XML a list of one item looks
+    /// like a single element, so S3 records it as one.
     pub(super) fn list(self, model: &Model, items: Vec<Value>) -> Value {
         if self == Self::Small {
             return Value::List(items);
@@ -48,7 +50,7 @@ impl Names {
         }
     }
 
-    /// A member of a structure of shape `model`, and its value.
+    /// Returns the recorded name and value of `member`, in a structure of the shape `model`.
     pub(super) fn member(self, model: &Model, member: &Member, value: Value) -> (String, Value) {
         match (self, member.name) {
             (Self::Small, name) => (small(name), value),
@@ -70,7 +72,7 @@ fn small(member: &str) -> String {
     name
 }
 
-/// The JSON that a policy is; the text if it is none, or too large.
+/// Returns a policy as structured JSON, or as its text if it is invalid or too large.
 fn policy(text: Value) -> Value {
     let json = text.as_text().and_then(|text| {
         let json = json::parse(text.as_bytes()).ok()?;

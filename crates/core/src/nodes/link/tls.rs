@@ -53,7 +53,7 @@ impl LinkKey {
         Ok(Self { public, signer })
     }
 
-    /// Returns what accepts connections from the keys that `is_pinned` allows.
+    /// Returns an acceptor for connections from the keys that `is_pinned` allows.
     pub fn acceptor(&self, is_pinned: IsPinned) -> io::Result<TlsAcceptor> {
         let own = AlwaysResolvesServerRawPublicKeys::new(Arc::clone(&self.signer));
         let mut config = ServerConfig::builder_with_provider(aws_lc_rs::default_provider().into())
@@ -67,7 +67,7 @@ impl LinkKey {
         Ok(Arc::new(config).into())
     }
 
-    /// Returns what connects to the holder of the public key `peer`.
+    /// Returns a connector that accepts only the holder of the public key `peer`.
     pub fn connector(&self, peer: Vec<u8>) -> io::Result<TlsConnector> {
         let own = AlwaysResolvesClientRawPublicKeys::new(Arc::clone(&self.signer));
         let mut config = ClientConfig::builder_with_provider(aws_lc_rs::default_provider().into())

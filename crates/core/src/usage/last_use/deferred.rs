@@ -13,7 +13,7 @@ use crate::threads::aside::aside;
 use crate::threads::sharded::SHARDS;
 use crate::usage::turns::JOURNALED_ENTRIES_MAX;
 
-/// So many uses fit in one record.
+/// The number of uses in one record.
 const USES_PER_PAGE: usize = 512;
 
 #[derive(Encode, Decode)]
@@ -21,7 +21,8 @@ struct Page<K, U>(#[n(0)] Vec<(K, U)>);
 
 impl<U: Usage> Record for Page<U::Key, U> {}
 
-/// Returns the copied uses to the buffer. A damaged page has its own condition.
+/// Restores the buffer from its local copy. A damaged page is skipped, because it has its own
+/// health condition.
 pub fn load<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<(), Failure> {
     let (local, mut after) = (state.local_records(), None);
     while let Some(page) = local.read_next::<Page<U::Key, U>>(

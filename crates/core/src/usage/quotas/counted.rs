@@ -1,15 +1,16 @@
-//! The calls of this second, counted. Whole seconds as AWS tells its quotas, and not a bucket that fills evenly: of a quota of 5
-//! always 5 calls get through, which is easy to test with, and there is nothing to remember of an account that does not call.
+//! Counts calls in fixed windows of one second, the unit in which AWS states its quotas. Unlike a
+//! token bucket, a quota of 5 always admits 5 calls, which is easy to test against, and an idle
+//! account needs no state.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 
 use crate::threads::sharded::Shards;
 
-/// The counts of each shard; whoever would need one more is not let through.
+/// The maximum number of counters in a shard. A call that would need another one is throttled.
 const COUNTED_MAX: usize = 8192;
 
-/// Calls by `K`, in shards of which each has a lock of its own.
+/// Call counts by `K`, in shards that each have their own lock.
 pub(super) struct Counted<K>(Shards<Second<K>>);
 
 struct Second<K> {
@@ -33,10 +34,12 @@ impl<K> Default for Second<K> {
 }
 
 impl<K: Hash + Eq> Counted<K> {
-    /// Counts so many `calls` of `who` at `second`, unless that would be more than `quota`.
+    /// Counts `calls` for `who` in `second`. Returns `false`, and counts nothing, if that would
+    /// exceed `quota`.
     pub(super) fn spend(&self, who: K, calls: u32, quota: u32, second: u64) -> bool {
         let mut counted = self.0.of(&who);
-        // Others may have read the clock later, and counted earlier.
+        // The window only moves forward: a thread that read the clock later may have taken the lock
+        // first.
         if counted.number < second {
             counted.number = second;
             counted.calls.clear();

@@ -1,5 +1,6 @@
-//! The quotas of IAM that AWS raises on request (IAM User Guide, "IAM and AWS STS quotas"). They count without configuration,
-//! too, as AWS's defaults: how much IAM reads for one call depends on them. What AWS raises for nobody stands where it is checked.
+//! The IAM quotas that AWS raises on request (IAM User Guide, "IAM and AWS STS quotas"). AWS's
+//! defaults apply even without configuration, because these quotas bound how much IAM reads for one
+//! call. Limits that AWS never raises are defined where they are checked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,15 +10,15 @@ use strongroom_aws::iam::SummaryKeyType as Key;
 use super::Quotas;
 
 struct Quota {
-    /// What a configuration calls it.
+    /// Its name in the configuration.
     written: &'static str,
-    /// What AWS's texts call it.
+    /// Its name in AWS's messages.
     name: &'static str,
-    /// What GetAccountSummary calls it, if that shows it.
+    /// Its key in GetAccountSummary, if it appears there.
     shown: Option<Key>,
-    /// How much AWS lets everybody have.
+    /// AWS's default value.
     default: usize,
-    /// How much there can be.
+    /// The highest value that can be configured.
     max: usize,
 }
 
@@ -33,7 +34,7 @@ macro_rules! quotas {
     };
 }
 
-/// All of them. AWS itself gives nobody more users.
+/// All adjustable quotas. AWS itself never raises the one for users.
 const ALL: &[Quota] = quotas! {
     "users" "UsersPerAccount" Some(Key::UsersQuota), 5_000 10_000;
     "groups" "GroupsPerAccount" Some(Key::GroupsQuota), 300 500;
@@ -54,13 +55,13 @@ impl Quota {
     }
 }
 
-/// How much there may be under `quotas` by the quota that AWS's texts call `name`; nothing by one that is not here.
+/// Returns the value of the quota that AWS's messages call `name`, or 0 if there is no such quota.
 pub fn most(quotas: Option<Arc<Quotas>>, name: &str) -> usize {
     let quota = ALL.iter().find(|quota| quota.name == name);
     quota.map_or(0, |quota| quota.under(quotas.as_deref()))
 }
 
-/// The quotas as GetAccountSummary shows them.
+/// Returns the quotas as GetAccountSummary shows them.
 pub fn summary(quotas: Option<Arc<Quotas>>) -> Vec<(Key, usize)> {
     let shown = ALL
         .iter()
@@ -68,11 +69,11 @@ pub fn summary(quotas: Option<Arc<Quotas>>) -> Vec<(Key, usize)> {
     shown.collect()
 }
 
-/// What a configuration says of them, by its own names.
+/// The configured values, by their names in the configuration.
 pub(super) struct Given(BTreeMap<&'static str, usize>);
 
 impl Given {
-    /// Errors: a name that no quota has, or more than there can be.
+    /// Fails if a name is unknown or a value exceeds its maximum.
     pub(super) fn new(written: &BTreeMap<String, usize>) -> Result<Self, String> {
         let given = written.iter().map(|(name, given)| {
             let known = ALL.iter().find(|quota| quota.written == name);

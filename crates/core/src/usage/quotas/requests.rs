@@ -1,5 +1,6 @@
-//! Request quotas: calls a second of one account in one Region (KMS Developer Guide, "Request quotas"). The account is the
-//! caller's, whosever the key is. What reaches into another Region counts there, too.
+//! Request quotas: the calls per second of one account in one Region (KMS Developer Guide, "Request
+//! quotas"). A call counts against the caller's account, regardless of who owns the key. A call
+//! that affects another Region also counts there.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -17,19 +18,19 @@ use crate::operation::{Input, Op};
 /// Cryptographic operations with symmetric and HMAC keys.
 const SYMMETRIC: &str = "symmetric";
 const RSA: &str = "rsa";
-/// With keys on elliptic curves, SM2 among them.
+/// Operations with elliptic curve keys, including SM2.
 const ECC: &str = "ecc";
 const ML_DSA: &str = "ml_dsa";
 const ML_KEM: &str = "ml_kem";
 
-/// The quotas that several operations share, with AWS's numbers; where these depend on the Region, the lowest. Those of one
-/// operation stand in its row.
+/// The quotas that several operations share, with AWS's values, or the lowest where they vary by
+/// Region. The quota of a single operation is in its `Op::calls_per_second`.
 const SHARED: &[(&str, u32)] = &[
     (SYMMETRIC, 10_000),
     (RSA, 1000),
     (ECC, 1000),
     (ML_DSA, 1000),
-    // AWS does not tell this one yet.
+    // AWS has not published this quota yet.
     (ML_KEM, 1000),
     ("GenerateDataKeyPair_ECC_NIST_P256", 100),
     ("GenerateDataKeyPair_ECC_NIST_P384", 100),
@@ -42,7 +43,7 @@ const SHARED: &[(&str, u32)] = &[
     ("GenerateDataKeyPair_SM2", 25),
 ];
 
-/// The request quotas in force, and what was counted.
+/// The request quotas in force, and their counters.
 pub(super) struct Requests {
     quotas: HashMap<&'static str, u32>,
     counted: Counted<(AccountId, Region, &'static str)>,
@@ -91,12 +92,12 @@ impl Requests {
         };
         match region.parse() {
             Ok(region) => self.spend_in((account, &region), name, calls, second),
-            // The operation refuses it.
+            // The operation itself rejects an invalid Region.
             Err(_) => Ok(()),
         }
     }
 
-    /// Counts so many `calls` of an account towards the quota `name` in a Region.
+    /// Counts `calls` of an account towards the quota `name` in a Region.
     fn spend_in(
         &self,
         (account, region): (AccountId, &Region),
@@ -115,7 +116,7 @@ impl Requests {
     }
 }
 
-/// A member of the input that is a text; "" if it is none.
+/// Returns the string member `name` of the input, or "" if there is none.
 fn member<'i>(input: &'i Input<'_>, name: &str) -> &'i str {
     match input {
         Input::Json(input) => match input.get(name) {
@@ -126,8 +127,8 @@ fn member<'i>(input: &'i Input<'_>, name: &str) -> &'i str {
     }
 }
 
-/// The quota that a call counts towards. What kind of key it is for is told by the algorithm, which every call of a key that is
-/// not symmetric must name.
+/// Returns the name of the quota that a call counts towards. The algorithm reveals the type of key,
+/// because every call with an asymmetric key must name one.
 fn name_of(op: &Op, input: &Input<'_>) -> Cow<'static, str> {
     let member = |name| member(input, name);
     let name = match op.name {

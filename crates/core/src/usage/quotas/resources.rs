@@ -1,4 +1,5 @@
-//! Resource quotas (KMS Developer Guide, "Resource quotas"): LimitExceededException for one more than there may be.
+//! Resource quotas (KMS Developer Guide, "Resource quotas"). A call that would exceed one fails
+//! with LimitExceededException.
 
 use std::fmt::Display;
 use std::ops::ControlFlow;
@@ -18,24 +19,26 @@ use crate::storage::records::KeyRecord;
 use crate::storage::scan;
 use crate::threads::sharded::Sharded;
 
-/// AWS's quotas of every key, and the most there can be.
+/// AWS's quota of aliases per key, which is also the highest that can be configured.
 pub const ALIASES_PER_KEY_MAX: usize = 50;
 pub const GRANTS_PER_KEY_MAX: u32 = 50_000;
-/// The most custom key stores of one account in one Region, and AWS's quota.
+/// The highest quota of custom key stores of one account in one Region.
 pub const KEY_STORES_MAX: usize = 100;
 const AWS_KEY_STORES: usize = 10;
-/// AWS's number of keys of one account in one Region.
+/// AWS's quota of keys of one account in one Region.
 const AWS_KEYS: u32 = 100_000;
 /// The default space for the certificates of one account. etcd needs up to three times as much.
 pub(super) const CERTIFICATE_MIB: usize = 256;
 /// The default number of parameters: the sum of AWS's quotas for the two tiers.
 pub(super) const PARAMETERS: usize = 110_000;
-/// Counts are kept of so many accounts and Regions in each shard; beyond, they are made again.
+/// The maximum number of cached key counts in a shard. A full shard is cleared, and its keys are
+/// counted again when needed.
 const KNOWN_MAX: usize = 1024;
-/// How long a count that leaves no room is believed.
+/// How long a count that has reached the quota is trusted before the keys are counted again.
 const FULL_TIME: Duration = Duration::from_secs(1);
 
-/// What an account or a key may have. Nothing said is nothing counted, or as many as there can be.
+/// The resource quotas of an account or a key. An unset quota takes its built-in value; for `keys`,
+/// that means no limit and no counting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Resources {
@@ -57,7 +60,7 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// What is in force; `defaults` count where nothing is said.
+    /// Validates the quotas, and fills in the unset ones from `defaults`.
     pub(super) fn with(self, defaults: Defaults) -> Result<Self, String> {
         let too_many = |name, most: &dyn Display| {
             let text = format!("the quota {name} must be at most {most}");
@@ -83,7 +86,7 @@ impl Resources {
     }
 }
 
-/// How many keys accounts have, as far as it had to be counted.
+/// Cached key counts, for the accounts and Regions that needed one.
 #[derive(Default)]
 pub(super) struct Keys(Sharded<Home, Known>);
 
@@ -93,13 +96,13 @@ type Home = (AccountId, Region, u64);
 #[derive(Clone, Copy)]
 struct Known {
     counted: u32,
-    /// Those begun since.
+    /// The number of creations that have started since the count.
     begun: u32,
     at: UnixMillis,
 }
 
 impl Keys {
-    /// Takes room for one key more. Those that others make at this moment may be over the quota, as with AWS.
+    /// Reserves quota for one more key. Concurrent creations may exceed the quota, as in AWS.
     pub(super) async fn take(
         &self,
         state: &State,
@@ -125,7 +128,7 @@ impl Keys {
         };
         match has_room {
             true => Ok(()),
-            // No more is counted than that there is no room.
+            // Counting stops at the quota, so the actual number is unknown.
             false => Err(refuse_with(
                 KmsException::LimitExceeded,
                 text::too_many_keys(quota, quota),
@@ -133,7 +136,8 @@ impl Keys {
         }
     }
 
-    /// Whether there is room, which is taken; nothing when that must be counted.
+    /// Returns whether the quota has room, and reserves it if so. Returns `None` if the keys must
+    /// be counted first.
     fn room(&self, home: &Home, quota: u32, now: UnixMillis) -> Option<bool> {
         let mut shard = self.0.shard(home);
         let known = shard.get_mut(home)?;
@@ -141,11 +145,12 @@ impl Keys {
             known.begun += 1;
             return Some(true);
         }
-        // Some may not have been made in the end, others are deleted.
+        // Recount after a while: some creations may have failed, and keys may have been deleted.
         (now.since(known.at) < FULL_TIME).then_some(false)
     }
 
-    /// Keeps what was counted in this time, unless somebody else has counted meanwhile: others took room since.
+    /// Caches a count that ran from `began` to `at`. If another task has cached one meanwhile, that
+    /// stays, because it includes later reservations.
     fn note(&self, home: &Home, counted: u32, (began, at): (UnixMillis, UnixMillis)) {
         let mut shard = self.0.shard(home);
         if shard.get(home).is_some_and(|known| known.at >= began) {
@@ -159,7 +164,7 @@ impl Keys {
     }
 }
 
-/// The customer's keys, counted up to `most`.
+/// Counts the customer managed keys, and stops at `most`.
 async fn count(state: &State, (account, region, _): &Home, most: u32) -> Result<u32, Failure> {
     let records = &state.records;
     let read = |after: Option<&Cursor>, limit| records.list_keys(account, region, after, limit);

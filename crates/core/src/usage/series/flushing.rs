@@ -1,4 +1,4 @@
-//! Bringing to the store what was noted: one record for each series and hour, each minute.
+//! Flushes the buffered samples to the store each minute, into one record per series and hour.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,11 +22,12 @@ use crate::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(60);
 /// The most hours of a series that one flush stores; more wait for the next one.
 const HOURS_PER_FLUSH: usize = 4;
-/// A commit writes for each series its hours and which there are, and has room for 256 writes.
+/// The number of series in one commit. Each needs a write for each of its hours and one for its own
+/// record, and a commit has room for 256 writes.
 pub const SERIES_PER_COMMIT: usize = 50;
 
 impl Measurements {
-    /// Whether it is time to bring them to the store; then the next time is reckoned from `now`.
+    /// Returns whether a flush is due and, if so, restarts the interval at `now`.
     fn is_due(&self, now: Instant) -> bool {
         let mut schedule = self.schedule();
         let last = *schedule.flushed.get_or_insert(now);
@@ -38,7 +39,7 @@ impl Measurements {
     }
 }
 
-/// When it is time, brings what was noted to the store, and away from it what is too old.
+/// If a flush is due, stores the buffered samples and removes expired ones from the store.
 pub(super) async fn flush_if_due(
     state: &State,
     measurements: &Measurements,
@@ -55,13 +56,13 @@ pub(super) async fn flush_if_due(
     let sizes = measurements.noted.shard_sizes();
     let shards = measurements.schedule().turns.advance(sizes);
     let flushed = flush_shards(state, measurements, shards, Deadline::default()).await;
-    tell_dropped(measurements);
+    log_dropped(measurements);
     let swept = retention::sweep(state, measurements).await;
     let earlier = measurements.schedule().sweep_failure.take();
     flushed.and(swept).and(earlier.map_or(Ok(true), Err))
 }
 
-fn tell_dropped(measurements: &Measurements) {
+fn log_dropped(measurements: &Measurements) {
     let dropped = measurements.dropped();
     let told = std::mem::replace(&mut measurements.schedule().told, dropped);
     if dropped > told {
@@ -73,7 +74,7 @@ fn tell_dropped(measurements: &Measurements) {
     }
 }
 
-/// Brings to the store what was noted. What cannot be stored stays noted until the next time.
+/// Stores the buffered samples. Those that cannot be stored stay buffered for the next flush.
 pub async fn flush(state: &State, measurements: &Measurements) -> Result<(), Failure> {
     flush_until(state, measurements, Deadline::default()).await
 }
@@ -88,7 +89,7 @@ pub(crate) async fn flush_until(
     flush_shards(state, measurements, [true; SHARDS], deadline).await
 }
 
-/// Stores the series of the selected `shards`. Of the others, it leaves those of single keys.
+/// Stores the buffered series. Per-key series are stored only for the selected `shards`.
 async fn flush_shards(
     state: &State,
     measurements: &Measurements,
@@ -127,7 +128,7 @@ async fn store_all(
         if store(state, measurements, page).await.is_ok() {
             continue;
         }
-        // One of them may be damaged: it must not keep the others back.
+        // Retry one by one, so that a damaged series does not block the others.
         for one in page {
             result = result.and(store(state, measurements, std::slice::from_ref(one)).await);
         }
@@ -250,7 +251,7 @@ pub(super) fn expected<R>(old: Option<&Stored<R>>) -> Expect {
     old.map_or(Expect::Absent, |old| Expect::At(old.version))
 }
 
-/// When `series` measured something, with these hours.
+/// Returns the record of `series`, extended to show that it has samples in `hours`.
 fn extended<'h>(
     series: &Series,
     old: Option<&Stored<SeriesRecord>>,

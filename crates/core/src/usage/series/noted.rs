@@ -1,4 +1,5 @@
-//! What the store does not have yet of series. Each shard is in their order, so that whoever lists them in parts looks at each once.
+//! The buffer of samples that are not stored yet. Each shard is sorted by series, so that a
+//! paginated listing visits each series once.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -18,16 +19,16 @@ pub type Buffered = Vec<(Minute, Sample)>;
 #[derive(Default)]
 pub struct Noted(Shards<BTreeMap<Series, Buffered>>);
 
-/// A place in the list of noted series; by default its beginning.
+/// A position in the list of buffered series. The default is its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Place {
     shard: usize,
-    /// The series of this shard that comes before the place.
+    /// The last series of this shard before the position.
     after: Option<Series>,
 }
 
 impl Place {
-    /// The place, to be kept elsewhere. It is no secret.
+    /// Serializes the position. The result is not secret.
     pub fn to_bytes(&self) -> Vec<u8> {
         let shard = u8::try_from(self.shard).unwrap_or(u8::MAX);
         let after = self.after.as_ref();
@@ -35,7 +36,7 @@ impl Place {
         [&[shard], after.as_slice()].concat()
     }
 
-    /// The place that [`Place::to_bytes`] gave; of other bytes another place, or none.
+    /// Parses the result of [`Place::to_bytes`]. Other bytes yield another position, or `None`.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (shard, after) = bytes.split_first()?;
         let after = match after {
@@ -69,8 +70,8 @@ impl Noted {
         all.filter(|series| is_wanted(series)).cloned().collect()
     }
 
-    /// What `show` shows of the series from a place on, `limit` at most, and where they go on, if they do; with `home` only those of
-    /// an account in a Region.
+    /// Returns up to `limit` series from `from` on, mapped by `show`, and the position of the next
+    /// page if there is one. `home` restricts them to one account and Region.
     pub fn page<T>(
         &self,
         from: &Place,
@@ -104,7 +105,7 @@ impl Noted {
     }
 }
 
-/// What comes before every series of an account in a Region.
+/// Returns the lower bound of the series of an account in a Region.
 fn least(account: &AccountId, region: &Region) -> Series {
     Series::in_region(*account, region, MetricKind::SuccessfulRequest, Vec::new())
 }

@@ -1,5 +1,6 @@
-//! How long samples are kept: by the minute for 15 days, by the hour for 455 (CloudWatch API, GetMetricStatistics).
-//! Each step looks at few series, so that it holds up nothing.
+//! The retention of samples: 15 days at a resolution of one minute, and 455 days at one hour
+//! (CloudWatch API, GetMetricStatistics). Each step of the sweep examines only a few series, so
+//! that it does not delay other work.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +18,10 @@ use crate::storage::repository::{Changes, Repository, Series, Span};
 pub(super) const MINUTES_KEPT_DAYS: i64 = 15;
 /// How long samples are kept by the hour.
 pub(super) const HOURS_KEPT_DAYS: i64 = 455;
-/// The most series that one step looks at, and takes one day from.
+/// The maximum number of series that one step examines in a store. It ages one day of each at most.
 pub const SERIES_PER_STEP: usize = 64;
 
-/// One step: looks at the next series, and takes from each the first day that is too old.
+/// Runs one step of the sweep, which rolls up or deletes the oldest expired day of the next series.
 pub async fn sweep(state: &State, measurements: &Measurements) -> Result<(), Failure> {
     if !state.may(Activity::RunSchedules) {
         return Ok(());
@@ -68,7 +69,7 @@ async fn age(
     }
 }
 
-/// Forgets a day that was kept by the hour, and with its last day the series.
+/// Deletes a day of hourly samples, and the series itself if that was its last day.
 async fn forget(
     records: &Repository,
     measurements: &Measurements,
@@ -93,7 +94,7 @@ async fn forget(
     records.commit(changes).await
 }
 
-/// Makes of the hours of a day, by the minute, one day by the hour.
+/// Rolls up a day of per-minute samples into one record of hourly samples.
 async fn roll(
     records: &Repository,
     measurements: &Measurements,

@@ -11,7 +11,8 @@ use crate::state::State;
 use crate::storage::records::{MetricKind, SeriesRecord};
 use crate::storage::repository::{Changes, Series, Span};
 
-/// The most days by the hour in one commit. A day by the minute has as many records.
+/// The maximum number of days of hourly samples in one commit. A single day of per-minute samples
+/// has as many records.
 const DAYS_PER_COMMIT: usize = 24;
 
 /// Moves the series that follows `after`, and returns where the next one is, if there is one.

@@ -1,4 +1,4 @@
-//! What the store has of series, read by the record.
+//! Reads and merges the stored records of a series.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use crate::failure::Failure;
 use crate::storage::records::{Sample, SampleRecord, SamplesRecord};
 use crate::storage::repository::{Repository, Series, Span};
 
-/// What the store has of `series` in each step of `minutes`, and how many records were looked for.
+/// Returns the stored samples of `series` for each step of `minutes`, and the number of records
+/// that were looked up.
 pub(super) fn read(
     records: &Repository,
     series: &Series,
@@ -45,7 +46,8 @@ pub(super) fn collect(
     }
 }
 
-/// The records that may have samples in `minutes`, of series that have samples on these days.
+/// Returns the spans whose records can have samples in `minutes`. `by_minute` and `by_hour` list
+/// the days on which the series has samples of each resolution.
 fn spans(minutes: &Minutes, by_minute: &[i64], by_hour: &[i64]) -> Vec<Span> {
     let last = Minute(minutes.until.0.saturating_sub(1));
     let asked = |day: &&i64| minutes.from.day() <= **day && **day <= last.day();
@@ -69,7 +71,7 @@ fn minute(span: Span, at: u8) -> Minute {
     }
 }
 
-/// `record` with these samples as well.
+/// Returns `record` with the samples of `more` merged into it.
 pub(super) fn with(
     record: Option<&SamplesRecord>,
     more: impl IntoIterator<Item = (u8, Sample)>,

@@ -15,12 +15,12 @@ pub(super) const DAY_HOURS: i64 = 24;
 pub struct Minute(#[n(0)] pub i64);
 
 impl Minute {
-    /// The minute that `time` lies in.
+    /// Returns the minute that contains `time`.
     pub fn of(time: UnixMillis) -> Self {
         Self(time.0.div_euclid(MINUTE_MILLIS))
     }
 
-    /// When it begins.
+    /// Returns the time at which the minute starts.
     pub fn start(self) -> UnixMillis {
         UnixMillis(self.0.saturating_mul(MINUTE_MILLIS))
     }
@@ -54,16 +54,16 @@ pub(super) fn hours_of_day(day: i64) -> std::ops::Range<i64> {
     first..first.saturating_add(DAY_HOURS)
 }
 
-/// Which samples are asked for.
+/// The time range, resolution and detail of a query for samples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Minutes {
     /// The first minute.
     #[n(0)]
     pub from: Minute,
-    /// The first minute after.
+    /// The exclusive end of the range.
     #[n(1)]
     pub until: Minute,
-    /// Whether samples of whole hours serve, too.
+    /// Whether hourly samples are included too.
     #[n(2)]
     pub by_hour: bool,
     /// The number of consecutive minutes that are merged into one sample; at least 1.
