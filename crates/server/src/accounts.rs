@@ -1,4 +1,4 @@
-//! Accounts, as operators create them.
+//! The creation of accounts by operators.
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::Value;
@@ -22,7 +22,8 @@ use strongroom_store::Expect;
 /// IAM API, CreateUser: the longest user name.
 const USER_NAME_BYTES_MAX: usize = 64;
 
-/// An account with its first credentials: a draft until it is stored. The secret is shown this once.
+/// An account with its first credentials. It is a draft until it is stored, and its secret is shown
+/// only once.
 pub struct NewAccount {
     /// The account.
     pub id: AccountId,
@@ -32,11 +33,11 @@ pub struct NewAccount {
     pub secret_access_key: Secret<String>,
     /// The IAM user who gets the credentials and `AdministratorAccess`. Without one, the root gets them.
     pub administrator: Option<String>,
-    /// The secret as it is stored.
+    /// The secret, encrypted under the domain key for storage.
     token: Vec<u8>,
 }
 
-/// What is stored of a [`NewAccount`]. It has no secret in clear.
+/// The stored part of a [`NewAccount`]. It contains no plaintext secret.
 #[derive(Encode, Decode)]
 pub struct Drafted {
     #[cbor(n(0), with = "strongroom_core::storage::records::text")]
@@ -66,7 +67,7 @@ impl NewAccount {
         }
     }
 
-    /// Makes the credentials of an account that is not there yet, and stores nothing.
+    /// Generates the credentials of a new account, without storing anything.
     pub async fn draft(
         env: &Env,
         key_process: &KeyProcess,
@@ -94,7 +95,8 @@ pub fn parse_user_name(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Creates an account and an access key of its root; [`Failure::Conflict`] when it exists.
+/// Creates an account and an access key for its root user. Fails with [`Failure::Conflict`] if the
+/// account exists.
 pub async fn create(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
     kms.check_room()?;
     let _making = kms.making_token();
@@ -103,7 +105,8 @@ pub async fn create(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
     Ok(account)
 }
 
-/// Makes the credentials of an account, to be shown before [`store`]; [`Failure::Conflict`] when it exists.
+/// Generates the credentials of an account, so that they can be shown before [`store`]. Fails with
+/// [`Failure::Conflict`] if the account exists.
 pub async fn draft(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
     kms.check_room()?;
     if kms.records.account(&id)?.is_some() {
@@ -112,8 +115,8 @@ pub async fn draft(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
     NewAccount::draft(&kms.env, &kms.key_process, id).await
 }
 
-/// Stores an account that was drafted; [`Failure::Conflict`] when it exists, [`Failure::Stale`] when the domain key was
-/// rotated since.
+/// Stores a drafted account. Fails with [`Failure::Conflict`] if it exists, and with
+/// [`Failure::Stale`] if the domain key has been rotated since the draft.
 pub async fn store(kms: &Kms, account: &NewAccount) -> Result<(), Failure> {
     store_drafted(kms, &account.drafted()).await
 }

@@ -1,5 +1,6 @@
-//! What only a development server may do: misbehave on demand, travel in time, begin with a seed and again, let callers choose
-//! ids and material. `strongroom dev` alone makes a [`Development`]; production has none, and no configuration file can name it.
+//! The features of a development server: fault injection, a movable clock, seeds and resets, and
+//! caller-chosen IDs and key material. Only `strongroom dev` creates a [`Development`]. A
+//! production server has none, and no configuration file can enable it.
 
 pub(crate) mod clock;
 pub(crate) mod consistency;
@@ -29,24 +30,24 @@ use crate::server::Server;
 use faults::Faults;
 use seeds::Seed;
 
-/// What a development server has besides.
+/// The additional state of a development server.
 #[derive(Default)]
 pub struct Development {
-    /// Nothing when nothing goes wrong.
+    /// The current faults, if any are configured.
     faults: ArcSwapOption<Faults>,
     /// The faults that the server started with.
     first_faults: Option<faults::Written>,
-    /// When domain time begins, if it is ahead of the real clock.
+    /// The initial domain time, if it is ahead of the real clock.
     start: Option<UnixMillis>,
-    /// What there is from the start.
+    /// The resources to create at the start and after each reset.
     seed: Option<Seed>,
-    /// Held while the clock is moved: each move begins where the last one ended.
+    /// Held while the clock is moved, so that each move starts where the previous one ended.
     moving_clock: tokio::sync::Mutex<()>,
 }
 
 impl Development {
-    /// A server that behaves like any other, but for these faults and the time it begins at, ISO 8601. Errors: what is wrong
-    /// with them.
+    /// Creates the state of a development server with `faults`, whose domain time begins at `start`
+    /// (ISO 8601). Fails with a message if either is invalid.
     pub fn new(
         env: &Env,
         faults: Option<&faults::Written>,
@@ -65,24 +66,23 @@ impl Development {
         })
     }
 
-    /// The same with a seed.
+    /// Sets the seed.
     pub fn with_seed(self, seed: Option<Seed>) -> Self {
         Self { seed, ..self }
     }
 
-    /// What a server with these hooks has for development; nothing in production.
+    /// Returns the development state behind `hooks`, or `None` in production.
     fn of(hooks: Option<&dyn Hooks>) -> Option<&Self> {
         (hooks? as &dyn Any).downcast_ref()
     }
 
-    /// What goes wrong now.
     fn faults(&self) -> Option<Arc<Faults>> {
         self.faults.load_full()
     }
 
-    /// Puts the faults in force that the server started with, as if nothing had met them.
+    /// Reinstates the initial faults, and resets their counters.
     fn restore_faults(&self, env: &Env) {
-        // What could be made at the start can be made again.
+        // They were validated at the start, so this cannot fail.
         let first = self.first_faults.as_ref();
         let faults = first.and_then(|written| Faults::new(env, written).ok());
         self.faults.store(faults.map(Arc::new));
@@ -143,7 +143,7 @@ impl Hooks for Development {
         kms: &'k Arc<Kms>,
     ) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send + 'k>> {
         Box::pin(async move {
-            // Nothing goes wrong with a seed on demand, and nothing of it counts.
+            // The seed's calls neither trigger faults nor count towards them.
             self.faults.store(None);
             let seeded = match &self.seed {
                 Some(seed) => seeds::apply(kms, seed).await,
@@ -155,27 +155,28 @@ impl Hooks for Development {
     }
 }
 
-/// A request for a control, by somebody who may use it.
+/// A request to a development control, from an authenticated caller.
 pub(crate) struct ControlRequest<'r> {
-    /// The server; none on a bench, where nothing is around the open service.
+    /// The server, or `None` in tests that run without one.
     pub server: Option<&'r Server>,
-    /// The open service.
+    /// The state of the unsealed server.
     pub kms: &'r Arc<Kms>,
-    /// What the server has for development.
+    /// The development state.
     pub development: &'r Development,
     /// The body.
     pub body: &'r [u8],
 }
 
 impl ControlRequest<'_> {
-    /// The input, JSON. Errors: ValidationException, which says what is wrong and where.
+    /// Parses the body as JSON. Fails with a ValidationException that names the problem and its
+    /// position.
     pub(crate) fn input<I: DeserializeOwned>(&self) -> Result<I, Refusal> {
         let input = serde_json::from_slice(self.body);
         input.map_err(|error| invalid(format!("The input cannot be read: {error}.")))
     }
 }
 
-/// The refusal of what a control was given.
+/// Returns a ValidationException for the input of a control.
 pub(crate) fn invalid(message: impl Into<String>) -> Refusal {
     Refusal::new(KmsException::Validation, message)
 }

@@ -1,5 +1,6 @@
-//! What the fuzz targets reach of this crate and nobody else may: the request path without a server around it,
-//! tokens, stored records and where anchors are written. Compiled only in debug builds; changes nothing of what it shows.
+//! Entry points for the fuzz targets only: the request path without a server, identity tokens,
+//! stored records and the slots of anchor files. They are compiled only in debug builds, and do not
+//! alter the code that they expose.
 
 pub mod secrets;
 
@@ -30,18 +31,20 @@ use strongroom_store::{Engine, Folder, Kind};
 use crate::protocol::{self, Reply, Request};
 use crate::services::CATALOG;
 
-/// An open service with a new domain: no listeners, no timers, every account of development there.
+/// An unsealed service with a new domain. It has no listeners or timers, and accepts every
+/// development account.
 pub struct World(Kms);
 
-/// Why there is no world.
+/// An error from [`World::open`].
 pub type NoWorld = Box<dyn std::error::Error + Send + Sync>;
 
 impl World {
-    /// Opens one over `engine`, with its audit log below `folder` and the core behind `key_process`. Needs a runtime
-    /// of tokio, and `providers` for tokens.
+    /// Opens a service over `engine`, with its audit log below `folder`. `key_process` is the
+    /// socket to the key process's core, and `providers` verify identity tokens. It needs a tokio
+    /// runtime.
     ///
     /// # Errors
-    /// When a file cannot be made, or the core is not empty.
+    /// Fails if a file cannot be created, or if the core already has a domain.
     pub async fn open(
         env: Env,
         folder: &Path,
@@ -90,24 +93,25 @@ impl World {
     }
 }
 
-/// What the service tells the key process of a slot of an anchor file: its statement, or nothing.
+/// Returns the statement that the service passes to the key process for a slot of an anchor file.
+/// It is empty if the slot has none.
 pub fn statement_in_slot(slot: &[u8]) -> Vec<u8> {
     anchor::cut_to_statement(slot)
 }
 
-/// Whether `statement`, the newest there is, goes into the first of two slots of an anchor file.
+/// Returns whether the newest `statement` is written to the first of an anchor file's two slots.
 pub fn statement_goes_first(first: &[u8], second: &[u8], statement: &[u8]) -> bool {
     anchor::goes_first(first, second, statement)
 }
 
-/// Whether `providers` take this token at `now`, in seconds since the epoch.
+/// Returns whether `providers` accept `token` at `now`, in seconds since the epoch.
 pub fn takes_token(providers: &Providers, token: &str, now: i64) -> bool {
     let unverified = Unverified::read(token);
     let verify = |unverified| providers.verify(unverified, &Registration::None, now);
     unverified.and_then(verify).is_ok()
 }
 
-/// Every type of stored record: its name, and how it is read.
+/// Every type of stored record, with its name and a function that decodes and re-encodes it.
 pub static RECORDS: LazyLock<Vec<(&str, Reencode)>> = LazyLock::new(|| {
     let declared = CATALOG.definitions().map(|definition| definition.records);
     RECORD_LISTS

@@ -1,4 +1,5 @@
-//! The wire: TCP, TLS, sockets of services, HTTP/1.1 and HTTP/2 on hyper, with a limit on everything a client can send.
+//! The network layer: TCP, TLS, the Unix sockets of services, and HTTP/1.1 and HTTP/2 on hyper.
+//! Everything that a client can send has a limit.
 
 pub(crate) mod bodies;
 pub mod console;
@@ -60,12 +61,13 @@ use crate::server::gateway_health::GatewayState;
 pub use for_clients::{for_clients, root_of};
 pub use gateway::Gateway;
 
-/// The longest request body: a policy of 131,072 characters, escaped, fits.
+/// The maximum size of a request body. It has room for an escaped policy of 131,072 characters.
 pub(crate) const BODY_BYTES_MAX: usize = 1 << 20;
 pub(crate) const HEADERS_MAX: usize = 64;
 pub(crate) const HEADER_BYTES_MAX: usize = 32 << 10;
-/// What is read before a request is refused for its headers. Of what has still more, only the status tells why; and hyper needs no
-/// memory for so many.
+/// hyper's own header limits. They exceed ours, so that a request between the two gets an error
+/// message, while a larger one gets only a status code. hyper parses this many headers without
+/// allocating.
 const HEADERS_READ_MAX: usize = 100;
 const HEADER_BYTES_READ_MAX: usize = 2 * HEADER_BYTES_MAX;
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 32;
@@ -73,21 +75,21 @@ pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 32;
 pub(crate) const RECEIVE_TIME_MAX: Duration = Duration::from_secs(30);
 /// How long a TLS handshake may take.
 pub(crate) const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
-/// A connection without a request for this long, or at most twice as long, is ended: the buffers of TLS,
-/// HTTP/1.1 and HTTP/2 keep what passed through them until they are freed, plaintexts too.
+/// A connection is closed after it has been idle for this long, or at most twice as long. The
+/// buffers of TLS, HTTP/1.1 and HTTP/2 retain data, including plaintexts, until they are freed.
 pub(crate) const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
-/// How long requests under way may take when the server is told to end.
+/// How long running requests may take to finish at shutdown.
 const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// What all connections share.
+/// The state that the connections of a listener share.
 struct Shared {
     server: Arc<Server>,
     bodies: Arc<Bodies>,
     origins: AllowedOrigins,
     gateway: Option<Arc<dyn Gateway>>,
-    /// What the listener of the connections serves.
+    /// The listener's protocol.
     api: Api,
-    /// The console, if the connections are those of its listener.
+    /// The console, if this is its listener.
     console: Option<Console>,
     sign_in: Option<Arc<SignIn>>,
     /// Whether it also unlocks disks, as in a development server without a listener for that.
@@ -112,9 +114,9 @@ pub struct PkiListeners {
     pub acme: Option<TcpListener>,
 }
 
-/// Where requests come in.
+/// The listeners of a server, and their settings.
 pub struct Listeners {
-    /// Everybody.
+    /// The public endpoint.
     pub public: TcpListener,
     /// Clients of Vault's API. They share TLS and the connection limit with `public`.
     pub vault: Option<TcpListener>,
@@ -130,15 +132,16 @@ pub struct Listeners {
     pub sign_in: Option<Arc<SignIn>>,
     /// The XKS proxy, which has its own TLS configuration and connection limit.
     pub xks_proxy: Option<xks::XksListener>,
-    /// TLS for everybody; in clear without it.
+    /// TLS for the public endpoint. Without it, connections are unencrypted.
     pub tls: Option<TlsAcceptor>,
-    /// Services, each on a socket of its own.
+    /// The Unix sockets of services, one for each.
     pub services: Vec<ServiceSocket>,
-    /// How many connections everybody may have at one time; those of services do not count.
+    /// The maximum number of concurrent public connections. Those of services do not count.
     pub connections_max: usize,
     /// The origins whose pages may call the APIs.
     pub origins: AllowedOrigins,
-    /// Where requests to S3 go that come to the public address; without it they are answered as those of an unknown service.
+    /// The gateway for S3 requests to the public endpoint. Without one, they get the error for an
+    /// unsupported service.
     pub gateway: Option<Arc<dyn Gateway>>,
 }
 
@@ -230,7 +233,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         console: None,
         sign_in,
     });
-    // Every connection holds a receiver: none is left when all have ended.
+    // Every connection holds a receiver, so the channel closes when all have ended.
     let (stopping, _) = watch::channel(());
     if let Some(listener) = xks_proxy {
         let places = Places::new(xks::CONNECTIONS_MAX, &all, &metrics);
@@ -257,7 +260,8 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
             () = &mut stop => break,
         };
         match accepted {
-            // Who finds no place learns it by the end of the connection: there is nobody to speak TLS with it.
+            // A connection without a slot is closed without a response, which would need a TLS
+            // handshake.
             Ok((stream, from)) => {
                 let places = match shared.api {
                     Api::Crl => &crl_places,
@@ -281,12 +285,12 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
             }
         }
     }
-    // Whoever is not done by then is cut off.
+    // Connections that are still open after the timeout are cut off.
     let _ = stopping.send(());
     let _ = tokio::time::timeout(SHUTDOWN_TIME_MAX, stopping.closed()).await;
 }
 
-/// Never completes without a listener.
+/// Accepts a connection. Never completes if `listener` is `None`.
 async fn accept_for_worker(
     listener: Option<&TcpListener>,
 ) -> io::Result<(std::net::TcpStream, SocketAddr)> {
@@ -342,7 +346,7 @@ async fn accept_service(socket: &ServiceSocket) -> io::Result<std::os::unix::net
     socket.accept().await?.into_std()
 }
 
-/// Gives a connection to one of the workers, whose runtime then has its socket.
+/// Passes a connection to one of the workers, which registers the socket with its own runtime.
 fn accept(
     shared: &Arc<Shared>,
     stream: std::net::TcpStream,
@@ -352,7 +356,8 @@ fn accept(
     stopped: watch::Receiver<()>,
 ) {
     let shared = Arc::clone(shared);
-    // Who comes over IPv4 to a socket of IPv6 has an address of IPv4: policies name it so (aws:SourceIp).
+    // An IPv4 client of an IPv6 socket gets its IPv4 address, because policies name it in that form
+    // (aws:SourceIp).
     let address = from.ip().to_canonical();
     let peer = move |channel| Peer { address, channel };
     let connected = shared.server.metrics().connection();
@@ -407,7 +412,7 @@ async fn serve_connection<S>(
         .max_buf_size(HEADER_BYTES_READ_MAX)
         // Some clients look for `Content-Length` with these capitals, MongoDB's drivers among them.
         .title_case_headers(true)
-        // Replies are written from where they lie, so that no plaintext stays behind in a buffer.
+        // Vectored writes do not copy replies, so no plaintext remains in hyper's buffer.
         .writev(true);
     builder
         .http2()
@@ -481,7 +486,7 @@ async fn serve_connection<S>(
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), respond));
     tokio::select! {
         biased;
-        // What ends a connection early is the client's affair.
+        // Connection errors are caused by the client, and are ignored.
         _ = connection.as_mut() => return,
         () = slot.evicted() => {
             connection.as_mut().graceful_shutdown();
@@ -495,11 +500,11 @@ async fn serve_connection<S>(
         _ = stopped.changed() => {}
     }
     connection.as_mut().graceful_shutdown();
-    // A request that is on its way, or a reply, still gets its time.
+    // A request or reply that is in transit still gets time to finish.
     let _ = tokio::time::timeout(RECEIVE_TIME_MAX, connection).await;
 }
 
-/// The requests of a connection, counted.
+/// The request counters of a connection.
 #[derive(Default)]
 struct Requests {
     begun: AtomicU64,
@@ -508,8 +513,8 @@ struct Requests {
 }
 
 impl Requests {
-    /// Completes when no request was under way for [`IDLE_TIME_MAX`]. Looks only now and then, so that
-    /// requests set no timers.
+    /// Completes when no request has run for [`IDLE_TIME_MAX`]. It polls, so that requests need not
+    /// set timers.
     async fn cease(&self) {
         let mut seen = None;
         loop {
@@ -524,7 +529,8 @@ impl Requests {
     }
 }
 
-/// A request under way. It ends when dropped, as a stream that its client resets is.
+/// A running request. It counts as ended when dropped, which includes a stream that the client
+/// resets.
 struct UnderWay(Arc<Requests>);
 
 impl UnderWay {
@@ -546,7 +552,7 @@ impl Drop for UnderWay {
     }
 }
 
-/// An answer that is lost on its way: the connection, of HTTP/2 the stream, is cut.
+/// The error that drops a reply. It closes the connection, or resets the stream in HTTP/2.
 #[derive(Debug)]
 struct Lost;
 
@@ -597,7 +603,7 @@ async fn respond(
     };
     let server = Arc::clone(&shared.server);
     let vault_logins = (api == Api::Vault).then(|| shared.vault_logins.clone());
-    // What was begun is finished and audited even if the client goes away.
+    // A request that has started is finished and audited, even if the client disconnects.
     let answered = Unbroken::new(body::holding(memory, async move {
         if let Some(logins) = &vault_logins {
             // Boxed, so that it does not enlarge the future of every API call.
@@ -613,7 +619,7 @@ async fn respond(
     Ok(match answered.await {
         Ok(reply) if reply.is_lost => return Err(Lost),
         Ok(reply) => faults::close_if_unavailable(&shared.server, response(reply)),
-        // A bug ended the request; only this one fails.
+        // A panic fails only this request.
         Err(Panicked) => refusal(&shared.server, Fault::Bug),
     })
 }
@@ -646,7 +652,7 @@ async fn respond_to_console(
     Ok(response)
 }
 
-/// Receives a request and has `answer` write the whole response, even if the client goes away.
+/// Receives a request, and runs `answer` to completion even if the client disconnects.
 async fn respond_with<B, F>(
     shared: &Shared,
     (request, peer): (http::Request<Incoming>, Peer),
@@ -679,8 +685,9 @@ async fn receive(
     peer: Peer,
 ) -> Result<(Request, BodyMemory), Fault> {
     let (parts, body) = request.into_parts();
-    // RFC 9112 §6.3: a body framed in two ways is an attempt at request smuggling, and hyper forgets the
-    // Content-Length when both stand there. Signed requests have a length, so chunks are refused altogether.
+    // RFC 9112 §6.3: a request with both Transfer-Encoding and Content-Length may be an attempt at
+    // request smuggling, and hyper then drops the Content-Length. Signed requests have a length, so
+    // chunked bodies are always refused.
     if parts.headers.contains_key(TRANSFER_ENCODING) {
         return Err(Fault::Chunked);
     }

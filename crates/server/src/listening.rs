@@ -1,4 +1,5 @@
-//! Listeners with few connections, each a conversation of its own: those of operators.
+//! An accept loop for the operators' listeners, which have few connections and run each in its own
+//! task.
 
 use std::future::poll_fn;
 use std::io;
@@ -8,11 +9,11 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
-/// The pause after accepting failed, as it does when file descriptors run out.
+/// The pause after a failed accept, for example when the process is out of file descriptors.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Holds a conversation with everyone whom `poll_accept` lets in, at most `connections_max` at a time, until it is
-/// dropped.
+/// Runs `converse` for each connection that `poll_accept` yields, at most `connections_max` at a
+/// time, until the future is dropped.
 pub async fn serve_each<S, A, C>(
     connections_max: usize,
     poll_accept: impl Fn(&mut Context<'_>) -> Poll<io::Result<(S, A)>>,

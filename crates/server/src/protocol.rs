@@ -1,5 +1,5 @@
-//! From the bytes of a request to who asks for which operation, and from what comes of it to the bytes of a reply. Everything
-//! that is not understood, or could be understood in two ways, is refused here.
+//! Decodes a request into a caller and an operation, and encodes the result as a reply. Malformed
+//! and ambiguous requests are rejected here.
 
 pub(crate) mod acme;
 pub(crate) mod buckets;
@@ -60,7 +60,8 @@ const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 // A look-up by `HeaderName` does not parse the name again, as one by string does.
 static TARGET_HEADER: HeaderName = HeaderName::from_static("x-amz-target");
 static PROTOCOL_HEADER: HeaderName = HeaderName::from_static(cbor::PROTOCOL_HEADER);
-/// Where a denied call has the message that STS decodes for administrators (DecodeAuthorizationMessage).
+/// The header of a denied call that carries the encoded message for STS's
+/// DecodeAuthorizationMessage.
 const DENIAL_HEADER: &str = "x-strongroom-encoded-authorization-message";
 /// An unsupported operation that clients never sign. Asking them for a signature would mislead.
 const UNSIGNED_ACTION: &str = "AssumeRoleWithSAML";
@@ -69,33 +70,33 @@ const UNSIGNED_ACTION: &str = "AssumeRoleWithSAML";
 pub struct Request {
     /// The method.
     pub method: Method,
-    /// The target.
+    /// The request target.
     pub uri: Uri,
     /// The headers.
     pub headers: HeaderMap,
     /// The whole body.
     pub body: Bytes,
-    /// Who sent it.
+    /// The sender.
     pub peer: Peer,
 }
 
-/// Who sent a request, as far as the connection tells.
+/// The sender of a request, as known from the connection.
 #[derive(Clone, Debug)]
 pub struct Peer {
-    /// The address.
+    /// The client's IP address.
     pub address: IpAddr,
-    /// How it came.
+    /// The transport.
     pub channel: Channel,
 }
 
-/// How a request came.
+/// The transport over which a request arrived.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Channel {
-    /// In clear.
+    /// Plain TCP, without TLS.
     Clear,
-    /// Over TLS, spoken so with no host yet.
+    /// TLS with these negotiated parameters. Their `host` is still empty.
     Tls(Arc<Tls>),
-    /// Over the socket of this service.
+    /// The Unix socket of the service with this principal.
     Service(Arc<str>),
 }
 
@@ -111,12 +112,13 @@ pub struct Reply {
     pub request_id: String,
     /// The body.
     pub body: Vec<u8>,
-    /// Whether it is lost on its way: the connection is cut instead, a fault that is wanted.
+    /// Whether to drop the connection instead of sending the reply, as an injected fault.
     pub is_lost: bool,
 }
 
 impl Reply {
-    /// Says that the request has ended access without a copy in the backup journal, if it has.
+    /// Adds the header which says that the request has ended access without a copy in the backup
+    /// journal, if `is_uncopied` is set.
     fn noting_uncopied(mut self, is_uncopied: bool) -> Self {
         if is_uncopied {
             self.headers.push((UNCOPIED_HEADER, "true".to_owned()));
@@ -125,7 +127,7 @@ impl Reply {
     }
 }
 
-/// A request's protocol and what it asks for.
+/// A parsed request: its protocol, service, operation and input.
 enum Parsed<'r> {
     Json {
         service: &'static AwsService,
@@ -154,7 +156,7 @@ impl Parsed<'_> {
         }
     }
 
-    /// The form that the request is, if it is one.
+    /// Returns the form of a Query request.
     fn form(&self) -> Option<&Form> {
         match self {
             Self::Query { form, .. } => Some(form),
@@ -162,7 +164,7 @@ impl Parsed<'_> {
         }
     }
 
-    /// The JSON that the request is, if it is some.
+    /// Returns the input of a JSON request.
     fn json(&self) -> Option<&Json<'_>> {
         match self {
             Self::Json { input, .. } => Some(input),
@@ -170,11 +172,11 @@ impl Parsed<'_> {
         }
     }
 
-    /// Whether such requests are made with this method and target.
-    fn is_made_by(&self, method: &Method, path: &str) -> bool {
+    /// Returns whether the request's protocol allows this method and path.
+    fn allows_route(&self, method: &Method, path: &str) -> bool {
         match self {
             Self::Json { .. } => method == Method::POST && path == "/",
-            // Presigned URLs are fetched.
+            // Presigned URLs use GET.
             Self::Query { .. } => (method == Method::POST || method == Method::GET) && path == "/",
             // The operation was read from the path.
             Self::Cbor { .. } => method == Method::POST,
@@ -196,10 +198,11 @@ impl Parsed<'_> {
     /// Returns its operation, if that is served with the method and target of `request`.
     fn served_row(&self, request: &Request) -> Option<&'static Row> {
         self.row()
-            .filter(|_| self.is_made_by(&request.method, request.uri.path()))
+            .filter(|_| self.allows_route(&request.method, request.uri.path()))
     }
 
-    /// Returns the error for a request that is not served. It names an operation that is missing.
+    /// Returns the error for a request that is not served. If the operation does not exist, the
+    /// error names it.
     fn into_unknown(self) -> Unanswered {
         let (service, is_missing) = (self.service(), self.row().is_none());
         match self {
@@ -261,18 +264,18 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
     }
 }
 
-/// Returns how a reply to `request` is written.
+/// Returns the protocol and service in which to reply to `request`.
 fn form_of(request: &Request) -> ReplyForm {
     let protocol = Protocol::of(request);
     if compression::is_compressed(request) {
         return compression::reply_form(protocol);
     }
     let parsed = parse(request, None, protocol);
-    let service = parsed.map_or(protocol.usual_service(), |parsed| parsed.service());
+    let service = parsed.map_or(protocol.default_service(), |parsed| parsed.service());
     ReplyForm { protocol, service }
 }
 
-/// Answers a message of S3's gateway.
+/// Answers a message from the S3 gateway.
 async fn answer_gateway(
     server: &Server,
     kms: Option<&Kms>,
@@ -328,7 +331,8 @@ fn record_report<T: serde::de::DeserializeOwned>(
     (StatusCode::OK, b"null".to_vec())
 }
 
-/// The reply with this answer. A request that became no call is counted and logged.
+/// Builds the reply for `answer`. A request that was rejected before it became a call is counted
+/// and logged.
 pub(crate) fn reply(
     server: &Server,
     form: &ReplyForm,
@@ -341,7 +345,8 @@ pub(crate) fn reply(
     form.reply(answer, request_id)
 }
 
-/// Answers a request as [`answer`] does, without a service around the records: nothing is counted or logged.
+/// Answers a request as [`answer`] does, but without a server. Rejections are neither counted nor
+/// logged.
 #[cfg(any(test, debug_assertions))]
 pub(crate) async fn answer_alone(kms: &Kms, request: &Request) -> Reply {
     let request_id = uuid(&*kms.env.random);
@@ -366,7 +371,7 @@ async fn answer_with(
     let (parsed, growth) = memory::measure(|| parse(request, decompressed.as_deref(), protocol));
     let service = parsed
         .as_ref()
-        .map_or(protocol.usual_service(), Parsed::service);
+        .map_or(protocol.default_service(), Parsed::service);
     let growth = growth.max(0).unsigned_abs();
     body::grow(growth);
     let answer = match (kms, parsed) {
@@ -411,12 +416,12 @@ async fn answer_large(
     answer_open(kms, request, parsed, request_id).await
 }
 
-/// The answer of a server whose domain is sealed.
+/// Returns the error of a sealed server.
 pub(crate) fn sealed() -> Unanswered {
     unavailable(text::SEALED)
 }
 
-/// The answer of a server that cannot serve this now.
+/// Returns ServiceUnavailableException with `message`.
 pub(crate) fn unavailable(message: impl Into<String>) -> Unanswered {
     let error = CommonError {
         code: "ServiceUnavailableException",
@@ -425,14 +430,14 @@ pub(crate) fn unavailable(message: impl Into<String>) -> Unanswered {
     Unanswered::Common(error, message.into())
 }
 
-/// How a reply is written: the protocol that the client speaks, and the service it speaks to.
+/// The format of a reply: the client's protocol, and the service that it called.
 pub(crate) struct ReplyForm {
     protocol: Protocol,
     service: &'static AwsService,
 }
 
 impl ReplyForm {
-    /// JSON, as of KMS.
+    /// The JSON protocol of KMS.
     pub(crate) const JSON: Self = Self {
         protocol: Protocol::Json,
         service: &strongroom_service_kms::SERVICE,
@@ -454,32 +459,32 @@ impl ReplyForm {
     }
 }
 
-/// Why there is no answer but an error.
+/// The reason why a request has no successful answer.
 pub(crate) enum Unanswered {
-    /// Nobody known signed it.
+    /// Authentication failed.
     Unauthenticated(AuthFailure),
-    /// It says it is a form, and is none.
+    /// A Query request is not a valid form.
     NotForm(NotForm),
-    /// A form that names no operation.
+    /// A form names no known operation.
     UnknownAction(Form),
-    /// The client is told why, before there was a call.
+    /// The request was refused before it became a call.
     Refused(Refusal),
-    /// Something failed before there was a call.
+    /// A failure occurred before the request became a call.
     Failed(Failure),
-    /// The call was made, and counted.
+    /// The call was refused. It has already been counted.
     CallRefused(Refusal),
-    /// The same, denied, with the encoded message that says why.
+    /// As `CallRefused`, for a denial, with the encoded authorization message.
     CallDenied(Refusal, String),
-    /// The call was made, and counted; its answer is lost on its way.
+    /// The call ran and was counted, but an injected fault drops its reply.
     Lost,
-    /// Only the leader can answer, and nothing has happened here.
+    /// Only the leader can answer, and the request has had no effect on this node.
     ForLeader,
-    /// An error that every service has, with its message.
+    /// An error that is common to all services, with its message.
     Common(CommonError, String),
 }
 
 impl Unanswered {
-    /// What it counts as, unless it was a call.
+    /// Returns the reason under which the metrics count the rejection, or `None` for a call.
     fn rejection(&self) -> Option<Rejection> {
         Some(match self {
             Self::Unauthenticated(_) => Rejection::Unauthenticated,
@@ -500,7 +505,7 @@ impl Unanswered {
     }
 }
 
-/// Returns what a request counts as that gets status 503 with `message`.
+/// Returns the reason under which the metrics count a status 503 with `message`.
 fn rejection_for(message: &str) -> Rejection {
     match message {
         text::NO_LEASE | text::STALE => Rejection::NoLease,
@@ -509,7 +514,7 @@ fn rejection_for(message: &str) -> Rejection {
     }
 }
 
-/// Counts and logs a request that became no call.
+/// Counts and logs a request that was rejected before it became a call.
 fn note(server: &Server, unanswered: &Unanswered, request_id: &str) {
     let Some(rejection) = unanswered.rejection() else {
         return;
@@ -555,7 +560,8 @@ async fn answer_open(
         service: parsed.service(),
         op: row.map(|row| &row.op),
     };
-    // Before the caller is read, and reported only to a caller who is known.
+    // The lead is taken before the caller's records are read, but a failure to take it is reported
+    // only after authentication.
     let lead = row.map_or(Ok(None), |row| forwarding::lead_for(kms, &row.op));
     let (caller, region) = sent.caller(kms).await?;
     let Some(Row { op, run, .. }) = row else {
@@ -598,7 +604,7 @@ async fn answer_open(
     })
 }
 
-/// Reads what is asked for, strictly, before anyone is asked who they are.
+/// Parses a request strictly. This happens before authentication.
 fn parse<'r>(
     request: &'r Request,
     decompressed: Option<&'r [u8]>,
@@ -622,7 +628,7 @@ fn parse_json<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Un
     };
     let input = match services::service(is_json).is_some() {
         true => json::parse(body).map_err(unreadable)?,
-        // Another type is another protocol, which has no operations here.
+        // Any other content type belongs to a protocol that is not supported.
         false => Json::Null,
     };
     let target = header(headers, &TARGET_HEADER).and_then(named_by_target);
@@ -649,7 +655,7 @@ pub(crate) fn has_known_target(headers: &HeaderMap) -> bool {
         .is_some()
 }
 
-/// The service and the operation that a target names.
+/// Returns the service and the operation that an X-Amz-Target header names.
 fn named_by_target(target: &str) -> Option<(&'static AwsService, &str)> {
     let (prefix, operation) = target.rsplit_once('.')?;
     let service = services::service(|service| {
@@ -663,7 +669,7 @@ fn named_by_target(target: &str) -> Option<(&'static AwsService, &str)> {
     Some((service, operation))
 }
 
-/// Query: the service is known by the version of its API. The form may stand in the URL.
+/// Parses a Query request, whose API version identifies the service. The form may be in the URL.
 fn parse_query<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Unanswered> {
     let in_url = request.uri.query().unwrap_or_default();
     let form = query::parse_with_url(in_url, body).map_err(Unanswered::NotForm)?;
@@ -671,11 +677,11 @@ fn parse_query<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, U
         let query = service.query.as_ref();
         query.is_some_and(|query| query.version == form.version)
     });
-    let service = service.unwrap_or(Protocol::Query.usual_service());
+    let service = service.unwrap_or(Protocol::Query.default_service());
     Ok(Parsed::Query { service, form })
 }
 
-/// Smithy RPC v2 CBOR: the operation is in the path.
+/// Parses a Smithy RPC v2 CBOR request, whose path names the operation.
 fn parse_cbor<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Unanswered> {
     let is_cbor = header(&request.headers, CONTENT_TYPE) == Some(cbor::CONTENT_TYPE);
     let input = match is_cbor || body.is_empty() {
@@ -687,7 +693,7 @@ fn parse_cbor<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Un
         let service = services::service(|service| service.cbor == Some(name))?;
         Some((service, operation))
     });
-    let (service, operation) = named.unwrap_or((Protocol::Cbor.usual_service(), ""));
+    let (service, operation) = named.unwrap_or((Protocol::Cbor.default_service(), ""));
     Ok(Parsed::Cbor {
         service,
         operation,
@@ -724,7 +730,8 @@ fn source(request: &Request) -> Result<Source, AuthFailure> {
     })
 }
 
-/// TLS as it was spoken, with the host that the client meant: HTTP/2 has it in the target.
+/// Returns the negotiated TLS parameters with the host that the client addressed. HTTP/2 sends the
+/// host in the request target.
 fn tls(request: &Request) -> Option<Tls> {
     let Channel::Tls(spoken) = &request.peer.channel else {
         return None;
@@ -741,7 +748,7 @@ fn header(headers: &HeaderMap, name: impl AsHeaderName) -> Option<&str> {
     headers.get(name).and_then(|value| value.to_str().ok())
 }
 
-/// How replies are written.
+/// The wire protocol of a request and its reply.
 #[derive(Clone, Copy)]
 enum Protocol {
     Json,
@@ -750,7 +757,8 @@ enum Protocol {
 }
 
 impl Protocol {
-    /// CBOR says so, a form without a target is Query; all else is JSON, and refused as such if it is not.
+    /// Detects the protocol. CBOR has its own header, and a form without X-Amz-Target is Query.
+    /// Everything else is parsed as JSON, and rejected with a JSON error if it is invalid.
     fn of(request: &Request) -> Self {
         let headers = &request.headers;
         if header(headers, &PROTOCOL_HEADER) == Some(cbor::PROTOCOL) {
@@ -784,8 +792,8 @@ impl Protocol {
         }
     }
 
-    /// The service that is meant by what cannot be read.
-    fn usual_service(self) -> &'static AwsService {
+    /// Returns the service to assume for a request that cannot be parsed.
+    fn default_service(self) -> &'static AwsService {
         let speaks_cbor = |service: &AwsService| service.cbor.is_some();
         match self {
             Self::Json | Self::Query => &strongroom_service_iam::sts::SERVICE,
@@ -826,7 +834,7 @@ impl Protocol {
     }
 }
 
-/// An error that is told by the exception's name.
+/// An error in the plain format, which identifies it by the exception's name.
 struct PlainError {
     status: u16,
     name: &'static str,
@@ -849,7 +857,8 @@ impl PlainError {
             | Unanswered::CallDenied(refusal, _) => Self::refused(refusal.clone()),
             Unanswered::Failed(failure) => Self::refused(failure.refusal()),
             Unanswered::Common(error, message) => common(*error, message),
-            // Forms are answered in their own protocol, and nobody reads what is lost.
+            // These cannot reach a client: forms get Query errors, lost replies are never sent, and
+            // requests for the leader are forwarded.
             Unanswered::NotForm(_)
             | Unanswered::UnknownAction(_)
             | Unanswered::Lost

@@ -1,5 +1,5 @@
-//! The life of the service: opening the data folder, keeping a key process running, and being open
-//! only while the domain is unsealed.
+//! The lifecycle of the server. It opens the data folder, keeps a key process running, and has the
+//! records open only while the domain is unsealed.
 
 mod backup_host;
 mod cluster_status;
@@ -83,97 +83,98 @@ use crate::server::notices::Notices;
 use crate::server::retention::RetentionState;
 use crate::server::seal_hold::SealHold;
 use crate::server::tamper::{Tamper, TamperOptions};
-use crate::server::unsealing::ByItself;
+use crate::server::unsealing::AutoUnsealState;
 use crate::services::CATALOG;
 
 pub use local_store::plan_move_of_samples;
 pub use unsealing::{Fetching, Secrets, Unsealing};
 
-/// The pause before a key process that ended is started again: at first, and at most.
+/// The bounds of the backoff before a key process that has exited is restarted.
 const RESTART_PAUSE_MIN: Duration = Duration::from_millis(50);
 const RESTART_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// The pause before records that could not be opened again are tried once more.
+/// The pause between attempts to reopen the records.
 const OPENING_PAUSE: Duration = Duration::from_secs(1);
 /// How long `status` waits for records that are being opened.
 const OPENING_WAIT_MAX: Duration = Duration::from_secs(5);
-/// A key process that ran this long did not fail at once.
-const RAN_WELL: Duration = Duration::from_secs(1);
+/// A key process that has run for this long resets the restart backoff.
+const STABLE_RUN_TIME: Duration = Duration::from_secs(1);
 
-/// How long requests of before a sealing may take to end, and how often that is looked at.
+/// The time limit and the polling interval of the wait for requests that began before a sealing.
 const PREVIOUS_WAIT_MAX: Duration = Duration::from_secs(10);
 const PREVIOUS_WAIT: Duration = Duration::from_millis(5);
-/// How long a stop stores the usage of keys. The unit and the Helm chart allow 90 seconds in all.
+/// The time limit for storing key usage at shutdown. The systemd unit and the Helm chart allow 90
+/// seconds for the whole shutdown.
 const STOP_FLUSH_TIME_MAX: Duration = Duration::from_secs(60);
-/// The same for sealing and for the removal of a node, which an operator waits for.
+/// The same limit for sealing and for the removal of a node, where an operator is waiting.
 const URGENT_FLUSH_TIME_MAX: Duration = Duration::from_secs(8);
 
-/// How the service is started.
+/// The options of [`Server::start`].
 pub struct Options {
     /// Clock and randomness.
     pub env: Env,
-    /// What is fixed.
+    /// Settings that do not change while the server runs.
     pub settings: Settings,
-    /// The locked data folder, with a domain in it if operators unseal.
+    /// The locked data folder. It must already contain a domain if operators unseal the server.
     pub folder: Folder,
-    /// What is executed as key process.
+    /// The program to run as the key process.
     pub program: Program,
-    /// How it is unsealed.
+    /// The method of unsealing.
     pub unsealing: Unsealing,
-    /// How the audit log is kept.
+    /// The options of the audit log.
     pub audit: AuditOptions,
-    /// How much of it is kept.
+    /// The retention limits of the audit log.
     pub retention: Retention,
-    /// Where it is delivered to, if anywhere.
+    /// The destinations of audit events, if any.
     pub delivery: Option<Arc<Delivery>>,
-    /// The anchor file; [`ANCHOR_FILE`] in the data folder if none is named.
+    /// The anchor file. The default is [`ANCHOR_FILE`] in the data folder.
     pub anchor: Option<PathBuf>,
-    /// Who serves connections.
+    /// The worker threads that serve connections.
     pub workers: Workers,
-    /// Where HSMs for applications are reached, if there may be any.
+    /// The settings for hosting the HSMs of applications, if that is enabled.
     pub hosting: Option<Arc<Hosting>>,
-    /// How it takes part in a cluster, unless it is a single server.
+    /// The cluster options, or `None` for a single server.
     pub node: Option<NodeOptions>,
     /// The tamper sensors, and the response to their alarm.
     pub tamper: TamperOptions,
-    /// The scheduled backups, in whose target the journal is.
+    /// The backup schedule. Its target also holds the journal.
     pub backups: Option<Schedule>,
 }
 
-/// What a service is made of: its whole outside world, but for what its listeners take in.
+/// All dependencies of a server apart from its listeners, for [`Server::assemble`].
 pub struct Parts {
     /// Clock and randomness.
     pub env: Env,
-    /// What is fixed.
+    /// Settings that do not change while the server runs.
     pub settings: Settings,
-    /// The locked data folder, with a domain in it if operators unseal.
+    /// The locked data folder. It must already contain a domain if operators unseal the server.
     pub folder: Folder,
-    /// Where records are kept.
+    /// The storage engine for the records.
     pub engine: Arc<dyn Engine>,
-    /// Where calls are told of; its segments are in [`audit_folder`] of `folder`.
+    /// The audit log. Its segments are in the [`audit_folder`] of `folder`.
     pub audit: Arc<AuditLog>,
-    /// Where key processes come from.
+    /// The launcher of key processes.
     pub key_processes: Box<dyn KeyProcesses>,
-    /// How it is unsealed.
+    /// The method of unsealing.
     pub unsealing: Unsealing,
-    /// Where the audit log is delivered to, if anywhere.
+    /// The destinations of audit events, if any.
     pub delivery: Option<Arc<Delivery>>,
     /// The anchor file.
     pub anchor: PathBuf,
-    /// Who serves connections.
+    /// The worker threads that serve connections.
     pub workers: Workers,
-    /// Where HSMs for applications are reached, if there may be any.
+    /// The settings for hosting the HSMs of applications, if that is enabled.
     pub hosting: Option<Arc<Hosting>>,
-    /// How it takes part in a cluster, unless it is a single server.
+    /// The cluster options, or `None` for a single server.
     pub node: Option<NodeOptions>,
     /// The tamper sensors, and the response to their alarm.
     pub tamper: TamperOptions,
-    /// The scheduled backups, in whose target the journal is.
+    /// The backup schedule. Its target also holds the journal.
     pub backups: Option<Schedule>,
-    /// Whether timers and workers run by themselves. A simulation drives them instead.
+    /// Whether the server runs its timers and background jobs. A simulation drives them itself.
     pub runs_jobs: bool,
 }
 
-/// Why the service does not start.
+/// An error while starting or unsealing the server.
 #[derive(Debug)]
 pub enum StartError {
     /// The data folder cannot be used.
@@ -188,13 +189,13 @@ pub enum StartError {
     Domain(DomainError),
     /// The store cannot be read or written.
     Records(Failure),
-    /// The store is not anchored.
+    /// The store does not match its anchor, or the anchor cannot be used.
     Anchor(AnchorError),
-    /// Requests of before the last sealing are still under way.
+    /// Requests from before the last sealing are still running.
     Busy,
     /// The seed of a development server cannot be applied.
     Seed(String),
-    /// It cannot take part in its cluster.
+    /// The node cannot take part in its cluster.
     Node(io::Error),
     /// Only a promotion opens the store of a standby.
     Standby,
@@ -202,7 +203,8 @@ pub enum StartError {
     Sensors(io::Error),
     /// This tamper sensor reports an intrusion.
     Intrusion(PathBuf),
-    /// The slot that unsealed the server does not open the `hsm.seal` that the journal has brought.
+    /// The journal has replaced `hsm.seal`, and the slot that unsealed the server does not open the
+    /// new file.
     SealReplaced,
     /// A seal hold began while the server was being unsealed.
     Held,
@@ -255,9 +257,9 @@ impl std::fmt::Display for StartError {
 
 impl std::error::Error for StartError {}
 
-/// The service, open or sealed.
+/// A running server, sealed or unsealed.
 pub struct Server {
-    /// For those who serve it without keeping it.
+    /// A reference for tasks and callbacks that must not keep the server alive.
     itself: Weak<Server>,
     /// Clock and randomness.
     pub env: Env,
@@ -282,9 +284,10 @@ pub struct Server {
     role: standby::Role,
     pub(crate) workers: Workers,
     key_process: KeyProcess,
-    /// The process that runs now: dropping it ends it. Nothing after an operator sealed the service.
+    /// The running key process, which ends when this is dropped. It is `None` after an operator has
+    /// sealed the server.
     process: std::sync::Mutex<Option<Box<dyn Send>>>,
-    by_itself: ByItself,
+    by_itself: AutoUnsealState,
     unseal_attempts: unseal_records::Attempts,
     hold: SealHold,
     tamper: Tamper,
@@ -296,33 +299,35 @@ pub struct Server {
     pub checks: Board,
     damage: std::sync::Mutex<KnownDamage>,
     store_anchor: StoreAnchor,
-    /// Why the store was not opened when it was compared last.
+    /// The mismatch between store and anchor that the last comparison found, if any.
     mismatch: ArcSwapOption<Mismatch>,
     metrics: Arc<Metrics>,
     open: ArcSwapOption<Kms>,
-    /// The records that were opened last; gone once nothing uses them any more.
+    /// The most recently opened records. The reference expires once nothing uses them.
     previous: std::sync::Mutex<Weak<Kms>>,
-    /// Held while the domain is unsealed or changed, and while a key process takes the place of another.
+    /// Held while the domain is unsealed or changed, and while the key process is replaced.
     changing: Mutex<()>,
-    /// Whether all is written: no key process is missed from then on.
+    /// Set once shutdown has written everything. From then on, a key process that exits is not
+    /// restarted.
     closed: AtomicBool,
 }
 
-/// Stores what waits in memory, and gives up on the usage of keys after `time`.
+/// Flushes the records that are pending in memory, and gives up on key usage after `time`.
 async fn settle_within(kms: &Arc<Kms>, time: Duration) -> Result<(), Failure> {
     timers::settle_until(kms, Deadline(Some(tokio::time::Instant::now() + time))).await
 }
 
 impl Server {
-    /// Opens the store and the audit log, and starts the first key process; with automatic unsealing
-    /// the service is open when this returns.
+    /// Opens the store and the audit log, and starts the first key process. With automatic
+    /// unsealing, the server is unsealed when this returns.
     #[inline(never)]
     pub fn start(options: Options) -> BoxFuture<'static, Result<Arc<Self>, StartError>> {
         Box::pin(Self::start_with(options))
     }
 
     async fn start_with(options: Options) -> Result<Arc<Self>, StartError> {
-        // Both take longer than opening the store, and need nothing of it.
+        // These two steps take longer than opening the store and do not depend on it, so they start
+        // first.
         let key_processes = Ahead::start(options.program, sockets_for(&options.workers));
         let key_processes = key_processes.map_err(StartError::KeyProcess)?;
         seed_ahead();
@@ -360,8 +365,8 @@ impl Server {
         .inspect(|server| server.start_retention(options.retention))
     }
 
-    /// Starts the first key process of a service over `parts`; with automatic unsealing the service is open when
-    /// this returns.
+    /// Builds a server from `parts` and starts its first key process. With automatic unsealing, the
+    /// server is unsealed when this returns.
     pub async fn assemble(parts: Parts) -> Result<Arc<Self>, StartError> {
         node::refuse_copy(&parts).map_err(StartError::Node)?;
         let local_engine = local_store::open_engine(&parts).map_err(StartError::Node)?;
@@ -425,7 +430,7 @@ impl Server {
             workers: parts.workers,
             key_process,
             process: std::sync::Mutex::default(),
-            by_itself: ByItself::default(),
+            by_itself: AutoUnsealState::default(),
             unseal_attempts: unseal_records::Attempts::default(),
             notices: Arc::default(),
             gateway_health: Arc::default(),
@@ -446,7 +451,10 @@ impl Server {
         server.watch_sensors().map_err(StartError::Sensors)?;
         Arc::clone(&server).audit_earlier_alarms();
         strongroom_workers::spawn(keep_key_process(Arc::clone(&server), first));
-        strongroom_workers::spawn(heed_alarms(Arc::downgrade(&server), server.engine.alarm()));
+        strongroom_workers::spawn(reopen_on_store_alarm(
+            Arc::downgrade(&server),
+            server.engine.alarm(),
+        ));
         if let Unsealing::Fetched(secrets) = &server.unsealing {
             let secrets = Arc::clone(secrets);
             strongroom_workers::spawn(unsealing::keep_unsealed(Arc::clone(&server), secrets));
@@ -454,17 +462,17 @@ impl Server {
         Ok(server)
     }
 
-    /// The open service, unless the domain is sealed.
+    /// Returns the state of the unsealed server, or `None` while its records are closed.
     pub fn kms(&self) -> Option<Arc<Kms>> {
         self.open.load_full()
     }
 
-    /// What the key process tells about itself.
+    /// Returns the status of the key process.
     pub async fn key_process_status(&self) -> Result<Status, CallError> {
         self.key_process.call(&GetStatus {}).await
     }
 
-    /// What a development server does otherwise; nothing in production.
+    /// Returns the hooks of a development server, or `None` in production.
     pub fn hooks(&self) -> Option<&dyn Hooks> {
         self.settings.development.as_deref()
     }
@@ -476,33 +484,33 @@ impl Server {
             .is_some_and(|delivery| delivery.syslog.is_some())
     }
 
-    /// How the audit log is.
+    /// Returns the status of the audit log.
     pub fn audit_status(&self) -> AuditStatus {
         self.audit.status()
     }
 
-    /// What is counted.
+    /// Returns the server's metrics.
     pub fn metrics(&self) -> Arc<Metrics> {
         Arc::clone(&self.metrics)
     }
 
-    /// How many calls wait for a reply of the key process.
+    /// Returns the number of calls that wait for a reply from the key process.
     pub fn key_process_calls_in_flight(&self) -> usize {
         self.key_process.calls_in_flight()
     }
 
-    /// The data folder.
+    /// Returns the data folder.
     pub fn folder(&self) -> &Folder {
         &self.folder
     }
 
-    /// What operators are told besides.
+    /// Returns the notices for operators.
     pub fn notices(&self) -> Arc<Notices> {
         Arc::clone(&self.notices)
     }
 
-    /// Opens the service if the key process is open and only the records are not, as when they could not
-    /// be opened the first time.
+    /// Opens the records if the key process is unsealed but they are still closed, for example
+    /// after a failed first attempt.
     pub async fn open_if_unsealed(&self) -> Result<(), StartError> {
         let _changing = self.changing.lock().await;
         let status = self
@@ -523,12 +531,13 @@ impl Server {
             .is_ok()
     }
 
-    /// How store and anchor did not fit when they were compared last; none when they did, or were not.
+    /// Returns the mismatch that the last comparison of store and anchor found. Returns `None` if
+    /// they matched, or have not been compared.
     pub fn mismatch(&self) -> Option<Mismatch> {
         self.mismatch.load().as_deref().copied()
     }
 
-    /// Where store and anchor are now, whether they fit or not.
+    /// Returns the current positions of the store and its anchor, whether or not they match.
     pub async fn show_anchor(&self) -> Result<Mismatch, AnchorError> {
         let _changing = self.changing.lock().await;
         let client = self.client()?;
@@ -539,8 +548,8 @@ impl Server {
         }
     }
 
-    /// Goes on with a store that does not fit its anchor, if it is at sequence `store`, and opens the service. The
-    /// audit log is told before anything else has it.
+    /// Accepts a store that does not match its anchor, provided that it is at sequence `store`, and
+    /// opens the records. The audit record is written before the anchor and the store are updated.
     pub async fn accept_rollback(
         self: &Arc<Self>,
         store: u64,
@@ -599,7 +608,8 @@ impl Server {
         Ok((unchanging, seal.ok_or(DomainError::NoSeal)?))
     }
 
-    /// Rotates the domain key, see [`domain::rotate`]. Once begun it goes on, whoever asked for it.
+    /// Rotates the domain key; see [`domain::rotate`]. The rotation continues even if the caller is
+    /// cancelled.
     pub async fn rotate_domain(self: &Arc<Self>) -> Result<Rotation, DomainError> {
         let server = Arc::clone(self);
         let rotating = strongroom_workers::spawn(operator::inherit(async move {
@@ -613,7 +623,8 @@ impl Server {
             .unwrap_or(Err(DomainError::KeyProcess(CallError::Lost)))
     }
 
-    /// Retires an epoch, see [`domain::retire`]. Once begun it goes on, whoever asked for it.
+    /// Retires an epoch; see [`domain::retire`]. The work continues even if the caller is
+    /// cancelled.
     pub async fn retire_epoch(self: &Arc<Self>, epoch: u32) -> Result<(), DomainError> {
         let server = Arc::clone(self);
         let retiring = strongroom_workers::spawn(operator::inherit(async move {
@@ -626,8 +637,8 @@ impl Server {
             .unwrap_or(Err(DomainError::KeyProcess(CallError::Lost)))
     }
 
-    /// Makes everything as it was after the first start: no account has anything but what the seed gives it. Only a
-    /// development server does it. Calls under way fail, unless they change nothing.
+    /// Resets a development server to its state after the first start, in which accounts have only
+    /// the seeded resources. Running calls fail, unless they change nothing.
     pub(crate) async fn reset(&self) -> Result<(), StartError> {
         let _changing = self.changing.lock().await;
         let Some(kms) = self.kms() else {
@@ -641,7 +652,7 @@ impl Server {
         prepared
     }
 
-    /// Writes what still waits: called once, when no request is under way.
+    /// Writes all pending data at shutdown. Call it once, when no request is running.
     pub async fn close(&self) {
         self.backups.stop_removals().await;
         self.save_standby_uses().await;
@@ -662,13 +673,13 @@ impl Server {
             kms.records.flush_journal().await;
         }
         self.leave_cluster().await;
-        // Left undone, the next checkpoint covers what this one would have.
+        // If this fails, the next checkpoint covers the same records.
         let _ = self.audit.settle().await;
         self.archive_before_stop().await;
         self.closed.store(true, Ordering::Relaxed);
     }
 
-    /// Starts a key process; the task ends when that does, and returns the cause.
+    /// Starts a key process. The returned task ends when the process does, and yields the cause.
     async fn start_key_process(&self) -> Result<JoinHandle<CallError>, StartError> {
         let launched = self.key_processes.launch(sockets_for(&self.workers));
         let Launched {
@@ -702,8 +713,8 @@ impl Server {
                 .map_err(key_process_failed)?;
             warn_without_secret_memory("the key process", &status);
         }
-        // While records are opened or accepted with a process that has ended, no other takes its place: they would be
-        // open, but not anchored with it.
+        // The key process must not be replaced while the records are being opened or accepted with
+        // the old one. They would be open, but not anchored with the new process.
         let _changing = self.changing.lock().await;
         if self.kms().is_some() {
             self.attach_again(&client).await?;
@@ -715,7 +726,7 @@ impl Server {
         self.key_process.connect_all(connections);
         if let Unsealing::Automatic(_) = self.unsealing {
             match self.open_records().await {
-                // Operators decide what becomes of it.
+                // An operator must decide whether to accept the store.
                 Err(StartError::Anchor(AnchorError::Mismatch(mismatch))) => {
                     tracing::error!(%mismatch, "the store does not match its anchor; the server stays sealed");
                 }
@@ -736,14 +747,17 @@ impl Server {
         self.process.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The process that runs, to be ended; nothing when somebody has ended it already.
+    /// Takes the running key process, so that the caller can end it. Returns `None` if it has
+    /// already been taken.
     fn take_process(&self) -> Option<Box<dyn Send>> {
         self.process().take()
     }
 
-    /// Has each worker serve one of `sockets`, of a key process that has answered a command.
+    /// Connects each worker to one of `sockets`. The key process must already have answered a
+    /// command.
     fn connect_workers(&self, sockets: Vec<OwnedFd>, exit: &ExitWatch) -> io::Result<Vec<Client>> {
-        // Others were closed: the key process has no room for them, and the first one serves those workers, too.
+        // The key process closes the sockets for which it has no room. Their workers use the shared
+        // socket instead.
         let served = sockets.into_iter().filter(is_open);
         let connect = |(socket, runtime): (OwnedFd, &Handle)| {
             let _on_its_runtime = runtime.enter();
@@ -755,8 +769,8 @@ impl Server {
         served.zip(self.workers.runtimes()).map(connect).collect()
     }
 
-    /// Closes the records, and opens them again if the store fits its anchor.
-    async fn open_anew(&self) {
+    /// Closes the records, and reopens them if the store matches its anchor.
+    async fn reopen_records(&self) {
         let changing = self.changing.lock().await;
         self.close_records();
         drop(changing);
@@ -775,7 +789,8 @@ impl Server {
         }
     }
 
-    /// Anchors the open store with another key process, before any call reaches that; seals the server if it does not fit.
+    /// Anchors the open store with a new key process, before any call reaches that process. Seals
+    /// the server if the store does not match.
     async fn attach_again(&self, client: &Client) -> Result<(), StartError> {
         match self.attach(client).await {
             Err(StartError::Anchor(AnchorError::Mismatch(_))) => {
@@ -786,7 +801,7 @@ impl Server {
         }
     }
 
-    /// Anchors the store, and notes whether it fits.
+    /// Anchors the store, and records any mismatch.
     async fn attach(&self, client: &Client) -> Result<(), StartError> {
         let attached = self.store_anchor.attach(client).await;
         self.mismatch.store(match &attached {
@@ -796,8 +811,8 @@ impl Server {
         attached.map_err(StartError::Anchor)
     }
 
-    /// Opens the records with the keys of an open key process, unless they are open already: a domain
-    /// has the same store keys for ever.
+    /// Opens the records with the keys of an unsealed key process. Does nothing if they are already
+    /// open, because the store keys of a domain never change.
     async fn open_records(&self) -> Result<(), StartError> {
         if self.open.load().is_some() {
             return Ok(());
@@ -845,7 +860,8 @@ impl Server {
             }
         }
         self.publish(kms).await;
-        // The key process may have ended meanwhile, and what was opened too late must be closed again.
+        // The key process may have exited before the records were published. In that case, they
+        // must be closed again.
         if !self.key_process.is_connected() {
             self.key_process_ended();
         }
@@ -862,12 +878,13 @@ impl Server {
         ))
     }
 
-    /// Brings records of earlier versions up to date, and makes what the seed of a development server has and they have not.
+    /// Upgrades records of earlier versions, and creates the missing resources of a development
+    /// server's seed.
     async fn prepare(&self, kms: &Arc<Kms>) -> Result<(), StartError> {
         if let Err(failure) = kms.records.initialize_version().await {
             tracing::warn!(%failure, "cannot initialize the stored version; see `strongroom status`");
         }
-        // The marker holds the server meanwhile, and the timers retry.
+        // The marker file keeps the server on hold meanwhile, and the timers retry.
         if let Err(failure) = kms.store_hold(server_events::put_hold).await {
             tracing::warn!(%failure, "cannot record the restore hold; retrying");
         }
@@ -888,7 +905,7 @@ impl Server {
         }
     }
 
-    /// Has `kms` answer requests from now on, and everything begin that goes on beside them.
+    /// Makes `kms` answer requests from now on, and starts its background jobs and HSMs.
     async fn publish(&self, kms: Arc<Kms>) {
         let log = audit_folder(self.folder.path());
         if let Err(failure) =
@@ -940,8 +957,8 @@ impl Server {
         timers::start_jobs(kms).await;
     }
 
-    /// Waits until the records of before the last sealing are closed: a commit still under way there
-    /// would not be seen by the caches here.
+    /// Waits until the records from before the last sealing are closed. The new caches would miss a
+    /// commit that is still running on the old records.
     async fn wait_for_previous(&self) -> Result<(), StartError> {
         let mut waited = Duration::ZERO;
         while self.previous().strong_count() > 0 {
@@ -958,7 +975,7 @@ impl Server {
         self.previous.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Answers requests as a sealed server does, from now on.
+    /// Closes the records, so that the server answers requests as a sealed one.
     fn close_records(&self) {
         self.open.store(None);
         self.role.is_unsealed.store(false, Ordering::SeqCst);
@@ -983,7 +1000,7 @@ impl Server {
     }
 }
 
-/// Key processes of which the first runs already.
+/// A launcher whose first key process has been started in advance.
 struct Ahead {
     first: std::sync::Mutex<Option<Launched>>,
     program: Program,
@@ -1013,25 +1030,27 @@ impl KeyProcesses for Ahead {
     }
 }
 
-/// One socket for everybody, and one for each worker.
+/// Returns the number of sockets to the key process: a shared one, and one for each worker.
 fn sockets_for(workers: &Workers) -> usize {
     1 + workers.runtimes().count()
 }
 
-/// Has the crypto library gather its first seed, which takes it tens of milliseconds, before anybody waits for it.
+/// Seeds the crypto library's random generator in the background, because that takes tens of
+/// milliseconds.
 fn seed_ahead() {
     let drawing = std::thread::Builder::new().name("seed".into());
-    // Where there is no thread for it, the first who needs randomness waits.
+    // If the thread cannot be spawned, the first user of randomness waits for the seed.
     let _drawn = drawing.spawn(|| BackendRandom.fill(&mut [0; 32]));
 }
 
-/// Starts the key process again whenever it ends, for as long as the service lives.
+/// Restarts the key process whenever it exits, until the server is closed.
 async fn keep_key_process(server: Arc<Server>, first: JoinHandle<CallError>) {
     let mut running = first;
     let mut backoff = Backoff::default();
     loop {
         let started = server.env.clock.monotonic();
-        // The task ends with the socket. It is cancelled only when the runtime ends: then nobody is left to serve.
+        // The task ends when the socket closes. It is cancelled only when the runtime shuts down,
+        // and then no restart is needed.
         let ended = running.await;
         let is_cancelled = ended.as_ref().is_err_and(|error| error.is_cancelled());
         if is_cancelled || server.closed.load(Ordering::Relaxed) {
@@ -1043,7 +1062,7 @@ async fn keep_key_process(server: Arc<Server>, first: JoinHandle<CallError>) {
             tracing::error!(%error, "the key process exited; restarting it");
             server.record_key_process_failure(error.to_string());
         }
-        if server.env.clock.monotonic().since(started) >= RAN_WELL {
+        if server.env.clock.monotonic().since(started) >= STABLE_RUN_TIME {
             backoff.reset();
         }
         running = loop {
@@ -1062,16 +1081,16 @@ async fn keep_key_process(server: Arc<Server>, first: JoinHandle<CallError>) {
     }
 }
 
-/// Opens the records anew whenever the store turns out to hold something else than was told when it was opened: then it is
-/// compared with its anchor.
-async fn heed_alarms(server: Weak<Server>, alarm: Arc<Notify>) {
+/// Reopens the records whenever the store finds that its content differs from what it reported at
+/// opening. Reopening compares the store with its anchor.
+async fn reopen_on_store_alarm(server: Weak<Server>, alarm: Arc<Notify>) {
     loop {
         alarm.notified().await;
         let Some(server) = server.upgrade() else {
             return;
         };
         tracing::error!("the store changed while it was closed; checking it against its anchor");
-        server.open_anew().await;
+        server.reopen_records().await;
     }
 }
 

@@ -34,22 +34,22 @@ static SERVICES: &[&Definition] = &[
 /// The index of all services and their operations.
 pub static CATALOG: LazyLock<Catalog> = LazyLock::new(|| Catalog::new(SERVICES));
 
-/// Every operation, in the order of their numbers.
+/// Returns every operation, in the order of their numbers.
 pub fn operations() -> impl Iterator<Item = &'static Op> + Clone {
     CATALOG.rows().iter().map(|row| &row.op)
 }
 
-/// Every service, in the order of documents.
+/// Returns every service, in the order of the reference.
 pub fn services() -> impl Iterator<Item = &'static Service> {
     SERVICES.iter().map(|definition| definition.service)
 }
 
-/// The service of which `is_it` is true, if there is one.
+/// Returns the first service that satisfies `is_it`.
 pub(crate) fn service(is_it: impl Fn(&Service) -> bool) -> Option<&'static Service> {
     services().find(|service| is_it(service))
 }
 
-/// The operation of `service` that a client means.
+/// Returns the operation of `service` with this name.
 pub fn find(service: &Service, name: &str) -> Option<&'static Row> {
     CATALOG.find(service, name)
 }

@@ -14,7 +14,7 @@ use crate::clock::ClockStatus;
 use crate::processes::Processes;
 use crate::upgrade::UpgradeStatus;
 
-/// How the server is.
+/// The status of a server.
 #[derive(Serialize, Deserialize)]
 pub struct StatusAnswer {
     /// `open`, `opening` (unsealed, but the store cannot be read), `unanchored` (unsealed, but the store does not fit
@@ -23,7 +23,7 @@ pub struct StatusAnswer {
     /// Each activity that this state forbids, with the reason.
     #[serde(default)]
     pub restrictions: BTreeMap<String, String>,
-    /// What needs an operator; absent from the answer of an older server.
+    /// The health conditions that need an operator; absent from the answer of an older server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conditions: Option<Vec<ListedFinding>>,
     /// `key-file`, `passphrase`, `shares`, or `slots` if those are of several kinds; absent while restarting.
@@ -43,25 +43,27 @@ pub struct StatusAnswer {
     pub epochs: Vec<u32>,
     /// Self-tests passed at power-up.
     pub self_tests_passed: u32,
-    /// Why a server that can open without people is still sealed.
+    /// The reason why a server with auto-unseal is still sealed.
     #[serde(default)]
     pub sealed_because: Option<String>,
     /// The sensors and the seal hold.
     #[serde(default)]
     pub tamper: TamperStatus,
-    /// What clients need; absent while the server starts.
+    /// The connection settings for clients; absent while the server starts.
     #[serde(default)]
     pub clients: Option<ForClients>,
-    /// What is wrong with files that were to be read again: certificates, and keys of identity providers.
+    /// The errors of files that could not be reloaded: certificates, and keys of identity
+    /// providers.
     #[serde(default)]
     pub not_renewed: Vec<String>,
     /// The key to which unseal secrets must be sealed, in hexadecimal.
     pub exchange_key: String,
-    /// The protections of the key process by name, and whether they hold here.
+    /// The protections of the key process by name, and whether each is in effect.
     pub protections: Vec<(String, bool)>,
     /// Whether the store can prove absence and accepts changes; absent while sealed.
     pub store: Option<StoreAnswer>,
-    /// How the store does not fit its anchor; absent when it does, and before it was compared.
+    /// The mismatch between the store and its anchor; absent if they match, or have not been
+    /// compared.
     #[serde(default)]
     pub anchor: Option<AnchorAnswer>,
     /// Both clocks; absent if they agree, and while sealed.
@@ -79,9 +81,9 @@ pub struct StatusAnswer {
     /// The stored version; absent while sealed, if it cannot be read, and from an older server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<UpgradeStatus>,
-    /// How the audit log is.
+    /// The status of the audit log.
     pub audit: AuditAnswer,
-    /// How it takes part in its cluster; absent on a single server, and while sealed.
+    /// The node's status in its cluster; absent on a single server, and while sealed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeStatus>,
     /// The key process, the HSMs and the S3 gateway.
@@ -89,59 +91,61 @@ pub struct StatusAnswer {
     pub processes: Processes,
 }
 
-/// Where store and anchor are, and how that goes together.
+/// The positions of the store and its anchor, and the result of comparing them.
 #[derive(Serialize, Deserialize)]
 pub struct AnchorAnswer {
     /// `fits`, `store-behind`, `store-changed`, `store-unstated`, `anchor-missing`, `anchor-behind` or `seal-behind`.
     pub fit: String,
-    /// The same in words.
+    /// A description of `fit`.
     pub text: String,
-    /// Where the anchor file says that the store was last; absent when it says nothing.
+    /// The store's last position according to the anchor file; absent if that file has none.
     pub anchor: Option<PositionAnswer>,
-    /// Where the store says that it is; absent when it says nothing.
+    /// The position that the store itself states; absent if it has none.
     pub store: Option<PositionAnswer>,
 }
 
-/// How far a store is.
+/// The position of a store in its history.
 #[derive(Serialize, Deserialize)]
 pub struct PositionAnswer {
-    /// How often a store was accepted that did not fit.
+    /// The number of times that a store was accepted although it did not match its anchor.
     pub epoch: u32,
-    /// Counts its commits.
+    /// The sequence number, which counts the store's commits.
     pub sequence: u64,
     /// The version of `hsm.seal`.
     pub seal: u64,
 }
 
-/// How the audit log is.
+/// The status of the audit log.
 #[derive(Serialize, Deserialize)]
 pub struct AuditAnswer {
-    /// `whole`; `in-use`: most changes are refused; `used-up`: only calls that end access work.
+    /// The state of the disk reserve: `whole`, `in-use` (most changes are refused) or `used-up`
+    /// (only calls that end access work).
     pub reserve: String,
     /// Records since the log began.
     pub records: u64,
     /// Records that wait to be written.
     pub queue: usize,
-    /// For how long the oldest record has not been synced, in milliseconds; absent when all are.
+    /// The age of the oldest unsynced record, in milliseconds; absent if all are synced.
     pub unsynced_millis: Option<u64>,
     /// When the last checkpoint was signed, in ISO 8601; absent without one.
     pub last_checkpoint: Option<String>,
-    /// Records after it.
+    /// The number of records after that checkpoint.
     pub unsigned: u64,
-    /// Outbox entries that cannot be read and are passed over.
+    /// The number of outbox entries that are skipped because they cannot be read.
     pub passed_over: u64,
 }
 
-/// How the store is.
+/// The status of the store.
 #[derive(Serialize, Deserialize)]
 pub struct StoreAnswer {
-    /// Whether a missing record is certain to be missing.
+    /// Whether the store can distinguish an absent record from a lost one.
     pub absence_proved: bool,
     /// Whether changes are accepted.
     pub writable: bool,
-    /// Whether all of it was read since the start; a large store is taken for what it was at the end until then.
+    /// Whether the whole store has been read since the start. Until then, a large store is assumed
+    /// to be unchanged since it was closed.
     pub surveyed: bool,
-    /// Keys that wait for their deletion.
+    /// The number of keys that are pending deletion.
     pub keys_pending_deletion: usize,
     /// Whether deletion is held: the wall clock jumped ahead, or timers cannot be read.
     pub deletion_held: bool,

@@ -1,5 +1,6 @@
-//! Travel in time: domain time moves ahead, and everything that becomes due on the way happens at its time, one after
-//! another. Signatures, sessions and the dates of audit records stay with the real clock, which clients have, too.
+//! The clock control, which advances domain time. Events that become due on the way run in order,
+//! each at its own time. Signatures, sessions and the dates of audit records keep using the real
+//! clock, which clients share.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,27 +20,29 @@ use strongroom_service_secretsmanager as secretsmanager;
 
 use super::{ControlRequest, duration, invalid};
 
-/// How far the clock may be moved at once: every rotation and deletion on the way happens.
+/// The maximum advance in one call. It is limited because every rotation and deletion on the way
+/// runs.
 const MOVE_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
-/// How often something that is due is tried before the clock stops there.
+/// How often a due event is attempted before the clock stops at its time.
 const ATTEMPTS_MAX: usize = 16;
 
-/// Where the clock is to go.
+/// The requested move of the clock.
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Move {
-    /// So far ahead, such as `8d`.
+    /// By a duration, such as `8d`.
     Advance(String),
-    /// To this time, ISO 8601.
+    /// To a time in ISO 8601.
     To(String),
 }
 
-/// `GET clock`.
+/// `GET clock`: returns domain time.
 pub(crate) fn tell<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move { Ok(shown(request.kms)) })
 }
 
-/// `POST clock`. Errors: ValidationException, KMSInternalException when something that was due could not be done.
+/// `POST clock`: advances domain time. Fails with ValidationException for invalid input, and with
+/// KMSInternalException if a due event fails.
 pub(crate) fn move_ahead<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let wanted = request.input()?;
@@ -70,7 +73,7 @@ fn destination(wanted: &Move, now: UnixMillis) -> Result<UnixMillis, String> {
     Ok(to)
 }
 
-/// The time that `text` tells, which must not be before `now`.
+/// Parses a time, which must not be before `now`.
 pub(super) fn later_time(text: &str, now: UnixMillis) -> Result<UnixMillis, String> {
     let time =
         typed::time(text).map_err(|reason| format!("{text:?} is not a valid time: {reason}"))?;
@@ -81,7 +84,7 @@ pub(super) fn later_time(text: &str, now: UnixMillis) -> Result<UnixMillis, Stri
     Ok(time)
 }
 
-/// Lets time pass until `to`.
+/// Advances domain time to `to`, and runs the events that become due.
 async fn travel(kms: &Arc<Kms>, to: UnixMillis) -> Result<(), Failure> {
     let (mut at, mut attempts) = (None, 0);
     while let Some(due) = timers::next_due(kms)?.filter(|due| *due <= to) {
@@ -100,7 +103,7 @@ async fn travel(kms: &Arc<Kms>, to: UnixMillis) -> Result<(), Failure> {
     cloudwatch::timers::evaluate_early(kms).await?;
     // HSM backups may have expired.
     HsmRegistry::of(kms).request_reconcile();
-    // Whoever reads the answer finds all of it in the audit log.
+    // All events must be in the audit log before the client gets the response.
     timers::settle(kms).await
 }
 

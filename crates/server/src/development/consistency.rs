@@ -1,5 +1,6 @@
-//! Eventual consistency (KMS Developer Guide): for a while a new grant lets nobody in who does not show its token, and a new
-//! alias is not found. Nothing else is late: what takes a right away is in force when it answers.
+//! Simulates eventual consistency (KMS Developer Guide). For a while, a new grant authorizes only
+//! callers who present its token, and a new alias is not found. Nothing else is delayed: a change
+//! that removes a permission is in effect when its call returns.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -15,36 +16,37 @@ use strongroom_core::threads::sharded::locked;
 
 use super::duration;
 
-/// What is new and not seen yet; whatever comes on top is seen at once.
-const NEWS_MAX: usize = 10_000;
+/// The maximum number of delayed changes. Further changes are visible at once.
+const DELAYED_MAX: usize = 10_000;
 
-/// How long what is new is not seen, such as `5s`. Domain time counts: travel ends the wait.
+/// The configured delays, such as `5s`. They are measured in domain time, so advancing the clock
+/// ends them.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Written {
-    /// Of grants.
+    /// The delay of new grants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grants: Option<String>,
-    /// Of aliases.
+    /// The delay of new and updated aliases.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub aliases: Option<String>,
 }
 
-/// What is new.
+/// A grant or alias whose change is delayed.
 #[derive(PartialEq, Eq, Hash)]
 enum New {
     Grant(GrantId),
     Alias(AliasName),
 }
 
-/// What is seen of it meanwhile.
+/// The state that callers see during the delay.
 struct Unseen {
     until: UnixMillis,
-    /// The key that an alias had before.
+    /// The alias's previous target.
     before: Option<KeyName>,
 }
 
-/// How long what is new is not seen, and what is new.
+/// The delays, and the changes that are not yet visible.
 pub(super) struct Consistency {
     grants: Duration,
     aliases: Duration,
@@ -67,10 +69,10 @@ impl Consistency {
             New::Alias(_) => self.aliases,
         };
         let mut news = locked(&self.news);
-        if news.len() >= NEWS_MAX {
+        if news.len() >= DELAYED_MAX {
             news.retain(|_, unseen| unseen.until > now);
         }
-        if !late.is_zero() && news.len() < NEWS_MAX {
+        if !late.is_zero() && news.len() < DELAYED_MAX {
             let until = now.plus(late);
             news.insert(new, Unseen { until, before });
         }
@@ -78,24 +80,24 @@ impl Consistency {
 }
 
 impl Consistency {
-    /// Notes a grant that is about to be made.
+    /// Records a grant that is about to be created.
     pub(super) fn note_grant(&self, now: UnixMillis, id: &GrantId) {
         self.note(now, New::Grant(*id), None);
     }
 
-    /// Notes an alias that is about to name another key than `before`.
+    /// Records an alias that is about to be created, or moved away from the key `before`.
     pub(super) fn note_alias(&self, now: UnixMillis, name: &AliasName, before: Option<&KeyName>) {
         self.note(now, New::Alias(name.clone()), before.cloned());
     }
 
-    /// Whether a grant is too new to let anybody in.
+    /// Returns whether a grant is still too new to authorize calls.
     pub(super) fn is_unseen_grant(&self, now: UnixMillis, id: &GrantId) -> bool {
         let news = locked(&self.news);
         let unseen = news.get(&New::Grant(*id));
         unseen.is_some_and(|unseen| unseen.until > now)
     }
 
-    /// What an alias names as far as it is seen.
+    /// Returns the target of an alias as callers currently see it.
     pub(super) fn alias_as_seen(&self, now: UnixMillis, name: &AliasName) -> SeenAlias {
         let news = locked(&self.news);
         let unseen = news.get(&New::Alias(name.clone()));

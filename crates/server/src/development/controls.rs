@@ -1,5 +1,5 @@
-//! The controls of a development server: requests to `/_strongroom/…`, signed like any other. Only the root of an account may
-//! use them, and in production nothing here is ever reached.
+//! The controls of a development server, which are signed requests to `/_strongroom/…`. Only the
+//! root user of an account may use them, and a production server never reaches this code.
 
 use std::sync::Arc;
 
@@ -22,19 +22,18 @@ use crate::protocol::{
 };
 use crate::server::Server;
 
-/// What the paths of controls begin with.
+/// The path prefix of all controls.
 pub(crate) const PREFIX: &str = "/_strongroom/";
-/// The one that needs no signature, and so tells nothing of use to anybody.
+/// The only control that needs no signature. It must therefore reveal nothing sensitive.
 const HEALTH: &str = "health";
 
-/// A control.
 struct Control {
     method: Method,
     /// The rest of the path.
     name: &'static str,
-    /// The event that it leaves in the audit log; nothing of what changes nothing.
+    /// The name of its audit event, or `None` if it changes nothing.
     event: Option<&'static str>,
-    /// Does it; the answer is JSON.
+    /// The handler, which returns JSON.
     answer: for<'r> fn(&'r ControlRequest<'r>) -> Running<'r>,
 }
 
@@ -72,7 +71,8 @@ static CONTROLS: &[Control] = &[
     },
 ];
 
-/// Answers `request` if it is for a control; nothing if it is for an API, or this server has no controls.
+/// Answers a request for a control. Returns `None` if the request is for an API, or if this is not
+/// a development server.
 pub(crate) async fn answer(server: &Server, request: &Request) -> Option<Reply> {
     let development = Development::of(server.hooks())?;
     let name = request.uri.path().strip_prefix(PREFIX)?;
@@ -121,7 +121,7 @@ async fn answer_named(
     })
 }
 
-/// The version, if requests can be served now.
+/// Returns the version if the server is ready, and an error otherwise.
 async fn health(server: &Server) -> Result<Vec<u8>, Unanswered> {
     let obstacles = server.obstacles().await;
     if obstacles.is_empty() {
@@ -132,7 +132,7 @@ async fn health(server: &Server) -> Result<Vec<u8>, Unanswered> {
     Err(unavailable(format!("Not ready: {}.", names.join(", "))))
 }
 
-/// The control that is asked for, if `caller` may use it.
+/// Returns the requested control, if `caller` may use it.
 fn find(method: &Method, name: &str, caller: &Caller) -> Result<&'static Control, Refusal> {
     let is_root = matches!(caller.identity, Identity::Root) && caller.session.is_none();
     if !is_root {
@@ -150,7 +150,7 @@ fn find(method: &Method, name: &str, caller: &Caller) -> Result<&'static Control
     })
 }
 
-/// Uses a control. Whoever reads the answer finds its event in the audit log.
+/// Runs a control. Its audit event is written before this returns.
 async fn use_control(
     control: &Control,
     request: &ControlRequest<'_>,

@@ -1,5 +1,5 @@
-//! Faults on demand: rules say which calls go wrong, and how. A call meets them once it is known whom and which keys it is
-//! about, and that it is allowed: nobody learns more from a fault than from the call.
+//! Fault injection. Rules select the calls that fail or are delayed. They apply only after a call's
+//! caller and keys are known and it is authorized, so a fault reveals no more than the call would.
 
 mod rule;
 
@@ -22,25 +22,25 @@ use rule::Rule;
 
 const RULES_MAX: usize = 100;
 
-/// What goes wrong, as it is written: TOML in a file, JSON for the control.
+/// The fault configuration, as TOML in a file or JSON for the control.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Written {
-    /// What chances are drawn from: the same seed draws the same again. Without it, one is drawn.
+    /// The seed for random decisions, which makes them reproducible. The default is random.
     #[serde(default)]
     seed: Option<u32>,
-    /// The rules, in the order in which a call meets them.
+    /// The rules, in the order in which they apply.
     #[serde(default)]
     fault: Vec<rule::Written>,
     /// The quotas of this server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     quotas: Option<quotas::Written>,
-    /// How late what is new is seen.
+    /// The delays of eventual consistency.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     consistency: Option<consistency::Written>,
 }
 
-/// What goes wrong.
+/// A validated fault configuration, with the counters of its rules.
 pub(crate) struct Faults {
     written: Written,
     seed: u32,
@@ -51,7 +51,7 @@ pub(crate) struct Faults {
 }
 
 impl Faults {
-    /// Errors: what is wrong with what is written.
+    /// Validates `written`. The error describes the problem.
     pub(super) fn new(env: &Env, written: &Written) -> Result<Self, String> {
         if written.fault.len() > RULES_MAX {
             return Err(format!("there are more than {RULES_MAX} rules"));
@@ -72,19 +72,20 @@ impl Faults {
         })
     }
 
-    /// Whether there is a rule at all.
     pub(crate) fn has_rules(&self) -> bool {
         !self.rules.is_empty()
     }
 
-    /// Lets `call` meet every rule, in their order. Errors: that of the first that ends it.
+    /// Applies the matching rules to `call`, in order. Returns the error of the first rule that
+    /// fails it.
     pub(crate) async fn meet(&self, call: &FaultSubject<'_>) -> Result<(), Failure> {
         for (rule, number) in self.rules.iter().zip(0_u32..) {
             if !rule.is_about(call)? {
                 continue;
             }
-            let met = rule.note_met();
-            // Each call of each rule has chances of its own, whatever other rules and threads do.
+            let met = rule.count_match();
+            // The random values depend only on the seed, the rule and its call count, not on other
+            // rules or threads.
             let drawn = sha256(&[
                 &self.seed.to_le_bytes(),
                 &number.to_le_bytes(),
@@ -97,7 +98,8 @@ impl Faults {
         Ok(())
     }
 
-    /// What is written, with the seed, and of each rule how many calls it was about and how many it struck.
+    /// Returns the configuration with its seed, and the numbers of calls that each rule has matched
+    /// and affected.
     fn tell(&self) -> Value {
         let mut told = json!(self.written);
         if let Some(seed) = told.get_mut("seed") {
@@ -116,14 +118,14 @@ impl Faults {
     }
 }
 
-/// A number from 0 to below 1, of the four bytes of `drawn` at `place`.
+/// Converts the four bytes of `drawn` at offset `place` to a number in `[0, 1)`.
 fn chance(drawn: &[u8], place: usize) -> f64 {
     let bytes = drawn.get(place..).and_then(<[u8]>::first_chunk);
     let number = u32::from_le_bytes(bytes.copied().unwrap_or_default());
     f64::from(number) / (f64::from(u32::MAX) + 1.0)
 }
 
-/// `GET faults`.
+/// `GET faults`: returns the configuration and its counters.
 pub(crate) fn tell<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let faults = request.development.faults();
@@ -132,7 +134,7 @@ pub(crate) fn tell<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     })
 }
 
-/// `PUT faults`: these instead of those before. Errors: ValidationException, and then those of before stay.
+/// `PUT faults`: replaces the configuration. After a ValidationException, the previous one remains.
 pub(crate) fn replace<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let written: Written = request.input()?;

@@ -1,4 +1,5 @@
-//! Reset: a development server becomes what it was after its first start. The audit log goes on, and tells of it.
+//! The reset control, which returns a development server to its state after the first start. The
+//! audit log is kept, and records the reset.
 
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::key_process::CallError;
@@ -7,8 +8,9 @@ use strongroom_core::request::Running;
 use super::{ControlRequest, invalid};
 use crate::server::StartError;
 
-/// `POST reset`. When it answers, no account has anything but what the seed gives it, and calls that were under way change
-/// nothing any more. Errors: ValidationException, when the seed cannot be applied again.
+/// `POST reset`. When it returns, accounts have only the seeded resources, and calls that were
+/// running can no longer change anything. Fails with ValidationException if the seed cannot be
+/// applied again.
 pub(crate) fn reset<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let server = request.server.ok_or(CallError::Lost)?;

@@ -1,5 +1,6 @@
-//! A seed: what a development server has from its start and after each reset. Everything in it goes through the operations of
-//! the APIs, called by the roots of its accounts, and what is there already stays as it is.
+//! Seeds: the resources that a development server creates at its start and after each reset. They
+//! are created through the API operations, as each account's root user. Existing resources are left
+//! as they are.
 
 use std::sync::Arc;
 
@@ -32,15 +33,16 @@ use crate::services;
 pub use strongroom_core::storage::key::KeyName;
 pub use strongroom_service_ssm::name::ParameterName;
 
-/// How many keys are made at a time: their commits share a sync of the disk, and the store's queue has room for them.
+/// The number of keys that are created concurrently. Their commits share a disk sync, and fit in
+/// the store's queue.
 const KEYS_AT_ONCE_MAX: usize = 64;
 
-/// Where users are called, who are in no Region.
+/// The Region for calls to IAM, whose users belong to no Region.
 const HOME_REGION: &str = "us-east-1";
-/// The User-Agent that the audit log tells.
+/// The User-Agent in the audit records of a seed's calls.
 const USER_AGENT: &str = "strongroom seed";
 
-/// What there shall be.
+/// The resources to create.
 #[derive(Default)]
 pub struct Seed {
     /// The users and access keys of accounts.
@@ -53,7 +55,7 @@ pub struct Seed {
     pub parameters: Vec<SeededParameter>,
 }
 
-/// Who is in an account.
+/// The users and root access keys of an account.
 pub struct People {
     /// The account.
     pub account: AccountId,
@@ -65,7 +67,7 @@ pub struct People {
 
 /// A user.
 pub struct SeededUser {
-    /// Where it stands in the file.
+    /// Its position in the file, for error messages.
     pub place: String,
     /// The name.
     pub name: String,
@@ -79,7 +81,7 @@ pub struct SeededUser {
 
 /// An access key.
 pub struct SeededAccessKey {
-    /// Where it stands in the file.
+    /// Its position in the file, for error messages.
     pub place: String,
     /// Its id and secret.
     pub chosen: Arc<ChosenAccessKey>,
@@ -87,9 +89,9 @@ pub struct SeededAccessKey {
 
 /// A KMS key.
 pub struct SeededKey {
-    /// Where it stands in the file.
+    /// Its position in the file, for error messages.
     pub place: String,
-    /// Where it is.
+    /// Its account, Region and ID.
     pub name: KeyName,
     /// Its id, the same as in the name, with its material and rotation.
     pub chosen: Arc<ChosenKey>,
@@ -97,13 +99,14 @@ pub struct SeededKey {
     pub creation: Value,
     /// The names of its aliases.
     pub aliases: Vec<String>,
-    /// The inputs of CreateGrant, but for the key. They have names, by which they are found again.
+    /// The inputs of CreateGrant, without the key. Each has a name, so that it is not created
+    /// twice.
     pub grants: Vec<Value>,
 }
 
 /// A secret.
 pub struct SeededSecret {
-    /// Where it stands in the file.
+    /// Its position in the file, for error messages.
     pub place: String,
     /// The owning account.
     pub account: AccountId,
@@ -119,7 +122,7 @@ pub struct SeededSecret {
 
 /// A parameter.
 pub struct SeededParameter {
-    /// Its position in the file.
+    /// Its position in the file, for error messages.
     pub place: String,
     /// Its identity.
     pub name: ParameterName,
@@ -127,7 +130,7 @@ pub struct SeededParameter {
     pub creation: Value,
 }
 
-/// Why a seed could not be applied.
+/// An error while applying a seed.
 #[derive(Debug)]
 pub struct SeedError {
     place: String,
@@ -147,7 +150,8 @@ impl std::fmt::Display for SeedError {
 
 impl std::error::Error for SeedError {}
 
-/// Makes what `seed` has and `kms` has not. Keys come after all people, whom their policies and grants may name.
+/// Creates the resources of `seed` that `kms` lacks. Users come before keys, whose policies and
+/// grants may name them.
 pub(crate) async fn apply(kms: &Arc<Kms>, seed: &Seed) -> Result<(), SeedError> {
     for people in &seed.people {
         people.make(kms).await?;
@@ -240,8 +244,8 @@ impl SeededAccessKey {
 }
 
 impl SeededKey {
-    /// Makes the key, if it is not there, and what it lacks of aliases and grants; to a key that is not Enabled nothing is
-    /// added.
+    /// Creates the key unless it exists, and adds its missing aliases and grants. Nothing is added
+    /// to a key that is not Enabled.
     async fn make(&self, kms: &Kms) -> Result<(), Failure> {
         let root = Root::of(kms, self.name.account, self.name.region.clone());
         if kms.records.key(&self.name)?.is_none() {
@@ -268,7 +272,7 @@ impl SeededKey {
         Ok(())
     }
 
-    /// Whether there is such an alias, of this key or of another: aliases that were moved stay where they are.
+    /// Returns whether the alias exists, for any key. An alias that was moved keeps its new target.
     fn has_alias(&self, kms: &Kms, alias: &str) -> Result<bool, Failure> {
         let name = AliasName {
             account: self.name.account,
@@ -316,7 +320,7 @@ impl SeededSecret {
     }
 }
 
-/// Whether a call succeeded; `expected` only says that it did not.
+/// Returns whether a call succeeded. The exception `expected` yields `false` instead of an error.
 fn unless(expected: QueryException, answer: Result<(), Failure>) -> Result<bool, Failure> {
     match answer {
         Ok(()) => Ok(true),
@@ -327,7 +331,7 @@ fn unless(expected: QueryException, answer: Result<(), Failure>) -> Result<bool,
     }
 }
 
-/// The root of an account, as it calls in a Region.
+/// The root user of an account, as a caller in one Region.
 struct Root<'k> {
     kms: &'k Kms,
     caller: Caller,
@@ -404,7 +408,8 @@ impl<'k> Root<'k> {
         if let Some(chosen) = chosen {
             call.choose(chosen);
         }
-        // Not as a request: a seed is neither throttled nor counted. What it makes is told of with the change.
+        // This bypasses the request path, so a seed is neither throttled nor counted. Each change
+        // still commits its own audit record.
         run(&call).await.map(drop)
     }
 }

@@ -1,5 +1,5 @@
-//! Bodies on their way in. What all of them take together is limited, and each takes room only for what has come of it: whoever
-//! announces much, or stops halfway, holds up nobody.
+//! Receives request bodies within a shared memory limit. A body is charged only for the bytes that
+//! have arrived, so a client that announces a large body, or stalls halfway, blocks no other.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -17,38 +17,41 @@ use tokio::time::Instant;
 use super::BODY_BYTES_MAX;
 use super::faults::Fault;
 
-/// What the bodies that arrive may take together, and what those of calls may. A memory limit reduces all three sizes.
+/// The memory limit for all arriving bodies, and separately for the bodies of running calls. The
+/// process's memory limit reduces this size and the next two.
 pub(crate) const BODY_ROOM_BYTES: usize = 256 << 20;
-/// What of that is for the parts of bodies beyond [`LONG_BODY_BYTES`]. Nobody who sends less waits for it.
+/// The part of that memory for the bytes of a body beyond [`LONG_BODY_BYTES`]. Shorter bodies never
+/// wait for it.
 pub(crate) const LONG_BODY_ROOM_BYTES: usize = 64 << 20;
 const LONG_BODY_BYTES: usize = 64 << 10;
-/// An Encrypt of 4 KiB is never long.
+/// The lower bound of that threshold, so that an Encrypt of 4 KiB never counts as long.
 const LONG_BODY_BYTES_MIN: usize = 8 << 10;
 /// The CRL and ACME listeners each have this fraction of the room, as they have of the connections.
 const PKI_DIVISOR: usize = 4;
 const ROOM_UNIT_BYTES: usize = 1 << 10;
 /// This fraction of the memory for the bodies of calls is for accounts that hold little of it.
 const RESERVE_DIVISOR: usize = 4;
-/// What a long body must grow by in a second while others wait for room.
+/// The minimum number of bytes that a long body must deliver each second while others wait for
+/// memory.
 const PACE_BYTES: usize = 64 << 10;
 const PACE_TIME: Duration = Duration::from_secs(1);
 
-/// Room for all bodies.
+/// The memory budget for request bodies.
 pub(super) struct Bodies {
-    /// For the beginning of each.
+    /// The budget for the first `long_from` bytes of each body.
     begun: Arc<Semaphore>,
-    /// For the rest of the long ones.
+    /// The budget for the remainder of long bodies.
     long: Arc<Semaphore>,
-    /// One body at a time may be received without room: else those that have come half could all wait for each other.
+    /// One body at a time may exceed the budget. Otherwise partly received bodies could deadlock.
     last: Arc<Semaphore>,
     waiting: AtomicUsize,
     /// The length beyond which a body is long.
     long_from: usize,
-    /// For the bodies of calls, whose senders are known.
+    /// The budget for the bodies of calls, whose senders are known.
     of_calls: Arc<BodyBudget>,
 }
 
-/// The room that a body takes, while this lives.
+/// The memory that a body has reserved. Dropping it releases the reservation.
 #[derive(Default)]
 pub(super) struct Held {
     begun: Option<OwnedSemaphorePermit>,
@@ -65,7 +68,8 @@ impl Bodies {
         Self::scaled(PKI_DIVISOR)
     }
 
-    /// Beginnings shrink with their room, so that it takes as many stalled bodies to fill it.
+    /// Scales the budget to the memory limit. The threshold for long bodies shrinks with it, so
+    /// that the same number of stalled bodies is needed to fill it.
     fn scaled(divisor: usize) -> Self {
         let [all, long] =
             [BODY_ROOM_BYTES, LONG_BODY_ROOM_BYTES].map(|bytes| memory::scale(bytes) / divisor);
@@ -88,7 +92,7 @@ impl Bodies {
         }
     }
 
-    /// The whole of `body`, and the room that it takes.
+    /// Receives all of `body`, and returns it with its reservation.
     pub(super) async fn receive<B>(&self, body: B) -> Result<(Bytes, Held), Fault>
     where
         B: Body<Data = Bytes>,
@@ -113,10 +117,10 @@ impl Bodies {
             let asked = Instant::now();
             self.make_room(&mut held, length).await?;
             if let Some(pace) = &mut pace {
-                // The time that it waited for room is not its own.
+                // Time spent waiting for memory does not count against the sender.
                 pace.end += asked.elapsed();
             }
-            // Most come in one piece, which stays where it is.
+            // Most bodies arrive in one frame, which is not copied.
             if first.is_empty() {
                 first = data;
             } else {
@@ -132,12 +136,12 @@ impl Bodies {
         Ok(([first, more.freeze()].concat().into(), held))
     }
 
-    /// Passes the room of a complete body on to its call.
+    /// Transfers the reservation of a complete body to its call.
     pub(super) fn memory(&self, held: Held, length: usize) -> BodyMemory {
         BodyMemory::new(held, length, &self.of_calls)
     }
 
-    /// Has `held` be enough for a body of `length` bytes.
+    /// Extends `held` to cover a body of `length` bytes.
     async fn make_room(&self, held: &mut Held, length: usize) -> Result<(), Fault> {
         let begun = length.min(self.long_from);
         let parts = [
@@ -171,11 +175,12 @@ impl Bodies {
             taken = Arc::clone(room).acquire_many_owned(units) => taken.map(Room::Taken),
             last = Arc::clone(&self.last).acquire_owned() => last.map(Room::Last),
         };
-        // Nobody closes them.
+        // The semaphores are never closed.
         taken.map_err(|_| Fault::Broken)
     }
 
-    /// The output of `next`, unless the sender is too slow for those who wait meanwhile.
+    /// Returns the output of `next`. Fails if the sender is too slow while other bodies wait for
+    /// memory.
     async fn in_time<T>(
         &self,
         next: impl Future<Output = T>,
@@ -198,13 +203,13 @@ impl Bodies {
 }
 
 enum Room {
-    /// What was asked for.
+    /// The requested permits.
     Taken(OwnedSemaphorePermit),
-    /// The permission to go on without any.
+    /// The permission to exceed the budget.
     Last(OwnedSemaphorePermit),
 }
 
-/// How far a body was at the beginning of this second.
+/// The end of the current interval, and the length of the body at its start.
 struct Pace {
     end: Instant,
     length: usize,
@@ -217,7 +222,7 @@ impl Pace {
     }
 }
 
-/// Somebody who waits for room, counted while this lives.
+/// A guard that counts a body as waiting for memory.
 struct Waiting<'b>(&'b AtomicUsize);
 
 impl<'b> Waiting<'b> {

@@ -68,7 +68,7 @@ pub struct Console {
     sign_in: Option<Arc<SignIn>>,
 }
 
-/// How to answer a request.
+/// The way to answer a request.
 pub(super) enum Route {
     /// With this response.
     Static(Response<Full<Bytes>>),

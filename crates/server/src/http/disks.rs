@@ -85,7 +85,7 @@ pub(super) async fn serve(
     }
 }
 
-/// A server that stops waits until `_stopped` is dropped.
+/// Serves one connection. Shutdown waits until `_stopped` is dropped.
 async fn serve_connection(
     client: Arc<Client>,
     stream: std::net::TcpStream,

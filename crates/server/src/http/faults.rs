@@ -1,4 +1,4 @@
-//! Requests that cannot be received, and what their senders are told.
+//! The errors for requests that cannot be received.
 
 use bytes::Bytes;
 use http::header::{CACHE_CONTROL, CONNECTION, CONTENT_TYPE, HeaderName, HeaderValue};
@@ -17,7 +17,7 @@ use crate::server::Server;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-requestid");
 
-/// Why a request cannot be received.
+/// The reason why a request cannot be received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     /// Its body is too long.
@@ -26,18 +26,18 @@ pub(super) enum Fault {
     TooManyHeaders,
     /// Its headers are too long.
     HeadersTooLarge,
-    /// Its body comes in chunks.
+    /// Its body uses chunked transfer encoding.
     Chunked,
     /// It took too long.
     Slow,
-    /// It ended before its end.
+    /// Its body is truncated or malformed.
     Broken,
-    /// A bug ended it.
+    /// Its handler panicked.
     Bug,
 }
 
 impl Fault {
-    /// What the request counts as.
+    /// Returns the reason under which the metrics count the request.
     fn rejection(self) -> Rejection {
         match self {
             Self::Bug => Rejection::ServerError,
@@ -82,7 +82,7 @@ impl Fault {
     }
 }
 
-/// The answer to a request with this fault, which is counted.
+/// Counts a request with this fault, and returns the error response.
 pub(super) fn refusal(server: &Server, fault: Fault) -> Response<Full<Bytes>> {
     let (status, code, message) = fault.told();
     let request_id = uuid(&*server.env.random);
@@ -99,14 +99,14 @@ pub(super) fn refusal(server: &Server, fault: Fault) -> Response<Full<Bytes>> {
         is_lost: false,
     });
     if let Fault::Chunked = fault {
-        // Where the next request begins, another reader may see otherwise.
+        // A proxy may disagree about where the next request starts.
         let headers = response.headers_mut();
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
     response
 }
 
-/// A reply as HTTP has it.
+/// Converts a reply to an HTTP response.
 pub(super) fn response(reply: Reply) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(Bytes::from(reply.body)));
     *response.status_mut() = reply.status;
@@ -127,9 +127,9 @@ pub(super) fn response(reply: Reply) -> Response<Full<Bytes>> {
     response
 }
 
-/// Ends the connection after an error of a node or a superseded server that does not serve, and after
-/// any reply of a server that may be superseded. A client that kept it would stay with this server, even
-/// through a load balancer.
+/// Closes the connection after a server error from a node or superseded server that is not serving,
+/// and after any reply from a server that may be superseded. A client that kept the connection
+/// would stay with this server, even through a load balancer.
 pub(super) fn close_if_unavailable<B>(server: &Server, mut response: Response<B>) -> Response<B> {
     let has_refused = response.status().is_server_error()
         && (server.is_node() || server.has_restriction(Restriction::Superseded))

@@ -1,4 +1,5 @@
-//! How clients reach the endpoint: under which name its certificate is right, and who vouches for that.
+//! Derives the connection settings for clients: a URL that matches the endpoint's certificate, and
+//! the CA to trust.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -10,7 +11,8 @@ use crate::http::tls::Certificate;
 use crate::server::notices::ForClients;
 use crate::server::tls_review::{CA_FILE, Review};
 
-/// What clients need for the endpoint at `address`, with TLS if there is a `certificate`.
+/// Returns the connection settings for the endpoint at `address`, which uses TLS if there is a
+/// `certificate`.
 pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> ForClients {
     let port = address.port();
     let place = match address.ip() {
@@ -37,13 +39,14 @@ pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> Fo
     }
 }
 
-/// Returns the root of the chain that is shown now, in DER, if the chain includes it.
+/// Returns the root of the current chain in DER, if the chain includes it.
 pub fn root_of(certificate: &Certificate) -> Option<Vec<u8>> {
     let root = certificate.shown().pop().filter(is_root)?;
     Some(root.to_vec())
 }
 
-/// The first name of the certificate, unless it is right for the address itself.
+/// Returns the certificate's first DNS name without a wildcard, or `None` if the certificate is
+/// valid for `address` itself.
 fn name_in(certificate: &CertificateDer<'_>, address: IpAddr) -> Option<String> {
     let certificate = EndEntityCert::try_from(certificate).ok()?;
     let of_address = certificate.verify_is_valid_for_subject_name(&ServerName::from(address));
@@ -52,7 +55,7 @@ fn name_in(certificate: &CertificateDer<'_>, address: IpAddr) -> Option<String> 
     of_address.is_err().then(|| name.to_owned())
 }
 
-/// Whether whoever trusts the certificate needs no other: it was issued by whom it is for.
+/// Returns whether the certificate is self-issued, which means that its issuer equals its subject.
 fn is_root(certificate: &CertificateDer<'_>) -> bool {
     let read = EndEntityCert::try_from(certificate);
     read.is_ok_and(|certificate| certificate.issuer() == certificate.subject())

@@ -1,5 +1,6 @@
-//! Requests to S3 that come to the usual address, on their way to the gateway, which has the objects: as they were sent, and of any
-//! length. Nothing of them is read here but whom they are for.
+//! Proxies S3 requests from the public endpoint to the S3 gateway, which stores the objects.
+//! Requests are streamed as they were sent, without a size limit. They are inspected only to find
+//! their service.
 
 mod stream;
 
@@ -31,25 +32,27 @@ use self::stream::GatewayStream;
 use crate::protocol::{Channel, Peer};
 use crate::server::gateway_health::GatewayHealth;
 
-/// How long a body may stand still, on either side.
+/// How long a body may stall, on the sending or the receiving side.
 const QUIET_TIME_MAX: Duration = super::RECEIVE_TIME_MAX;
-/// How long the gateway may take to answer once it has the whole request: it may have gigabytes to put together.
+/// How long the gateway may take to respond once it has the whole request. It may have to assemble
+/// gigabytes.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5 * 60);
-/// Pieces of a body between two who do not keep pace.
+/// The number of frames that are buffered between the sender and the receiver of a body.
 const PIECES_WAITING_MAX: usize = 2;
 
-/// What the scope of signatures for S3 ends with, and how it stands in a URL.
+/// The end of the credential scope of an S3 signature, plain and percent-encoded.
 const SCOPES: &[&str] = &[
     "/s3/aws4_request",
     "%2Fs3%2Faws4_request",
     "%2fs3%2faws4_request",
 ];
-/// Who sent a request, and whether nobody on the way could read it. Nobody but this server may say so.
+/// The headers that give the gateway the client's address and transport security. Only this server
+/// may set them.
 const PEER: HeaderName = HeaderName::from_static("x-strongroom-peer");
 const SECURE: HeaderName = HeaderName::from_static("x-strongroom-secure");
 const TLS_VERSION: HeaderName = HeaderName::from_static("x-strongroom-tls-version");
-/// What is said of one connection and not of what goes through it.
-const OF_CONNECTIONS: &[&str] = &[
+/// The hop-by-hop headers, which are not forwarded.
+const HOP_BY_HOP: &[&str] = &[
     "connection",
     "keep-alive",
     "proxy-connection",
@@ -57,31 +60,33 @@ const OF_CONNECTIONS: &[&str] = &[
     "upgrade",
 ];
 
-/// The gateway of S3: a process of its own, with a socket.
+/// The S3 gateway, which is a separate process behind a Unix socket.
 pub trait Gateway: Send + Sync {
-    /// A connection to it. It is started when the first is asked for, and reports to `health`.
+    /// Connects to the gateway. The first call starts the process, whose state is reported to
+    /// `health`.
     fn connect(
         &self,
         health: Arc<GatewayHealth>,
     ) -> Pin<Box<dyn Future<Output = io::Result<UnixStream>> + Send + '_>>;
 }
 
-/// Whether a request is for S3: its signature says so, or it has none and is none of those that other services take so.
+/// Returns whether a request is for S3. It is if it is signed for S3, or if it is unsigned and is
+/// not recognizable as a request for another service.
 pub(super) fn is_meant<B>(request: &Request<B>, peer: &Peer) -> bool {
     if let Channel::Service(_) = peer.channel {
         return false;
     }
     match request.headers().get(AUTHORIZATION) {
         Some(value) => value.to_str().is_ok_and(|value| {
-            // The second is of version 2, which only S3 ever had.
+            // The prefix `AWS ` marks Signature Version 2, which in this form only S3 used.
             let is_signed = value.contains("/s3/aws4_request") || value.starts_with("AWS ");
             is_signed && !names_other(request.headers())
         }),
-        None => is_meant_unsigned(request.method(), request.uri(), request.headers()),
+        None => is_unsigned_for_s3(request.method(), request.uri(), request.headers()),
     }
 }
 
-fn is_meant_unsigned(method: &Method, uri: &Uri, headers: &HeaderMap) -> bool {
+fn is_unsigned_for_s3(method: &Method, uri: &Uri, headers: &HeaderMap) -> bool {
     let query = uri.query().unwrap_or_default();
     if query.contains("X-Amz-Credential=") {
         return SCOPES.iter().any(|scope| query.contains(scope));
@@ -100,12 +105,13 @@ fn is_form_upload(headers: &HeaderMap) -> bool {
     media_type.is_some_and(|name| name.trim().eq_ignore_ascii_case("multipart/form-data"))
 }
 
-/// Whether a request says that it is for another service, whatever it was signed for.
+/// Returns whether the headers name another service, regardless of the signature's scope.
 fn names_other(headers: &HeaderMap) -> bool {
     headers.contains_key(cbor::PROTOCOL_HEADER) || headers.contains_key("x-amz-target")
 }
 
-/// The answer of the gateway. `held` is dropped when all of it has gone.
+/// Forwards a request, and returns the gateway's response. `held` is dropped when the whole
+/// response body has been passed on.
 pub(super) async fn pass(
     gateway: &Arc<dyn Gateway>,
     health: &Arc<GatewayHealth>,
@@ -118,7 +124,7 @@ pub(super) async fn pass(
         Ok(response) => response,
         Err(error) => {
             let code = match error.kind() {
-                // The client's own affair.
+                // The client caused this, so it is not logged.
                 io::ErrorKind::UnexpectedEof => Code::IncompleteBody,
                 _ => {
                     tracing::warn!(%error, "cannot forward a request to the S3 gateway");
@@ -138,7 +144,7 @@ async fn passed(
     held: impl Send + 'static,
 ) -> io::Result<Response<Either<Full<Bytes>, Piped>>> {
     let stream = gateway.connect(Arc::clone(health)).await?;
-    // Names of metadata are the client's own, down to the case of their letters.
+    // Clients choose the names of metadata headers, so their case is preserved.
     let mut builder = http1::Builder::new();
     let connected = builder
         .preserve_header_case(true)
@@ -151,7 +157,7 @@ async fn passed(
     prepare(&mut parts, peer)?;
     let sent = sender.send_request(Request::from_parts(parts, piped(body, flowing)));
     let is_late = async {
-        // It ends without a word when the whole body has gone.
+        // The sender is dropped once the whole request body has been passed on.
         let _ = ended.await;
         tokio::time::sleep(ANSWER_TIME_MAX).await;
     };
@@ -160,17 +166,18 @@ async fn passed(
         () = is_late => return Err(io::ErrorKind::TimedOut.into()),
     };
     let (mut parts, body) = answered.into_parts();
-    for name in OF_CONNECTIONS {
+    for name in HOP_BY_HOP {
         parts.headers.remove(*name);
     }
     parts.version = Version::default();
     Ok(Response::from_parts(parts, piped(body, held)))
 }
 
-/// Says who sent the request, in place of whatever the client says. All else stays as it was sent.
+/// Prepares a request head for the gateway. It removes the hop-by-hop headers, and overwrites those
+/// that describe the client. Other headers are unchanged.
 fn prepare(parts: &mut http::request::Parts, peer: &Peer) -> io::Result<()> {
     let headers = &mut parts.headers;
-    for name in OF_CONNECTIONS {
+    for name in HOP_BY_HOP {
         headers.remove(*name);
     }
     // HTTP/2 has the host in its target.
@@ -180,7 +187,7 @@ fn prepare(parts: &mut http::request::Parts, peer: &Peer) -> io::Result<()> {
     }
     let address = HeaderValue::from_str(&peer.address.to_string());
     headers.insert(PEER, address.map_err(io::Error::other)?);
-    // Whoever could listen on this machine could read the data folder, too.
+    // Loopback counts as secure: anyone who can capture that traffic can also read the data folder.
     let is_secure = peer.channel != Channel::Clear || peer.address.is_loopback();
     let is_secure = if is_secure { "true" } else { "false" };
     headers.insert(SECURE, HeaderValue::from_static(is_secure));
@@ -195,7 +202,8 @@ fn prepare(parts: &mut http::request::Parts, peer: &Peer) -> io::Result<()> {
     Ok(())
 }
 
-/// Why a request has no answer: the body that the client sends broke off, or the gateway is to blame.
+/// Classifies a failure to get a response: either the client's body was truncated, or the gateway
+/// failed.
 fn unsent(error: hyper::Error) -> io::Error {
     match error.is_user() {
         true => io::Error::new(io::ErrorKind::UnexpectedEof, error),
@@ -213,20 +221,20 @@ fn refusal(code: Code, path: &str, request_id: &str) -> Response<Either<Full<Byt
     response
 }
 
-/// A body on its way from one connection to another.
+/// A body that is streamed from one connection to another.
 pub(super) struct Piped {
     pieces: mpsc::Receiver<Piece>,
     length: SizeHint,
     has_ended: bool,
 }
 
-/// Part of a body. One that breaks off has no end.
+/// A part of a body. A truncated body has no `End`.
 enum Piece {
     Frame(Frame<Bytes>),
     End,
 }
 
-/// A body that broke off, or stood still for too long.
+/// The error for a body that was truncated, or stalled for too long.
 #[derive(Debug)]
 pub(super) struct BrokenOff;
 
@@ -265,7 +273,7 @@ impl Body for Piped {
     }
 }
 
-/// `body` as it comes, at the pace of whoever takes it. `held` is dropped at its end.
+/// Streams `body` at the pace of its receiver. `held` is dropped when the body ends.
 fn piped(body: Incoming, held: impl Send + 'static) -> Either<Full<Bytes>, Piped> {
     if body.is_end_stream() {
         return Either::Left(Full::default());

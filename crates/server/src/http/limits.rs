@@ -1,5 +1,5 @@
-//! The page `docs/reference/limits.md`, written from the constants that count: what clients may send and have at most, and what they
-//! are told beyond it.
+//! Generates `docs/reference/limits.md` from the constants that the server enforces. The page lists
+//! each limit, and the result of exceeding it.
 
 use std::fmt::Write;
 
@@ -27,7 +27,7 @@ This page is generated from the constants of the server. Do not edit it:
 
 const REPLACED: &str = "the server [replaces a connection](../operations/sizing.md#connections), or closes the new one";
 
-/// What is the same for all services.
+/// The limits that apply to all services.
 const REQUESTS: &[Limit] = &[
     Limit("connections", Most::Count(&CONNECTIONS_MAX), REPLACED),
     Limit(
@@ -127,7 +127,7 @@ const REQUESTS: &[Limit] = &[
     ),
 ];
 
-/// The page, in Markdown.
+/// Returns the page in Markdown.
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
     // Writing to a String cannot fail.

@@ -1,5 +1,5 @@
-//! The families of `/metrics` in OpenMetrics text. Labels come from `OPS` and from enums alone: nothing that a client
-//! sends can make one.
+//! Encodes the metric families of `/metrics` as OpenMetrics text. Labels come only from the catalog
+//! of operations and from enums, so no client input can create one.
 
 use std::fmt;
 use std::sync::Arc;
@@ -30,15 +30,15 @@ mod processes;
 mod queues;
 mod standing;
 
-/// The Content-Type of what [`openmetrics`] returns (OpenMetrics 1.0, "Content Type").
+/// The Content-Type of the text from [`openmetrics`] (OpenMetrics 1.0, "Content Type").
 pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 const PREFIX: &str = "strongroom";
 
-/// The metrics of `service` as OpenMetrics text: what was counted, and how things stand now.
+/// Returns the counters and gauges of `server` as OpenMetrics text.
 ///
 /// # Errors
-/// None that can occur: the text is written to memory.
+/// Never fails in practice, because the text is written to memory.
 pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
     let page = Page {
         last_backup: server
@@ -62,7 +62,7 @@ pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
     Ok(text)
 }
 
-/// What one scrape tells.
+/// The data of one scrape.
 struct Page {
     /// In seconds since the epoch.
     last_backup: Option<f64>,
@@ -84,10 +84,10 @@ impl fmt::Debug for Page {
 impl Collector for Page {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut families = Families(encoder);
-        tell_requests(&self.counted, &mut families)?;
-        tell_key_process(&self.counted, &mut families)?;
+        encode_requests(&self.counted, &mut families)?;
+        encode_key_process(&self.counted, &mut families)?;
         queues::encode(&mut families)?;
-        tell_caches(&self.counted, &mut families)?;
+        encode_caches(&self.counted, &mut families)?;
         families.seconds(
             "backup_last_success_timestamp",
             "When the last verified scheduled backup was made; 0 before the first.",
@@ -113,7 +113,7 @@ impl Collector for Page {
                 .and_then(|it| it.uncopied_keys)
                 .map(u64::cast_signed),
         )?;
-        tell_store(&self.counted, &mut families)?;
+        encode_store(&self.counted, &mut families)?;
         self.processes.encode(&mut families)?;
         health::encode(&self.findings, &mut families)?;
         health::encode_restrictions(&self.restrictions, &mut families)?;
@@ -121,11 +121,11 @@ impl Collector for Page {
     }
 }
 
-/// Writes one family after the other.
+/// An encoder of consecutive metric families.
 pub(super) struct Families<'e>(DescriptorEncoder<'e>);
 
 impl Families<'_> {
-    /// Begins a counter; its name gets `_total`.
+    /// Begins a counter family. Its name gets the suffix `_total`.
     fn counters(
         &mut self,
         name: &'static str,
@@ -145,12 +145,12 @@ impl Families<'_> {
             .encode_descriptor(name, help, unit, MetricType::Histogram)
     }
 
-    /// A counter without labels.
+    /// Encodes a counter without labels.
     pub(super) fn counter(&mut self, name: &'static str, help: &str, value: u64) -> fmt::Result {
         count(self.counters(name, help)?, value)
     }
 
-    /// A number that goes up and down; the family is told without a value when there is none now.
+    /// Encodes a gauge. If `value` is `None`, the family has no sample.
     pub(super) fn gauge(
         &mut self,
         name: &'static str,
@@ -160,7 +160,7 @@ impl Families<'_> {
         self.measure(name, help, None, value)
     }
 
-    /// The same in seconds; its name gets `_seconds`.
+    /// Encodes a gauge in seconds. Its name gets the suffix `_seconds`.
     pub(super) fn seconds(
         &mut self,
         name: &'static str,
@@ -189,7 +189,7 @@ impl Families<'_> {
         Ok(())
     }
 
-    /// Labels that say what this is; its name gets `_info`.
+    /// Encodes an info metric with `labels`. Its name gets the suffix `_info`.
     pub(super) fn info(
         &mut self,
         name: &'static str,
@@ -223,20 +223,19 @@ fn count(mut counter: MetricEncoder<'_>, value: u64) -> fmt::Result {
     counter.encode_counter::<NoLabelSet, u64, u64>(&value, None)
 }
 
-fn tell_spread(mut histogram: MetricEncoder<'_>, spread: &Spread) -> fmt::Result {
+fn encode_spread(mut histogram: MetricEncoder<'_>, spread: &Spread) -> fmt::Result {
     let buckets = spread.buckets();
     histogram.encode_histogram::<NoLabelSet>(spread.seconds(), spread.count(), &buckets, None)
 }
 
-/// The labels of an operation.
 fn labels(op: &Op) -> [(&'static str, &'static str); 2] {
     [("service", op.service.name), ("operation", op.name)]
 }
 
-fn tell_requests(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
-    tell_results(metrics, families)?;
-    tell_request_durations(metrics, families)?;
-    tell_rejections(metrics, families)?;
+fn encode_requests(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+    encode_results(metrics, families)?;
+    encode_request_durations(metrics, families)?;
+    encode_rejections(metrics, families)?;
     encode_xks_requests(metrics, families)?;
     families.gauge(
         "connections",
@@ -250,7 +249,7 @@ fn tell_requests(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result 
     )
 }
 
-fn tell_results(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+fn encode_results(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     let mut requests = families.counters("requests", "Authenticated calls by outcome.")?;
     for op in operations() {
         for result in CallResult::ALL {
@@ -262,8 +261,9 @@ fn tell_results(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     Ok(())
 }
 
-/// Operations that were never called have no histogram: three of four never are, and each would be twenty lines.
-fn tell_request_durations(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+/// Omits the histograms of operations that were never called. That is about three in four, and each
+/// would take twenty lines.
+fn encode_request_durations(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     let mut durations = families.durations(
         "request_duration",
         "Time from the authentication of a call to its response.",
@@ -271,13 +271,13 @@ fn tell_request_durations(metrics: &Metrics, families: &mut Families<'_>) -> fmt
     for op in operations() {
         let spread = metrics.call_durations(op.number);
         if spread.count() > 0 {
-            tell_spread(durations.encode_family(&labels(op))?, &spread)?;
+            encode_spread(durations.encode_family(&labels(op))?, &spread)?;
         }
     }
     Ok(())
 }
 
-fn tell_rejections(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+fn encode_rejections(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     families.counter(
         "unauthenticated_requests",
         "Requests without a valid signature.",
@@ -307,13 +307,13 @@ fn encode_xks_requests(metrics: &Metrics, families: &mut Families<'_>) -> fmt::R
     Ok(())
 }
 
-fn tell_key_process(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+fn encode_key_process(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     let durations = families.durations(
         "key_process_duration",
         "Latency of calls to the key process, including queueing.",
     )?;
     let spread = metrics.key_process_durations();
-    tell_spread(durations, &spread)?;
+    encode_spread(durations, &spread)?;
     families.counter(
         "key_process_restarts",
         "Restarts of the key process.",
@@ -321,7 +321,7 @@ fn tell_key_process(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Resu
     )
 }
 
-fn tell_caches(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+fn encode_caches(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     families.measure(
         "memory_limit",
         "The memory for which the caches are sized.",
@@ -341,7 +341,7 @@ fn tell_caches(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     Ok(())
 }
 
-fn tell_store(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+fn encode_store(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     families.counter(
         "store_commits",
         "Durable commits.",
@@ -364,5 +364,5 @@ fn tell_store(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     )?;
     let help = "Commit latency.";
     let durations = families.durations("store_commit_duration", help)?;
-    tell_spread(durations, &metrics.commit_durations())
+    encode_spread(durations, &metrics.commit_durations())
 }

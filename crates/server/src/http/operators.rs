@@ -1,5 +1,6 @@
-//! The operators' HTTP: metrics, health and readiness for programs that watch this server, sealed or not. Nobody
-//! authenticates here, so nothing here may tell of keys, callers or contents, or change anything.
+//! The monitoring listener, which serves metrics, health and readiness even while the server is
+//! sealed. It has no authentication, so it must not reveal keys, callers or content, or change
+//! anything.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::server::Server;
 const CONNECTIONS_MAX: usize = 64;
 const HEADERS_MAX: usize = 32;
 const HEADER_BYTES_MAX: usize = 8 << 10;
-/// How long a connection may take; each is good for one request.
+/// The time limit of a connection. Each carries one request.
 const CONNECTION_TIME_MAX: Duration = Duration::from_secs(10);
 
 const NOT_SERVED: &str = "This port serves only GET /metrics, /health and /ready. The APIs and the \
@@ -54,7 +55,7 @@ async fn accept_all(server: Arc<Server>, listener: TcpListener) {
         let Some(slot) = slot else { continue };
         let conversation = converse(Arc::clone(&server), stream);
         strongroom_workers::spawn(async move {
-            // Whoever is too slow, or does not speak HTTP, is cut off.
+            // A client that is too slow, or does not speak HTTP, is disconnected.
             let _ = tokio::time::timeout(CONNECTION_TIME_MAX, slot.hold(conversation)).await;
         });
     }
@@ -83,15 +84,15 @@ async fn respond(
         return Ok(refused);
     }
     Ok(match request.uri().path() {
-        "/metrics" => tell_metrics(server).await,
+        "/metrics" => metrics_response(server).await,
         "/health" => response(StatusCode::OK, TEXT, "ok\n"),
-        "/ready" => tell_readiness(&server.obstacles().await),
+        "/ready" => readiness_response(&server.obstacles().await),
         _ => response(StatusCode::NOT_FOUND, TEXT, NOT_SERVED),
     })
 }
 
-async fn tell_metrics(server: Arc<Server>) -> Response<Full<Bytes>> {
-    // It reads the store, and writes much text: requests must not wait for it.
+async fn metrics_response(server: Arc<Server>) -> Response<Full<Bytes>> {
+    // Encoding reads the store and writes much text, which must not delay other requests.
     let written = strongroom_workers::spawn_blocking(move || metrics::openmetrics(&server)).await;
     match written {
         Ok(Ok(text)) => response(StatusCode::OK, metrics::CONTENT_TYPE, text),
@@ -99,7 +100,7 @@ async fn tell_metrics(server: Arc<Server>) -> Response<Full<Bytes>> {
     }
 }
 
-fn tell_readiness(obstacles: &[Restriction]) -> Response<Full<Bytes>> {
+fn readiness_response(obstacles: &[Restriction]) -> Response<Full<Bytes>> {
     let status = match obstacles {
         [] => StatusCode::OK,
         _ => StatusCode::SERVICE_UNAVAILABLE,

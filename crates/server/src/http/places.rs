@@ -1,5 +1,5 @@
-//! Places for connections: as many as may be open, and as the process has descriptors for besides those that it needs itself.
-//! [`Connections`] shares them between addresses.
+//! Connection slots. Their number is bounded by each listener's limit, and by the file descriptors
+//! that the process does not need for itself. [`Connections`] shares them between addresses.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,19 +11,20 @@ use strongroom_workers::connections::{Connections, Slot};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// Connections of everybody, unless another number is given.
+/// The default limit on public connections.
 pub const CONNECTIONS_MAX: usize = 4096;
 /// The connections of each service to its own socket. The S3 gateway needs one for each request that
 /// waits for KMS.
 pub(crate) const SERVICE_CONNECTIONS_MAX: usize = 1024;
 /// The connections of the CRL listener, and those of the ACME listener.
 pub(super) const PKI_CONNECTIONS_MAX: usize = 1024;
-/// What the server needs itself: files of the store and the log, sockets of the key process, operators, backups and deliveries.
+/// The descriptors that the server reserves for itself: for the store, the audit log, the key
+/// process, operators, backups and deliveries.
 pub(crate) const OWN_DESCRIPTORS: usize = 256;
-/// How often the log is told of refused connections.
-const TOLD_PAUSE: Duration = Duration::from_secs(60);
+/// The minimum interval between log messages about refused connections.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The places of one listener.
+/// The connection slots of one listener.
 pub(super) struct Places {
     pub(super) connections: Connections,
     metrics: Arc<Metrics>,
@@ -31,7 +32,7 @@ pub(super) struct Places {
 }
 
 impl Places {
-    /// So many places, as long as `all` has any.
+    /// Creates `count` slots. Each connection also needs a permit from `all`.
     pub(super) fn new(count: usize, all: &Arc<Semaphore>, metrics: &Arc<Metrics>) -> Self {
         Self {
             connections: Connections::within(count, Arc::clone(all)),
@@ -53,7 +54,7 @@ impl Places {
     fn tell(&self) {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        if told.is_none_or(|told| now.saturating_duration_since(told) >= TOLD_PAUSE) {
+        if told.is_none_or(|told| now.saturating_duration_since(told) >= LOG_INTERVAL) {
             *told = Some(now);
             tracing::warn!(
                 "closing connections of the busiest addresses: the connection limit is reached"
@@ -62,7 +63,8 @@ impl Places {
     }
 }
 
-/// As many places as there are descriptors for, `wanted` at most. Raises the limit of this process for it as far as that goes.
+/// Returns a semaphore with one permit for each connection that the descriptors allow, up to
+/// `wanted`. Raises the process's limit on open files if necessary and possible.
 pub(super) fn with_descriptors(wanted: usize) -> Arc<Semaphore> {
     let needed = wanted.saturating_add(OWN_DESCRIPTORS);
     let limit = raise(u64::try_from(needed).unwrap_or(u64::MAX));
@@ -78,7 +80,8 @@ pub(super) fn with_descriptors(wanted: usize) -> Arc<Semaphore> {
     Arc::new(Semaphore::new(places.min(Semaphore::MAX_PERMITS)))
 }
 
-/// Has this process be allowed to open `needed` files, if it can. Tells how many it may open.
+/// Raises the soft limit on open files to `needed`, as far as the hard limit allows. Returns the
+/// resulting limit, or `None` if it is unlimited.
 pub fn raise(needed: u64) -> Option<u64> {
     let limit = getrlimit(Resource::Nofile);
     if limit.current.is_none_or(|current| current >= needed) {
@@ -94,7 +97,8 @@ pub fn raise(needed: u64) -> Option<u64> {
     }
 }
 
-/// The places for which a limit of open files has room. Where it is very low, both sides have to make do.
+/// Returns the number of connections that a limit on open files allows. Under a very low limit,
+/// connections get a quarter of it, and the server gets less than its reserve.
 fn places_within(limit: Option<u64>, wanted: usize) -> usize {
     let Some(limit) = limit.and_then(|limit| usize::try_from(limit).ok()) else {
         return wanted;

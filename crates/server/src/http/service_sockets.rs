@@ -1,5 +1,6 @@
-//! Sockets that trust whoever connects, because their folders keep others out. Those of services are for the server's own user: who
-//! connects to one is the service it is for. A socket that others could reach is never served.
+//! Unix sockets that trust their clients, because the permissions of their folders exclude everyone
+//! else. A service's socket is for the server's own user, and any client of it is authenticated as
+//! that service. A socket that others could reach is never served.
 
 use std::fs::{self, Permissions};
 use std::io::{Error, ErrorKind, Result};
@@ -12,18 +13,18 @@ use strongroom_policy::Principal;
 use strongroom_store::{folder_of, make_folder};
 use tokio::net::{UnixListener, UnixStream};
 
-/// The most sockets of services.
+/// The maximum number of service sockets.
 pub const SERVICE_SOCKETS_MAX: usize = 32;
 /// The longest path of a socket: sockaddr_un has room for 108 bytes with the final zero.
 pub const PATH_BYTES_MAX: usize = 107;
 const NOT_A_SOCKET: &str = "the path exists and is not a socket";
 
-/// Who can connect to a socket.
+/// The users who can connect to a socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// The own user.
+    /// Only the user of this process.
     Owner,
-    /// The group of its folder, too.
+    /// That user, and the group of the socket's folder.
     Group,
 }
 
@@ -35,16 +36,17 @@ pub struct ServiceSocket {
 }
 
 impl ServiceSocket {
-    /// Listens at `path` for the service `principal`, such as `s3.amazonaws.com`. What an earlier server left
-    /// there is removed, and a missing folder is created with mode 0700.
+    /// Listens at `path` for the service `principal`, such as `s3.amazonaws.com`. A stale socket is
+    /// removed, and a missing folder is created with mode 0700.
     ///
     /// # Errors
-    /// A name that no service has, a folder that others can enter, a path that is in use or too long.
+    /// Fails if `principal` is not a service principal, if others can enter the folder, or if the
+    /// path is in use or too long.
     pub fn bind(principal: &str, path: &Path) -> Result<Self> {
         bind(principal, path).map_err(|error| describe(principal, path, &error))
     }
 
-    /// The service.
+    /// Returns the service principal.
     pub(crate) fn principal(&self) -> Arc<str> {
         Arc::clone(&self.principal)
     }
@@ -67,10 +69,10 @@ impl ServiceSocket {
     }
 }
 
-/// Listens on the sockets of all services: each with its principal and path.
+/// Binds the sockets of all services, which are given as pairs of principal and path.
 ///
 /// # Errors
-/// More than [`SERVICE_SOCKETS_MAX`], or one that cannot be listened on.
+/// Fails if there are more than [`SERVICE_SOCKETS_MAX`], or if one cannot be bound.
 pub fn bind_all(services: &[(String, PathBuf)]) -> Result<Vec<ServiceSocket>> {
     check_count(services)?;
     let all = services.iter();
@@ -78,10 +80,10 @@ pub fn bind_all(services: &[(String, PathBuf)]) -> Result<Vec<ServiceSocket>> {
         .collect()
 }
 
-/// Checks the sockets of all services, and leaves them to a running server.
+/// Checks the sockets of all services without binding them, so a running server is not disturbed.
 ///
 /// # Errors
-/// As [`bind_all`], except for a socket that another process uses.
+/// As [`bind_all`], except that a socket in use by another process is no error.
 pub fn check_all(services: &[(String, PathBuf)]) -> Result<()> {
     check_count(services)?;
     for (principal, path) in services {
@@ -94,17 +96,18 @@ pub fn check_all(services: &[(String, PathBuf)]) -> Result<()> {
     Ok(())
 }
 
-/// Listens at `path`, where an earlier process may have left its socket, for those whom `reach` names and nobody else.
+/// Listens at `path` for only the users that `reach` names. A stale socket is removed first.
 ///
 /// # Errors
-/// A folder that others can enter, a path that is in use or too long, a group that the socket cannot be given to.
+/// Fails if others can enter the folder, if the path is in use or too long, or if the socket cannot
+/// be assigned to the folder's group.
 pub fn listen(path: &Path, reach: Reach) -> Result<UnixListener> {
     let path = std::path::absolute(path)?;
     check_length(&path)?;
     let folder = path.parent().unwrap_or(&path);
     check_folder(folder, reach)?;
     clear(&path)?;
-    // There is no moment in which others could connect: the folder keeps them out.
+    // The folder's permissions already exclude others before the socket's mode is set.
     let listener = UnixListener::bind(&path)?;
     let mode = match reach {
         Reach::Owner => 0o600,
@@ -117,13 +120,14 @@ pub fn listen(path: &Path, reach: Reach) -> Result<UnixListener> {
     Ok(listener)
 }
 
-/// Whether `folder` is the own user's, and nobody can enter it but those whom `reach` names.
+/// Returns whether this process's user owns `folder`, and only the users that `reach` names can
+/// enter it.
 ///
 /// # Errors
-/// When there is no such folder.
+/// Fails if the folder's metadata cannot be read, for example because it does not exist.
 pub fn keeps_others_out(folder: &Path, reach: Reach) -> Result<bool> {
     let found = fs::metadata(folder)?;
-    // A group that could write there could put a socket of its own in place of this one.
+    // A group with write permission could replace the socket with its own.
     let others = match reach {
         Reach::Owner => 0o077,
         Reach::Group => 0o027,
@@ -131,7 +135,7 @@ pub fn keeps_others_out(folder: &Path, reach: Reach) -> Result<bool> {
     Ok(found.is_dir() && found.mode() & others == 0 && found.uid() == own_user())
 }
 
-/// In a folder with the set-group-ID bit the socket is the group's already.
+/// Assigns the socket to `group`. In a folder with the set-group-ID bit, it already has that group.
 fn give_to_group(path: &Path, group: u32) -> Result<()> {
     if fs::metadata(path)?.gid() == group {
         return Ok(());
@@ -202,7 +206,7 @@ fn describe(principal: &str, path: &Path, error: &Error) -> Error {
     Error::new(error.kind(), text)
 }
 
-/// Removes a socket on which nobody listens, and nothing else.
+/// Removes a stale socket. Fails if `path` is another kind of file, or if a process listens on it.
 fn clear(path: &Path) -> Result<()> {
     let found = match fs::symlink_metadata(path) {
         Ok(found) => found,

@@ -1,5 +1,5 @@
-//! TLS for the endpoint: rustls with its default versions (1.2 and 1.3) and cipher suites. The certificate can be exchanged while
-//! the server runs; connections that are open go on.
+//! TLS for the endpoint: rustls with its default versions (1.2 and 1.3) and cipher suites. The
+//! certificate can be replaced while the server runs, without affecting open connections.
 
 use std::fmt;
 use std::io;
@@ -32,13 +32,13 @@ pub struct Certificate {
     /// How errors refer to the key file if it cannot be opened.
     key_setting: &'static str,
     shown: Arc<Shown>,
-    /// The review of the chain that is shown.
+    /// The review of the current chain.
     review: ArcSwap<Review>,
-    /// The chain in the file, while a reload refuses it. A restart would show it.
+    /// The chain in the file, if the last reload refused it. A restart would present it.
     refused: ArcSwap<Vec<CertificateDer<'static>>>,
 }
 
-/// What new connections are shown.
+/// The chain and key that are presented to new connections.
 struct Shown(ArcSwap<CertifiedKey>);
 
 impl fmt::Debug for Shown {
@@ -54,15 +54,17 @@ impl ResolvesServerCert for Shown {
 }
 
 impl Certificate {
-    /// Reads both files.
+    /// Reads the chain and the private key.
     ///
     /// # Errors
-    /// A file that cannot be used, by its name; it is told what is missing, never what is in it.
+    /// Fails if a file is unusable. The error names the file and the problem, but never quotes its
+    /// content.
     pub fn read(chain: &Path, key: &Path) -> io::Result<Self> {
         Self::read_for("the file named by [tls] key", chain, key)
     }
 
-    /// Reads both files. Errors call a key file that cannot be opened `key_setting`.
+    /// Reads the chain and the private key. If the key file cannot be opened, the error refers to
+    /// it as `key_setting`.
     ///
     /// # Errors
     /// As [`Certificate::read`].
@@ -79,11 +81,11 @@ impl Certificate {
         })
     }
 
-    /// Reads both files again, for connections from now on.
+    /// Reloads both files for new connections.
     ///
     /// # Errors
-    /// As [`Certificate::read`], or a chain that no client accepts would replace one that works.
-    /// What was read before is shown on.
+    /// As [`Certificate::read`], or if a chain that no client accepts would replace one that works.
+    /// The previous certificate then remains in use.
     pub fn renew(&self) -> io::Result<()> {
         let certified = certified(&self.chain, &self.key, self.key_setting)?;
         let (previous, now) = (self.review.load(), Env::system().clock.now());
@@ -100,7 +102,8 @@ impl Certificate {
         Ok(())
     }
 
-    /// Returns what reloads the files, and announces the chain's expiry `notice` ahead.
+    /// Returns a renewal that reloads the files, and reports the chain's expiry `notice` in
+    /// advance.
     pub fn renewal(self: Arc<Self>, notice: Duration) -> Renewal {
         let mut files = self.files().map(Path::to_owned).to_vec();
         files.extend(Some(self.chain.with_file_name(CA_FILE)).filter(|file| file.is_file()));
@@ -114,20 +117,20 @@ impl Certificate {
         Renewal::new(files, Box::new(renew)).with_expiry(expiry)
     }
 
-    /// Both files.
+    /// Returns the paths of the chain and of the key.
     pub fn files(&self) -> [&Path; 2] {
         [&self.chain, &self.key]
     }
 
-    /// The chain that is shown now, the server's own certificate first.
+    /// Returns the current chain, with the server's own certificate first.
     pub(super) fn shown(&self) -> Vec<CertificateDer<'static>> {
         self.shown.0.load().cert.clone()
     }
 
-    /// What answers handshakes with it.
+    /// Returns an acceptor that presents this certificate.
     ///
     /// # Errors
-    /// None that can occur: the crypto library has what the default versions need.
+    /// Never fails in practice, because the crypto provider supports the default protocol versions.
     pub fn acceptor(&self) -> io::Result<Acceptor> {
         self.acceptor_with(Arc::new(NoClientAuth), &[b"h2", b"http/1.1"])
     }
@@ -153,7 +156,7 @@ impl Certificate {
     }
 }
 
-/// What the files hold, if the key is that of the certificate.
+/// Loads the chain and the key, and checks that the key matches the certificate.
 fn certified(chain: &Path, key: &Path, key_setting: &'static str) -> io::Result<CertifiedKey> {
     let provider = aws_lc_rs::default_provider();
     let certified = CertifiedKey::new(
@@ -161,7 +164,7 @@ fn certified(chain: &Path, key: &Path, key_setting: &'static str) -> io::Result<
         signing_key(&provider, key, key_setting)?,
     );
     match certified.keys_match() {
-        // A key that does not tell its public half cannot be compared.
+        // A key that does not expose its public key cannot be compared.
         Ok(()) | Err(Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(certified),
         Err(Error::InconsistentKeys(_)) => {
             let (key, chain) = (key.display(), chain.display());
@@ -180,7 +183,7 @@ fn certified(chain: &Path, key: &Path, key_setting: &'static str) -> io::Result<
     }
 }
 
-/// How `stream` speaks TLS, once the handshake is done; of no host yet.
+/// Returns the TLS parameters that the handshake of `stream` negotiated. The host is left empty.
 pub(crate) fn spoken<S>(stream: &TlsStream<S>) -> Tls {
     let (_, connection) = stream.get_ref();
     let suite = connection.negotiated_cipher_suite();
@@ -200,7 +203,8 @@ pub(crate) fn spoken<S>(stream: &TlsStream<S>) -> Tls {
     }
 }
 
-/// The name of a cipher suite as AWS writes it: of TLS 1.3 the standard's, of TLS 1.2 OpenSSL's.
+/// Returns the name of a cipher suite as AWS writes it: the standard name for TLS 1.3, and
+/// OpenSSL's name for TLS 1.2.
 fn cipher_suite(name: &str) -> String {
     if let Some(suite) = name.strip_prefix("TLS13_") {
         return format!("TLS_{suite}");

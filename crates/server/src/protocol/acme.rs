@@ -30,7 +30,7 @@ impl Message for Forwarded {
     type Reply = Option<Response>;
 }
 
-/// Has `server` answer the requests that other nodes forward.
+/// Registers the handler for requests that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(
         |server, _, Forwarded(forward, base_url): Forwarded| async move {
@@ -110,7 +110,8 @@ async fn answer_as_leader(
         }
         log_failure(failure, request_id, "ACME");
     }
-    // A request that found its work done may be the retry of one that is not yet everywhere.
+    // A request that changed nothing may be the retry of one whose change has not yet reached all
+    // nodes.
     if let Some(nodes) = kms.nodes().filter(|_| request.method == Method::POST) {
         Box::pin(nodes.settle()).await;
     }

@@ -1,5 +1,6 @@
-//! Who sends a request, and which Region it calls: known by a signature in its headers or its URL, by the socket that it came
-//! through, or not at all. No caller is made here of what nobody proved.
+//! Determines the caller of a request and the Region that it calls. The caller is authenticated by
+//! a signature in the headers or the URL, or by the socket that the request came through; otherwise
+//! it is anonymous. No identity is ever taken from an unproven claim.
 
 use strongroom_aws::json::Json;
 use strongroom_aws::query::{Form, NotForm};
@@ -19,12 +20,12 @@ use strongroom_crypto::digest::sha256;
 
 use super::{Channel, Request, Unanswered, kmip, service_headers};
 
-/// Where unsigned requests are answered, and in whose partition the ARNs are of what is in no Region.
+/// The Region of unsigned requests. Its partition is used in the ARNs of global resources.
 const HOME_REGION: &str = "us-east-1";
-/// Whose unsigned requests are when they name no account.
+/// The account of unsigned requests that name none.
 const NO_ACCOUNT: &str = "000000000000";
 
-/// Who signed the request, and the Region it is for.
+/// Authenticates a request, and returns its caller and Region.
 pub(crate) async fn authenticate(
     kms: &Kms,
     request: &Request,
@@ -45,23 +46,23 @@ pub(super) fn is_unsigned(op: &Op) -> bool {
     op.resource == ResourceKind::RoleForToken
 }
 
-/// What S3's gateway may ask of KMS for others.
+/// The KMS operations that the S3 gateway may call on behalf of its clients.
 const FORWARDED: &[&str] = &["Decrypt", "DescribeKey", "GenerateDataKey"];
 
-/// A request whose caller is to be found.
+/// A request whose caller is not yet known.
 pub(super) struct Sent<'r> {
     pub request: &'r Request,
-    /// Its JSON, if it is some.
+    /// The input of a JSON request.
     pub json: Option<&'r Json<'r>>,
-    /// The form that it is, if it is one.
+    /// The form of a Query request.
     pub form: Option<&'r Form>,
     pub service: &'static AwsService,
-    /// What it asks for, if there is such an operation.
+    /// The requested operation, if it exists.
     pub op: Option<&'static Op>,
 }
 
 impl<'r> Sent<'r> {
-    /// Who calls, and the Region that is called.
+    /// Returns the caller, and the Region that it calls.
     pub(super) async fn caller(&self, kms: &Kms) -> Result<(Caller, Region), Unanswered> {
         match (self.form, self.op) {
             (Some(form), Some(op)) if is_unsigned(op) && kmip::account(self.request).is_none() => {
@@ -75,7 +76,8 @@ impl<'r> Sent<'r> {
         }
     }
 
-    /// Looks for an unknown credential in the journal, and waits out a promotion.
+    /// Authenticates on a standby. If the credential is unknown or the attempt fails, it catches up
+    /// with the journal or waits for a promotion, and tries once more.
     async fn authenticate_on_standby(
         &self,
         kms: &Kms,
@@ -151,7 +153,8 @@ impl<'r> Sent<'r> {
         Ok((caller, self.service.place.called(claim.region)))
     }
 
-    /// In a form `+` is a space, while a signature covers it as itself: a signed URL that has one could be read in two ways.
+    /// Rejects a `+` in the query of a form. The form decodes it as a space but the signature
+    /// covers it literally, so the signed URL would be ambiguous.
     fn check_plus(&self) -> Result<(), Unanswered> {
         let query = self.request.uri.query().unwrap_or_default();
         match self.form.is_some() && query.contains('+') {
@@ -160,8 +163,9 @@ impl<'r> Sent<'r> {
         }
     }
 
-    /// The Region in whose partition the caller's ARN is. What IAM and STS have is known by ARNs of one partition only: under a
-    /// second spelling, a Deny that names it, or a policy that somebody must not get, would not match.
+    /// Returns the Region whose partition the caller's ARN uses. IAM and STS resources have ARNs in
+    /// only one partition. With a second spelling, a Deny that names the resource, or a rule that
+    /// forbids attaching a policy, would not match.
     fn home(&self, signed: &Region) -> Result<Region, Unanswered> {
         let acts_on_nothing = |op: &Op| op.resource == ResourceKind::Nothing;
         match self.service.place.is_global() && !self.op.is_some_and(acts_on_nothing) {
@@ -170,8 +174,8 @@ impl<'r> Sent<'r> {
         }
     }
 
-    /// STS API, AssumeRoleWithWebIdentity: needs no signature. One that is there says which Region is called, and
-    /// nothing else.
+    /// STS API, AssumeRoleWithWebIdentity: needs no signature. If there is one, it only selects the
+    /// Region.
     fn unsigned(&self, form: &Form, now: UnixMillis) -> Result<(Caller, Region), Unanswered> {
         let region = match self.claim(now) {
             Ok(claim) => claim.region,
@@ -184,7 +188,7 @@ impl<'r> Sent<'r> {
         Ok((Caller::web_identity(account, "", None), region))
     }
 
-    /// The service whose socket the request came through, calling for itself.
+    /// Returns the service that owns the request's socket as the caller.
     fn service_itself(&self, kms: &Kms, principal: &str) -> Result<(Caller, Region), Unanswered> {
         let (region, account) = service_headers::scope(&self.request.headers)?;
         let exists = kms.account_exists(&account);
@@ -196,8 +200,8 @@ impl<'r> Sent<'r> {
         Ok((Caller::service(principal, account), region))
     }
 
-    /// Whom the gateway of S3 stands for. Errors: a session that is none or is over, or another operation than those that objects
-    /// need.
+    /// Returns the caller on whose behalf the S3 gateway calls. Fails if the forward session is
+    /// unknown or has expired, or if the operation is not in [`FORWARDED`].
     fn forwarded(
         &self,
         kms: &Kms,
@@ -222,7 +226,7 @@ impl<'r> Sent<'r> {
         Ok((forward.caller.clone(), region))
     }
 
-    /// Which of `regions` the key is in that the request names; the first if it does not say.
+    /// Returns the one of `regions` that the request's key ARN names, or else the first.
     fn region_of_key<'f>(&self, regions: &'f [Region]) -> Option<&'f Region> {
         let named = match self.json.and_then(|json| json.get("KeyId")) {
             Some(Json::String(key)) => key.split(':').nth(3),
@@ -233,7 +237,7 @@ impl<'r> Sent<'r> {
         found.or(regions.first())
     }
 
-    /// What the request claims to be signed by: all that can be checked without the key.
+    /// Parses the request's signature, and checks everything that does not need the signing key.
     fn claim(&self, now: UnixMillis) -> Result<Claim<'r>, AuthFailure> {
         let request = self.request;
         let signed = SignedRequest {
@@ -242,7 +246,7 @@ impl<'r> Sent<'r> {
             headers: &request.headers,
             body_sha256: sha256(&[&request.body]),
         };
-        // Every Region that can be one is served; its keys are its own.
+        // Every valid Region is served, and each has its own keys.
         let expected = Expected {
             services: &[self.service.name],
             region: &|_| true,

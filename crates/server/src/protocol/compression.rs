@@ -17,7 +17,8 @@ use super::{Protocol, ReplyForm, Request, Unanswered, sealed};
 
 /// The same limit as for a body that is not compressed.
 const BYTES_MAX: usize = 1 << 20;
-/// Counting at least this much limits how many bodies wait to be expanded.
+/// Each compressed body is charged at least this much, which limits how many can wait for
+/// decompression.
 const COUNTED_BYTES_MIN: usize = 64 << 10;
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
@@ -28,7 +29,7 @@ pub(super) fn is_compressed(request: &Request) -> bool {
         && unsupported::signing_name(&request.uri, &request.headers) == Some(SERVICE.name)
 }
 
-/// Returns the form of an error for a request whose body was not read.
+/// Returns the reply format for a request whose body was not decompressed.
 pub(super) fn reply_form(protocol: Protocol) -> ReplyForm {
     ReplyForm {
         protocol,

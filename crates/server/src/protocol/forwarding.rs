@@ -1,5 +1,5 @@
-//! Requests on one of several nodes. A node answers only while it holds a lease, and passes what
-//! only the leader can do to the leader, which authenticates, decides and audits it again.
+//! Request handling in a cluster. A node answers only while it holds a lease. It forwards the
+//! requests that need the leader, which authenticates, authorizes and audits them again.
 
 use std::net::IpAddr;
 use std::pin::pin;
@@ -125,7 +125,7 @@ impl Forward {
     }
 }
 
-/// Has `server` answer the requests that other nodes forward.
+/// Registers the handler for requests that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, forward: Forward| async move {
         let kms = server.kms()?;
@@ -154,7 +154,7 @@ pub(crate) fn is_for_leader(op: &Op) -> bool {
     op.audit == AuditClass::Mutation || *op.service == cloudhsm::SERVICE
 }
 
-/// Returns the permission that `op` needs on this node, if any.
+/// Takes the lead if `op` needs it. Fails with `ForLeader` if this node cannot take it.
 pub(super) fn lead_for(kms: &Kms, op: &Op) -> Result<Option<Lead>, Unanswered> {
     match kms.nodes() {
         Some(nodes) if is_for_leader(op) => match nodes.lead() {
@@ -169,7 +169,8 @@ pub(super) fn lead_for(kms: &Kms, op: &Op) -> Result<Option<Lead>, Unanswered> {
 /// Waits until every node agrees with the answer of `op`.
 pub(super) async fn settle(nodes: &Nodes, op: &Op) {
     match op.audit {
-        // A call that found its work done may be the retry of one that is not yet everywhere.
+        // A call that changed nothing may be the retry of one whose change has not yet reached all
+        // nodes.
         AuditClass::Mutation => nodes.settle().await,
         AuditClass::Issue => nodes.settle_seal().await,
         AuditClass::Read | AuditClass::Cryptographic => {}
@@ -187,13 +188,13 @@ pub(super) fn refuse(
     closing(reply(server, &form_of(request), answer, request_id))
 }
 
-/// Returns `reply` so that the client does not send its retry to this node.
+/// Adds `Connection: close` to `reply`, so that the client does not retry on this connection.
 pub(super) fn closing(mut reply: Reply) -> Reply {
     reply.headers.push((CLOSE.0, CLOSE.1.to_owned()));
     reply
 }
 
-/// Has the leader answer `request`. It is sent again only if it is known not to have run.
+/// Forwards `request` to the leader. It is sent again only if it is known not to have run.
 pub(super) async fn to_leader(
     server: &Server,
     request: &Request,

@@ -1,5 +1,6 @@
-//! Errors of a service that once spoke Query only, in its newer protocols: the code that Query has for the error is in
-//! a header, as its shape is named otherwise (Smithy 2.0, "aws.protocols#awsQueryCompatible").
+//! JSON and CBOR errors of a service that originally used the Query protocol. The error's shape
+//! name differs from its Query code, so a header carries that code (Smithy 2.0,
+//! "aws.protocols#awsQueryCompatible").
 
 use strongroom_aws::cbor;
 use strongroom_aws::error::{self, Exception, KmsException, Origin, QueryException, Refusal};
@@ -11,17 +12,16 @@ use super::{Protocol, Unanswered, in_query};
 
 pub(super) const HEADER: &str = "x-amzn-query-error";
 
-/// An error.
 pub(super) struct Error {
-    /// `__type`
+    /// The value of `__type`.
     id: String,
-    /// What Query calls it.
+    /// The error's code and status in the Query protocol.
     query: CommonError,
     message: String,
 }
 
 impl Error {
-    /// `name_of` knows the names of shapes.
+    /// Converts `unanswered`. `name_of` returns the shape name of an exception.
     pub(super) fn of(
         service: &Service,
         unanswered: &Unanswered,
@@ -59,7 +59,7 @@ impl Error {
         self.query.status
     }
 
-    /// Code and fault.
+    /// Returns the header with the Query code and the party at fault.
     pub(super) fn header(&self) -> (&'static str, String) {
         let fault = match self.status() {
             ..500 => "Sender",
@@ -77,7 +77,7 @@ impl Error {
     }
 }
 
-/// What a request could not be read for, which Query has no name of, and the text.
+/// Returns the exception and message of a protocol error, for which Query has no code.
 fn of_protocol(unanswered: &Unanswered) -> Option<(KmsException, String)> {
     let Refusal { exception, message } = refusal(unanswered)?;
     match exception {

@@ -1,5 +1,5 @@
-//! What a service may state on its own socket: that it calls for itself, and on behalf of which resource. Never read
-//! of a request that came another way.
+//! The headers with which a service states, on its own socket, that it calls as itself and on
+//! behalf of which resource. They are never read from requests that arrive in any other way.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -15,27 +15,28 @@ use strongroom_policy::Arn;
 use super::header;
 
 const SCHEME: &str = "Strongroom-Service";
-/// The scheme of requests that S3's gateway makes for those whose requests it carries out.
+/// The authorization scheme of requests that the S3 gateway makes on behalf of its clients.
 const FORWARD_SCHEME: &str = "Strongroom-Forward";
 const SOURCE_ARN: &str = "x-amz-source-arn";
 const SOURCE_ACCOUNT: &str = "x-amz-source-account";
 
-/// Whether the service calls for itself: it signs nothing then.
+/// Returns whether the service calls as itself, in which case the request is unsigned.
 pub(super) fn is_itself(headers: &HeaderMap) -> bool {
     let scheme = header(headers, AUTHORIZATION.as_str()).and_then(|value| value.split(' ').next());
     scheme == Some(SCHEME)
 }
 
-/// The session of the caller for whom the gateway of S3 calls: `Authorization: Strongroom-Forward SESSION`.
+/// Returns the session of the caller on whose behalf the S3 gateway calls:
+/// `Authorization: Strongroom-Forward SESSION`.
 pub(super) fn forwarded(headers: &HeaderMap) -> Option<&str> {
     let (scheme, session) = header(headers, AUTHORIZATION.as_str())?.split_once(' ')?;
     (scheme == FORWARD_SCHEME).then_some(session)
 }
 
-/// The Region a service calls and the account on whose behalf:
+/// Returns the Region that a service calls, and the account on whose behalf it does so:
 /// `Authorization: Strongroom-Service Region=us-east-1, Account=111122223333`.
 pub(super) fn scope(headers: &HeaderMap) -> Result<(Region, AccountId), AuthFailure> {
-    // Nothing is signed, so every header decides.
+    // No signature selects the headers that count, so none may be repeated.
     let mut names = headers.keys();
     if let Some(name) = names.find(|name| headers.get_all(*name).iter().count() > 1) {
         return Err(AuthFailure::DuplicatedHeader(name.to_string()));
@@ -55,7 +56,8 @@ fn parameter<T: FromStr>(text: &str, name: &str) -> Option<T> {
     value.parse().ok().filter(|_| given == name)
 }
 
-/// What the service `principal` says of the resource on whose behalf it, or the caller through it, calls.
+/// Returns the source ARN and account that the service `principal` states, for its own call or for
+/// one that it passes on.
 pub(super) fn via(principal: &Arc<str>, headers: &HeaderMap) -> Result<Via, AuthFailure> {
     Ok(Via {
         principal: principal.to_string(),
@@ -64,7 +66,7 @@ pub(super) fn via(principal: &Arc<str>, headers: &HeaderMap) -> Result<Via, Auth
     })
 }
 
-/// The text of a header that must be a `T`.
+/// Returns the text of an optional header, which must parse as a `T`.
 fn stated<T: FromStr>(headers: &HeaderMap, name: &str) -> Result<Option<String>, AuthFailure> {
     let Some(value) = headers.get(name) else {
         return Ok(None);

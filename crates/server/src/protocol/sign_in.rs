@@ -32,7 +32,8 @@ use strongroom_aws::strongroom::sign_in::{
 
 /// The paths at which the console and `login` receive the redirect.
 const REDIRECT_PATHS: [&str; 2] = ["/sso.html", "/callback"];
-/// Limits the code and all else that the server holds in its queue and sends to the provider.
+/// The maximum size of a step, including its code, that the server queues and sends to the
+/// provider.
 const DIRECT_STEP_BYTES_MAX: usize = 8192;
 const DEFAULT_SESSION_SECONDS: i64 = 3600;
 

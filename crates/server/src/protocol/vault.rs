@@ -88,7 +88,8 @@ async fn answer_anywhere(
     }
 }
 
-/// Looks in the journal for a token, key or version that no call has looked for.
+/// Answers on a standby. If a token, key or version is missing and no call has checked the journal
+/// for it yet, it catches up with the journal and tries once more.
 async fn answer_on_standby(
     kms: &Kms,
     following: &Following,
@@ -132,7 +133,8 @@ async fn answer_open(
     vault::answer(kms, request).await
 }
 
-/// Returns the response for `result`, and counts a request that became no call.
+/// Returns the response for `result`, and counts a request that was rejected before it became a
+/// call.
 fn respond(
     server: &Server,
     request: &Request,
@@ -147,7 +149,7 @@ fn respond(
     })
 }
 
-/// Returns what a request counts as if it did not become a call.
+/// Returns the reason under which the metrics count a rejection, or `None` for a call.
 fn rejection(error: &Error) -> Option<Rejection> {
     match error {
         Error::Unavailable(message) => Some(super::rejection_for(message)),

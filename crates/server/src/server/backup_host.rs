@@ -87,8 +87,8 @@ impl Host for Server {
 }
 
 impl Server {
-    /// Gives the key process the `hsm.seal` that the journal has brought. If its slot was removed,
-    /// it restarts, and must be unsealed with another.
+    /// Loads the `hsm.seal` from the journal into the key process. If the slot that unsealed the
+    /// process was removed, it restarts and must be unsealed with another slot.
     pub(super) async fn load_new_seal(&self) -> Result<(), StartError> {
         if let Err(error) = distribution::load(&self.key_process, &self.folder).await {
             tracing::warn!(%error, "cannot open the new hsm.seal; the server must be unsealed again");

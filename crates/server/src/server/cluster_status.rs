@@ -35,7 +35,7 @@ impl Message for ReportStatus {
 }
 
 impl Server {
-    /// Lets the operation DescribeClusterStatus of `kms`, and of the other nodes, read the status.
+    /// Makes the status available to DescribeClusterStatus, both on `kms` and on the other nodes.
     pub(super) fn share_status(&self, kms: &Kms) {
         self.handle(|server, _, ReportStatus| async move {
             String::from_utf8(shape::encode(&report(server).await?)).ok()
@@ -94,7 +94,8 @@ async fn describe_nodes(server: Arc<Server>) -> Vec<NodeDescription> {
     cluster.nodes.into_iter().map(describe).collect()
 }
 
-/// The first read of a large store can block.
+/// Collects this node's report on a blocking thread, because the first read of a large store can be
+/// slow.
 async fn report(server: Arc<Server>) -> Option<NodeReport> {
     let reported = strongroom_workers::spawn_blocking(move || read_report(&server)).await;
     reported
@@ -134,7 +135,7 @@ fn condition(finding: ListedFinding) -> HealthCondition {
     }
 }
 
-/// It has no cause, which would name a tenant's resource.
+/// Describes a condition without its cause, which would name a tenant's resource.
 fn account_condition(condition: Condition) -> HealthCondition {
     HealthCondition {
         name: condition.name().into(),

@@ -10,8 +10,8 @@ use rustix::fs::{Mode, OFlags};
 use strongroom_base::hex;
 use strongroom_store::folder_of;
 
-/// Begins the name of the file that holds this machine's part of a destroyable slot's secret. No
-/// backup, journal or other node has it.
+/// The prefix of the file that holds this machine's part of a destroyable slot's secret. No backup,
+/// journal or other node has that file.
 pub const SLOT_KEY_PREFIX: &str = "slot-key-";
 
 /// Returns the name of the slot key file with this ID.
@@ -45,7 +45,7 @@ pub fn erase(files: &[PathBuf]) -> io::Result<()> {
     let mut outcome = Ok(());
     for path in files {
         match overwrite(path).and(remove(path)) {
-            // The alarm of another sensor was faster.
+            // The alarm of another sensor has already erased the file.
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => {
                 let text = format!("{}: {error}", path.display());

@@ -38,7 +38,7 @@ pub struct Expiry {
 }
 
 impl Expiry {
-    /// Describes the `certificates` of `file`, whose expiry is announced `notice` ahead.
+    /// Describes the `certificates` of `file`. Their expiry is reported `notice` in advance.
     pub fn new(
         file: &Path,
         role: Role,
@@ -55,7 +55,7 @@ impl Expiry {
         }
     }
 
-    /// Adds what else is wrong with a listener's chain.
+    /// Adds the other problems of a listener's chain.
     pub(crate) fn with_review(self, review: Review) -> Self {
         Self { review, ..self }
     }
@@ -67,7 +67,7 @@ impl Expiry {
         findings
     }
 
-    /// Returns whether a listener presents it, although it has expired.
+    /// Returns whether this is a listener's chain with an expired certificate.
     pub(super) fn turns_clients_away(&self, now: UnixMillis) -> bool {
         matches!(self.role, Role::Listener) && self.ends.iter().any(|end| *end < now.0)
     }

@@ -1,5 +1,5 @@
-//! Collects the health conditions, from which `status`, the metrics, the log and the console all
-//! report. Collecting waits for no other process: slow checks run apart and post their findings.
+//! Collects the health conditions that `status`, the metrics, the log and the console report.
+//! Collecting never waits for another process: slow checks run separately and post their findings.
 
 mod audit;
 pub mod auto_unseal;
@@ -37,7 +37,7 @@ impl Server {
         self.health_for(None)
     }
 
-    /// Returns the conditions that hold, but that [`Self::health`] omits as the operator's choice.
+    /// Returns the current conditions that the configuration accepts, which [`Self::health`] omits.
     pub fn accepted_conditions(&self) -> Vec<Finding> {
         let mut findings = self.backups.health();
         findings.extend(self.checks.findings());
@@ -58,7 +58,7 @@ impl Server {
             .get_or_insert_with(|| HealthSource(Box::new(collect)));
     }
 
-    /// If `account` is named, the findings of other accounts may be incomplete.
+    /// Collects the findings. If `account` is given, those of other accounts may be incomplete.
     fn health_for(&self, account: Option<AccountId>) -> Vec<Finding> {
         let mut findings = self.checks.findings();
         match self.kms() {
@@ -97,7 +97,7 @@ impl Server {
         locked(&self.damage).clone()
     }
 
-    /// Collects the conditions for the log, and saves the damage among them. Blocks.
+    /// Collects the conditions for the log, and saves any damage that was found. This blocks.
     fn review_health(&self) -> Vec<Finding> {
         let (findings, mut damage) = (self.health(), self.known_damage());
         damage.update(self);

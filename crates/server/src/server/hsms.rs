@@ -78,7 +78,7 @@ impl HostContext for Server {
     }
 
     fn store_root_certificate(&self, certificate: &[u8]) -> io::Result<()> {
-        // Each HSM issues it again, and only the signature differs.
+        // Each HSM issues this certificate again, and only the signature differs.
         if self.folder.read_file(ROOT_FILE, ROOT_BYTES_MAX)?.is_some() {
             return Ok(());
         }

@@ -29,7 +29,8 @@ const RETRY: Next = Next::Retry {
     max: Duration::from_secs(60),
 };
 
-/// Has the single server in `data` move its samples once it is an unsealed node.
+/// Marks the single server in `data` to move its CloudWatch samples to etcd once it runs as an
+/// unsealed node.
 pub fn plan_move_of_samples(data: &Path) -> io::Result<()> {
     let local = data.join(LOCAL_FOLDER);
     match Folder::check(&local, Kind::Server) {

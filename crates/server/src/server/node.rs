@@ -1,5 +1,5 @@
-//! What a server does as one of several nodes, beyond what a single server does: it opens its store
-//! as a replica, and runs on the leader what only one node may do.
+//! The additional work of a server that is a node of a cluster. It opens its store as a replica,
+//! and runs the tasks that only one node may run while it is the leader.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -29,11 +29,11 @@ use crate::services::CATALOG;
 
 /// How long the removal of a node waits for it to deliver its audit log.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long after its delivery a node serves again, if the removal did not follow.
+/// How long a drained node waits for its removal before it serves again.
 const REMOVAL_TIME_MAX: Duration = Duration::from_secs(15);
 
-/// Asks a node that is about to be removed to store and deliver what only it has. The reply
-/// tells whether it succeeded.
+/// Asks a node that is about to be removed to store and deliver the data that only it has. The
+/// reply is `true` on success.
 #[derive(Encode, Decode)]
 pub struct Drain;
 
@@ -42,7 +42,7 @@ impl Message for Drain {
     type Reply = bool;
 }
 
-/// Why `anchor accept` is refused on a node.
+/// The error for `anchor accept` on a node.
 pub(super) const NO_ROLLBACK: &str = "a node's copy cannot be accepted, because it would differ \
     from the other nodes'; remove this node and join it again, or if it is the last one, run \
     `strongroom move --abandon-etcd --to sqlite` first";
@@ -76,7 +76,8 @@ impl Server {
         Some(node.shared.current_address(&node.file.store))
     }
 
-    /// Has `handle` answer the messages `M` of other nodes, whenever this server is unsealed.
+    /// Registers `handle` for messages of type `M` from other nodes. It answers them whenever
+    /// this server is unsealed.
     pub fn handle<M: Message, F>(
         &self,
         handle: impl Fn(Arc<Self>, NodeId, M) -> F + Send + Sync + 'static,
@@ -140,7 +141,7 @@ impl Server {
         ))
     }
 
-    /// Has `kms` take part in the cluster.
+    /// Joins `kms` to the cluster, and registers the handlers for messages from other nodes.
     pub(super) fn start_node(&self, kms: &Arc<Kms>, nodes: &Arc<Nodes>) {
         kms.records.join(nodes);
         managed_keys::register(kms);
@@ -209,7 +210,8 @@ impl Server {
         is_idle && is_delivered
     }
 
-    /// Does what a single server does when it is unsealed, once this node leads.
+    /// Prepares the records when this node becomes the leader, as a single server does at
+    /// unsealing.
     async fn prepare_as_leader(&self, kms: &Arc<Kms>) {
         if let Err(error) = self.prepare(kms).await {
             tracing::error!(%error, "the records could not be prepared");
@@ -248,7 +250,7 @@ impl Watched {
     }
 }
 
-/// Keeps what this node holds outside its caches up to date, until it is sealed.
+/// Keeps this node's files and other uncached state in step with the cluster, until it is sealed.
 async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watched) {
     let (mut is_prepared, mut noted) = (false, None);
     let mut noted_lease = None;
@@ -292,7 +294,7 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
         let is_following = lead.is_none() && (nodes.check_lease() || nodes.is_clock_wrong());
         match table {
             Some(Table::AuditKeys) => server.follow_audit_keys(&kms).await,
-            // A record that is only read while catching up may be much older than the time.
+            // A clock record that is read while catching up may be far behind the current time.
             Some(Table::Clock) if is_following => kms.follow_domain_time(),
             // A node that has just joined would otherwise have only its own clock to go by.
             Some(Table::Clock) if lead.is_none() => kms.reload_domain_time(),

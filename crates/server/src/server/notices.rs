@@ -1,4 +1,5 @@
-//! What operators are told of a running server besides its state: `strongroom status` shows it. Nothing here is secret.
+//! Information about a running server that `strongroom status` shows in addition to its state. None
+//! of it is secret.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,19 +10,19 @@ use strongroom_health::{Condition, Finding};
 
 use crate::server::expiry::Expiry;
 
-/// What clients need besides their credentials.
+/// The connection settings that clients need in addition to their credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForClients {
     /// The URL of the endpoint.
     pub endpoint: String,
-    /// The PEM file with the certificate of the authority, where that is known.
+    /// The PEM file with the CA certificate, if it is known.
     pub ca: Option<String>,
 }
 
 /// The state of the files that a process has loaded.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LoadedFiles {
-    /// What is wrong with files that were to be read again; what they held before is in force.
+    /// The errors of files that could not be reloaded. Their previous content remains in use.
     pub not_renewed: Vec<String>,
     /// When the certificates in use expire.
     pub certificates: Vec<Expiry>,
@@ -40,30 +41,30 @@ impl LoadedFiles {
     }
 }
 
-/// What is noted at a moment.
+/// A snapshot of the notices.
 #[derive(Clone, Debug, Default)]
 pub struct Noted {
-    /// Why a server that can open without people is still sealed.
+    /// The reason why a server with auto-unseal is still sealed.
     pub sealed: Option<String>,
     /// The files that the server has loaded.
     pub files: LoadedFiles,
-    /// How clients reach the server; nothing before it listens.
+    /// The connection settings for clients, or `None` before the server listens.
     pub clients: Option<ForClients>,
     /// The unexpected exits and failed starts of the key process.
     pub key_process_failures: Failures,
 }
 
-/// What operators are told, as it changes.
+/// The current notices, shared between tasks.
 #[derive(Default)]
 pub struct Notices(Mutex<Noted>);
 
 impl Notices {
-    /// What is noted now.
+    /// Returns a snapshot of the notices.
     pub fn noted(&self) -> Noted {
         self.current().clone()
     }
 
-    /// Notes something else.
+    /// Applies `change` to the notices.
     pub fn change(&self, change: impl FnOnce(&mut Noted)) {
         change(&mut self.current());
     }

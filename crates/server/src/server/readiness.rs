@@ -13,10 +13,11 @@ use strongroom_core::restriction::{Activity, Restriction};
 
 use crate::server::Server;
 
-/// How long the key process may take to answer: it is asked for nothing but its status.
+/// The time limit for a status query to the key process or to other nodes.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// A record is synced within milliseconds: a log that has not been for so long is stuck.
+/// A record is normally synced within milliseconds, so a log that is unsynced for this long is
+/// stuck.
 pub(super) const UNSYNCED_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Asks a node whether it is ready, with valid certificates.
@@ -28,7 +29,7 @@ impl Message for CanServe {
     type Reply = bool;
 }
 
-/// Set while the node leaves its clients to others.
+/// Set while this node's certificate has expired and another node can serve its clients.
 #[derive(Default)]
 struct Relieved(AtomicBool);
 
@@ -69,7 +70,7 @@ impl Server {
         Activity::ALL.into_iter().filter_map(names).collect()
     }
 
-    /// Returns all reasons why the server is not ready. It asks the key process for an answer.
+    /// Returns all reasons why the server is not ready. This includes a query to the key process.
     pub(crate) async fn obstacles(&self) -> Vec<Restriction> {
         let status = tokio::time::timeout(ANSWER_TIME_MAX, self.key_process_status()).await;
         let mut found = Activity::BeReady.forbidden_by().to_vec();

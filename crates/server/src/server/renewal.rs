@@ -1,5 +1,5 @@
-//! Files that are read again while the server runs: when they change, and when operators say so. What cannot be used leaves in
-//! force what was read before.
+//! Reloads files while the server runs, when they change or when an operator sends a signal. If a
+//! file is unusable, its previous content remains in use.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -12,50 +12,52 @@ use tokio::signal::unix::Signal;
 use crate::server::expiry::Expiry;
 use crate::server::notices::{LoadedFiles, Notices};
 
-/// How often the files are looked at.
+/// How often the files are checked for changes.
 const LOOK_PAUSE: Duration = Duration::from_secs(3);
 
-/// Reads files and has what they hold be in force. The error says what is wrong, and nothing of what is in them.
+/// Reads the files and puts their content into use. An error describes the problem without quoting
+/// that content.
 pub type Read = Box<dyn FnMut() -> Result<(), String> + Send>;
 
-/// Files that belong together, and what reads them.
+/// A group of files that are reloaded together, and the function that reads them.
 pub struct Renewal {
     files: Vec<PathBuf>,
     read: Read,
-    /// What the files were when they were read last; nothing before the first look.
+    /// The state of the files at the last read, or `None` before the first check.
     seen: Option<Vec<Option<Mark>>>,
     fault: Option<Fault>,
-    /// Describes the certificates that are in force, if the files hold any.
+    /// Describes the certificates in use, if the files hold any.
     expiry: Option<Box<dyn Fn() -> Expiry + Send>>,
 }
 
-/// What tells a file from the one before. Links are followed: exchanging one changes this too, as Kubernetes does it.
+/// The metadata that identifies one version of a file. Symbolic links are followed, so swapping a
+/// link, as Kubernetes does, counts as a change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Mark {
     device: u64,
     inode: u64,
-    /// In seconds and nanoseconds; whoever writes or moves a file cannot help changing it.
+    /// The ctime in seconds and nanoseconds, which every write or rename updates.
     changed: (i64, i64),
 }
 
-/// What is wrong with the files.
+/// A failure to reload the files.
 struct Fault {
     reason: String,
-    /// Whether it was so at two looks in a row.
+    /// Whether two consecutive checks found the same failure.
     lasts: bool,
 }
 
-/// Why the files are looked at.
+/// The reason for a check of the files.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Look {
-    /// It is time.
+    /// The polling interval has passed.
     Due,
-    /// An operator wants them read, whether they changed or not.
+    /// An operator has requested a reload, whether or not the files have changed.
     AskedFor,
 }
 
 impl Renewal {
-    /// `files` that `read` reads. They were read once already.
+    /// Creates a renewal that reloads `files` with `read`. The caller has already read them once.
     pub fn new(files: Vec<PathBuf>, read: Read) -> Self {
         Self {
             files,
@@ -66,7 +68,7 @@ impl Renewal {
         }
     }
 
-    /// Has the expiry of the certificates in force reported.
+    /// Also reports the expiry of the certificates in use.
     #[must_use]
     pub fn with_expiry(self, expiry: impl Fn() -> Expiry + Send + 'static) -> Self {
         let expiry: Box<dyn Fn() -> Expiry + Send> = Box::new(expiry);
@@ -87,9 +89,10 @@ impl Renewal {
         if is_known && self.fault.is_none() && look == Look::Due {
             return;
         }
-        // The first look finds what changed while the server started, mostly nothing.
+        // The first check reloads in case the files changed during the start, and does not log
+        // that.
         let is_first = self.seen.is_none();
-        // From before they are read: what changes meanwhile is read once more.
+        // The metadata is taken before the read, so a change during the read causes another one.
         self.seen = Some(marks);
         let before = self.fault.take();
         match (self.read)() {
@@ -99,7 +102,8 @@ impl Renewal {
         }
     }
 
-    /// What is wrong with the files, unless it may pass with the next of them that is replaced.
+    /// Returns the failure to report. One that has been seen only once may be transient, and is
+    /// omitted.
     fn told(&self) -> Option<&str> {
         let fault = self.fault.as_ref().filter(|fault| fault.lasts);
         fault.map(|fault| fault.reason.as_str())
@@ -107,8 +111,8 @@ impl Renewal {
 }
 
 impl Fault {
-    /// Certificate and key are replaced one after the other, and some copy files in place: whatever is wrong is told only when the
-    /// next look finds it again.
+    /// Records a failure, and logs it only when the next check finds it again. A certificate and
+    /// its key are replaced one after the other, and some tools overwrite files in place.
     fn after(before: Option<Self>, reason: String) -> Self {
         let Some(before) = before.filter(|before| before.reason == reason) else {
             return Self {
@@ -126,7 +130,8 @@ impl Fault {
     }
 }
 
-/// Looks after `renewals` until the server ends. Whatever `asked` tells of has all files read again.
+/// Checks `renewals` periodically until the server stops. Each signal from `asked` reloads all
+/// files.
 pub async fn keep_up(mut renewals: Vec<Renewal>, notices: Arc<Notices>, mut asked: Option<Signal>) {
     loop {
         let files = loaded_files(&renewals);
@@ -151,7 +156,7 @@ pub fn loaded_files(renewals: &[Renewal]) -> LoadedFiles {
     }
 }
 
-/// Nothing for a file that cannot be looked at.
+/// Returns `None` if the file's metadata cannot be read.
 fn mark(path: &Path) -> Option<Mark> {
     let found = fs::metadata(path).ok()?;
     Some(Mark {

@@ -49,11 +49,12 @@ pub use batch::Faults;
 
 pub use pruner::Pruned;
 
-/// The pause between two looks at the log or the disk.
+/// The shortest pause between two checks of the log or the disk.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// The pause after a failure, which may have left a statement in the log.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// Between those, a round that removed nothing is followed by this multiple of its duration.
+/// Within those bounds, a round that removed nothing is followed by a pause of this multiple of its
+/// duration.
 const PAUSE_FACTOR: u32 = 20;
 
 /// The part of a server that prunes.
@@ -87,8 +88,8 @@ impl RetentionState {
 }
 
 impl Server {
-    /// Returns what the last rounds found: a filling disk, a retention that cannot be met, or a copy
-    /// that is behind or incomplete.
+    /// Returns the findings of the last rounds: a filling disk, a retention that cannot be met, or
+    /// a copy that is behind or incomplete.
     pub fn retention_health(&self) -> Vec<Finding> {
         let (state, now) = (&self.retention, self.env.clock.monotonic());
         let archive = state.archive();
@@ -136,7 +137,8 @@ impl Server {
         pruning.await.map_err(|error| error.to_string())
     }
 
-    /// Stops waiting for the reports of a standby that is gone. Returns it with what is lost.
+    /// Stops waiting for the usage reports of a standby that is gone. Returns its name with a
+    /// description of the missing reports.
     pub async fn accept_silent_standby(&self, name: &str) -> Result<Vec<(String, String)>, String> {
         let kms = self
             .kms()
@@ -227,7 +229,7 @@ async fn run_round(server: Arc<Server>) -> Duration {
 async fn watch_disk(server: Weak<Server>) {
     let mut forecast = Forecast::default();
     while let Some(server) = running(&server) {
-        // A retention that is not met limits nothing.
+        // While pruning is stalled, the forecast must not count on the retention limits.
         let is_stalled = server.retention.stalled.load().is_some();
         let retention = match is_stalled {
             true => Retention::default(),

@@ -16,7 +16,7 @@ use strongroom_store::{read_file, replace_file};
 
 use super::erasure::is_link;
 
-/// Its existence is the hold, whatever it contains.
+/// The hold is in effect while this file exists, whatever it contains.
 const FILE: &str = "seal.hold";
 /// Keeps an inode and a block for that file, for an alarm while the disk is full.
 const SPARE_FILE: &str = "seal.free";
@@ -29,7 +29,7 @@ const UNAUDITED_PREFIX: &str = "unaudited ";
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Cause {
     Operator,
-    /// With a description that names the sensor and the time.
+    /// A tamper alarm, with a description that names the sensor and the time.
     Alarm(String),
     /// The file is empty or unreadable.
     Unknown,

@@ -18,14 +18,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const CONTENT_BYTES_MAX: u64 = 64;
 
-/// What a sensor reports.
+/// The result of reading a sensor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reading {
     /// No intrusion.
     Quiet,
     /// An intrusion.
     Alarm,
-    /// Nothing, for this reason.
+    /// The sensor cannot be read, for this reason.
     Unreadable(String),
 }
 

@@ -1,4 +1,4 @@
-//! A server that keeps its records closed until it is promoted.
+//! The standby role, in which a server keeps its records closed until it is promoted.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -107,7 +107,8 @@ impl Server {
         }
     }
 
-    /// Delivers the audit log of a server that a standby may replace, because that cannot deliver it.
+    /// Delivers the audit log before a server stops, because a standby that replaces it could not
+    /// deliver that log.
     pub(super) async fn deliver_before_stop(&self, kms: &Arc<Kms>) {
         if self.delivery.is_some() && kms.records.is(Restriction::Superseded) {
             tracing::warn!("a superseded server delivers no audit events; keep its data folder");
@@ -172,7 +173,7 @@ impl Server {
         drop(self.take_process());
     }
 
-    /// Returns the lock on changes of the domain, once the anchor has the store.
+    /// Anchors the promoted store, and returns the guard that excludes changes of the domain.
     async fn anchor_promoted(&self) -> Result<MutexGuard<'_, ()>, StartError> {
         let found = self.show_anchor().await.map_err(StartError::Anchor)?;
         let changing = self.changing.lock().await;

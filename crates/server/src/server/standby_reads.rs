@@ -17,7 +17,8 @@ impl Server {
     /// Returns the records that answer the AWS APIs, KMIP and the Vault port.
     #[inline]
     pub fn answering(&self) -> Option<Arc<Kms>> {
-        // A promotion opens the first before it closes the second, perhaps between these reads.
+        // A promotion opens the main records before it closes the standby's, possibly between these
+        // reads.
         self.kms()
             .or_else(|| self.standby_reads())
             .or_else(|| self.kms())
@@ -28,8 +29,8 @@ impl Server {
         self.role.reads.load_full()
     }
 
-    /// Opens them, or updates what they derive from the store and the seal. The journal must have
-    /// vouched for the store.
+    /// Opens the standby's records, or refreshes the state that they derive from the store and the
+    /// seal. The store must have been verified against the journal.
     pub(super) async fn open_standby_reads(&self) -> Result<(), StartError> {
         let _changing = self.changing.lock().await;
         let is_wanted = || self.is_standby() && self.role.is_unsealed.load(Ordering::SeqCst);
@@ -58,7 +59,7 @@ impl Server {
             return Ok(());
         };
         if has_new_seal {
-            // Calls that have met a token of the new domain key run again.
+            // Calls that have encountered a token of the new domain key run again.
             let _change = following.begin_change();
             kms.signers.forget_keys();
         }
@@ -68,7 +69,7 @@ impl Server {
         Ok(())
     }
 
-    /// Keeps the last uses that only the memory of a serving standby has.
+    /// Saves the last uses that a serving standby holds only in memory.
     pub(super) async fn save_standby_uses(&self) {
         if let Some(reads) = self.standby_reads() {
             self.backups.save_uses(reads).await;

@@ -36,7 +36,7 @@ pub type SurvivesAlarm = fn(&SlotInfo) -> bool;
 /// the name of this node, if that is known.
 pub type FindSurvivors = Box<dyn Fn(&Path, Option<&str>) -> Vec<String> + Send + Sync>;
 
-/// Tells what the destruction of the slots leaves usable.
+/// The checks for credentials that remain usable after the slots are destroyed.
 pub struct SlotDestruction {
     /// Tests a slot before an alarm.
     pub survives: SurvivesAlarm,
@@ -142,7 +142,8 @@ impl TamperOptions {
     }
 }
 
-/// The rest of [`Server::end_key_processes`]. Dropping it may wait for the log and the store.
+/// The deferred work of [`Server::end_key_processes`]. Dropping it may wait for the log and the
+/// store.
 pub(super) struct Ended {
     failures: Vec<io::Error>,
     _records: Option<Arc<Kms>>,

@@ -22,7 +22,7 @@ pub(super) const REPLACE_LISTENER: &str = "replace the file and its key, or run 
 /// The most names of earlier certificates that are remembered.
 const LOST_NAMES_MAX: usize = 32;
 
-/// What is wrong with a chain. Each cause completes "the certificate in FILE".
+/// The problems of a chain. Each cause completes the phrase "the certificate in FILE".
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Review {
     /// The validity of the first certificate, in milliseconds since the Unix epoch.

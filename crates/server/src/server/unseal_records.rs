@@ -13,7 +13,7 @@ use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
 
 use super::{Server, StartError};
 
-/// The most records in one period of secrets that have not unsealed the server.
+/// The maximum number of records per period for secrets that did not unseal the server.
 const ATTEMPTS_MAX: u32 = 60;
 const PERIOD: Duration = Duration::from_secs(60 * 60);
 
@@ -47,8 +47,8 @@ impl Attempts {
 }
 
 impl Server {
-    /// Records what became of a secret for the key process. With a `refusal`, the secret was right,
-    /// but the server stays sealed.
+    /// Audits the outcome of an unseal secret for the key process. A `refusal` means that the
+    /// secret was correct, but the server stays sealed.
     pub(super) async fn record_secret(
         &self,
         progress: &UnsealProgress,
@@ -65,7 +65,7 @@ impl Server {
             .await;
     }
 
-    /// Records what became of a secret that an operator gave to the HSM `id`.
+    /// Audits the outcome of an unseal secret that an operator gave to the HSM `id`.
     pub async fn record_hsm_secret(&self, id: &str, progress: &UnsealProgress) {
         self.record_attempt("UnsealHsm", Some(("hsmId", id)), progress, None)
             .await;
@@ -114,7 +114,7 @@ impl Server {
                     ..record
                 })
             });
-        // A full disk must keep nobody from unsealing. Only a success may use the end of the reserve.
+        // A full disk must not prevent unsealing. Only a success may use the end of the reserve.
         match payload {
             Ok(payload) if has_opened => self.append_or_retry(operation, payload).await,
             Ok(payload) => {

@@ -1,5 +1,6 @@
-//! Sealing and unsealing: by people, or without them by secrets that another process fetches and boxes for the key process. This
-//! process never sees an unseal secret, but for the key of a development server.
+//! Sealing and unsealing. Either operators submit the secrets, or another process fetches them and
+//! encrypts ("boxes") them for the key process. This process never sees an unseal secret, except
+//! the key of a development server.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -24,33 +25,34 @@ use super::health::auto_unseal;
 use super::seal_hold::Cause;
 use super::{Server, StartError, URGENT_FLUSH_TIME_MAX, key_process_failed, settle_within};
 
-/// The pause before secrets are asked for again that did not come: at first, and at most.
+/// The bounds of the backoff after a failed attempt at auto-unseal.
 const FETCH_PAUSE_MIN: Duration = Duration::from_secs(1);
 const FETCH_PAUSE_MAX: Duration = Duration::from_secs(60);
-/// The pause after a secret that does not unseal. An attempt takes the key process much time and memory, and the next one is as
-/// likely to fail.
+/// The pause after a wrong secret. An attempt costs the key process much time and memory, and the
+/// next one is just as likely to fail.
 const WRONG_PAUSE: Duration = Duration::from_secs(600);
 /// How often the files of the sources are checked for changes.
 const STAMP_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long `seal` lets the server store its pending records.
 const HOLD_FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
-/// What `status` says after an operator sealed the service.
+/// The notice that `status` shows after an operator has sealed the server.
 const HELD: &str = "an operator sealed it; run `strongroom unseal`";
 
-/// How the service is unsealed.
+/// The method of unsealing the server.
 pub enum Unsealing {
-    /// By itself, with this key, whenever the key process starts. A folder without a domain gets one.
+    /// With this key, whenever the key process starts. If the data folder has no domain, one is
+    /// created.
     Automatic(Secret<[u8; 32]>),
     /// By operators.
     ByOperators,
-    /// By secrets that come from elsewhere, whenever the key process starts; operators can do it, too.
+    /// With secrets that are fetched whenever the key process starts. Operators can also unseal.
     Fetched(Arc<dyn Secrets>),
 }
 
-/// Where unseal secrets come from.
+/// The sources of unseal secrets.
 pub trait Secrets: Send + Sync {
-    /// Fetches the secrets that unseal, each in a box to the key process that `status` tells of.
+    /// Fetches the unseal secrets, each encrypted for the key process that `status` describes.
     fn fetch(&self, status: &Status) -> Fetching<'_>;
 
     /// Returns whether any source is configured now. Without one, operators unseal.
@@ -81,32 +83,32 @@ impl Unsealing {
     }
 }
 
-/// The boxes that were asked for, or in words for operators why there are none.
+/// A future that yields the encrypted secrets, or an error message for operators.
 pub type Fetching<'s> = Pin<Box<dyn Future<Output = Result<Vec<Vec<u8>>, String>> + Send + 's>>;
 
-/// What the service knows of being unsealed without people.
+/// The state of auto-unseal.
 #[derive(Default)]
-pub(super) struct ByItself {
-    /// Whether an operator sealed the service: then it waits for one to unseal it.
+pub(super) struct AutoUnsealState {
+    /// Whether an operator has sealed the server, which suspends auto-unseal until one unseals it.
     is_held: AtomicBool,
-    /// A key process has started.
+    /// Notified when a key process has started.
     pub(super) started: Notify,
 }
 
-/// Why the service is still sealed after an attempt.
+/// The reason why the server is still sealed after an attempt at auto-unseal.
 enum Obstacle {
-    /// It may be gone soon.
-    ForNow(String),
+    /// A failure that may be temporary.
+    Temporary(String),
     /// The secret does not unseal.
     WrongSecret,
-    /// People must go on.
-    ForPeople(String),
+    /// An operator must act.
+    NeedsOperator(String),
 }
 
 impl Obstacle {
     fn text(&self) -> &str {
         match self {
-            Self::ForNow(text) | Self::ForPeople(text) => text,
+            Self::Temporary(text) | Self::NeedsOperator(text) => text,
             Self::WrongSecret => auto_unseal::WRONG_SECRET,
         }
     }
@@ -115,8 +117,8 @@ impl Obstacle {
 impl From<StartError> for Obstacle {
     fn from(error: StartError) -> Self {
         match error {
-            StartError::Anchor(AnchorError::Mismatch(_)) => Self::ForPeople(error.to_string()),
-            error => Self::ForNow(error.to_string()),
+            StartError::Anchor(AnchorError::Mismatch(_)) => Self::NeedsOperator(error.to_string()),
+            error => Self::Temporary(error.to_string()),
         }
     }
 }
@@ -132,8 +134,8 @@ impl StartError {
 }
 
 impl Server {
-    /// Offers an unseal secret, in a box to the key process, and opens the service when it was the last
-    /// one needed.
+    /// Submits an unseal secret that is encrypted for the key process, and opens the records if it
+    /// was the last one needed.
     pub async fn unseal(&self, boxed: &[u8]) -> Result<UnsealProgress, StartError> {
         let hold = self.hold.cause();
         self.tamper.check().await?;
@@ -160,14 +162,15 @@ impl Server {
         })
     }
 
-    /// Returns why a server that can open without people is sealed.
+    /// Returns the reason why a server with auto-unseal is sealed.
     pub fn sealed_because(&self) -> Option<String> {
         let hold = self.hold.cause().map(|cause| cause.notice());
         hold.or_else(|| self.notices.noted().sealed)
     }
 
-    /// Seals the service until operators unseal it, or until it is started again. Requests under way are answered and what
-    /// waits is written, as far as that takes seconds; then the key process ends, and with it all keys.
+    /// Seals the server until operators unseal it or it restarts. Running requests get a few
+    /// seconds to finish, and pending records to be written. Then the key process ends, and all
+    /// keys leave memory.
     ///
     /// During a seal hold, it waits for no request, and only briefly for anything else.
     pub async fn seal(&self) {
@@ -198,7 +201,7 @@ impl Server {
             .change(|noted| noted.sealed = Some(HELD.to_owned()));
         self.save_standby_uses().await;
         if let Some(kms) = self.open.swap(None) {
-            // A full disk must not keep anybody from sealing.
+            // A full disk must not prevent sealing.
             if let Err(error) = domain::write_audit_record(&kms, "SealDomain").await {
                 tracing::warn!(%error, "cannot record the sealing in the audit log");
             }
@@ -212,11 +215,11 @@ impl Server {
             kms.records.flush_journal().await;
         }
         self.leave_cluster().await;
-        // Whoever is late gets an error.
+        // Requests that outlast this wait fail.
         if self.hold.cause().is_none() {
             let _late = self.wait_for_previous().await;
         }
-        // Left undone, the next checkpoint covers what this one would have.
+        // If this fails, the next checkpoint covers the same records.
         let _ = self.audit.settle().await;
         drop(self.end_key_processes());
         tracing::warn!("an operator sealed the server");
@@ -238,7 +241,7 @@ impl Server {
         self.hold.end(seen).then_some(()).ok_or(StartError::Held)
     }
 
-    /// `hold` is the hold that the secret may end.
+    /// Passes a secret to the key process. `hold` is the seal hold that the secret may end.
     async fn offer(
         &self,
         boxed: &[u8],
@@ -271,7 +274,7 @@ impl Server {
         Ok(progress)
     }
 
-    /// Unseals the service with `secrets`, if it is sealed and no operator wants it to be.
+    /// Unseals the server with `secrets`, unless it is already unsealed or auto-unseal is blocked.
     async fn unseal_with(&self, secrets: &dyn Secrets) -> Result<(), Obstacle> {
         // A sensor that reports an intrusion has begun a hold.
         if !secrets.is_configured() || self.tamper.check().await.is_err() || self.is_held() {
@@ -285,14 +288,14 @@ impl Server {
             Phase::Empty | Phase::Failed => {
                 let text =
                     "the key process cannot accept an unseal secret; see its log for the cause";
-                return Err(Obstacle::ForPeople(text.to_owned()));
+                return Err(Obstacle::NeedsOperator(text.to_owned()));
             }
         }
         let boxes = secrets.fetch(&status).await;
-        let boxes = boxes.map_err(|reason| self.source_failed(Obstacle::ForNow(reason)))?;
+        let boxes = boxes.map_err(|reason| self.source_failed(Obstacle::Temporary(reason)))?;
         if boxes.is_empty() {
             let text = "no slot opens with the hardware in [seal] alone; run `strongroom unseal`, with `--slot NAME` for a slot that has a PIN";
-            return Err(Obstacle::ForPeople(text.to_owned()));
+            return Err(Obstacle::NeedsOperator(text.to_owned()));
         }
         let (mut given, mut needed) = (status.shares_given, status.shares_needed);
         let mut is_wrong = false;
@@ -317,7 +320,7 @@ impl Server {
                 UnsealOutcome::ShareAccepted | UnsealOutcome::ShareKnown => {
                     (given, needed) = (progress.given, progress.needed);
                 }
-                // Another of them may be right.
+                // One of the other secrets may be correct.
                 UnsealOutcome::ShareWrong | UnsealOutcome::SecretWrong => is_wrong = true,
             }
         }
@@ -326,7 +329,7 @@ impl Server {
         }
         let text =
             format!("{given} of {needed} shares were submitted; operators must submit the rest");
-        Err(Obstacle::ForPeople(text))
+        Err(Obstacle::NeedsOperator(text))
     }
 
     /// Keeps the failure in the health conditions, also if operators then unseal the server.
@@ -345,7 +348,7 @@ impl Server {
     }
 }
 
-/// Unseals the service with `secrets` whenever a key process has started, until the service ends.
+/// Unseals the server with `secrets` whenever a key process has started, until the server stops.
 pub(super) async fn keep_unsealed(server: Arc<Server>, secrets: Arc<dyn Secrets>) {
     let mut backoff = Backoff::default();
     let (mut next, mut stamp) = (None, 0);
@@ -364,9 +367,9 @@ pub(super) async fn keep_unsealed(server: Arc<Server>, secrets: Arc<dyn Secrets>
             Err(obstacle) => {
                 let pause = backoff.after_failure(FETCH_PAUSE_MIN, FETCH_PAUSE_MAX);
                 let next = match obstacle {
-                    Obstacle::ForNow(_) => Some(pause),
+                    Obstacle::Temporary(_) => Some(pause),
                     Obstacle::WrongSecret => Some(WRONG_PAUSE),
-                    Obstacle::ForPeople(_) => None,
+                    Obstacle::NeedsOperator(_) => None,
                 };
                 tell(&server, obstacle.text(), next);
                 next
@@ -375,7 +378,7 @@ pub(super) async fn keep_unsealed(server: Arc<Server>, secrets: Arc<dyn Secrets>
     }
 }
 
-/// Completes when `time` has passed, never without one.
+/// Completes after `time`, or never if it is `None`.
 async fn pass(time: Option<Duration>) {
     match time {
         Some(time) => tokio::time::sleep(time).await,

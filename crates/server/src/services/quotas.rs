@@ -8,23 +8,23 @@ use strongroom_service_cloudhsm as cloudhsm;
 
 use super::operations;
 
-/// Quotas as they are written: TOML in a configuration, JSON for a control of development.
+/// The configured quotas, as TOML in the configuration or JSON for a development control.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Written {
-    /// What counts where nothing is said.
+    /// The defaults for quotas that are not set.
     #[serde(default)]
     pub defaults: Defaults,
-    /// Calls a second, by the name of the quota: an operation's, or that of a group such as `symmetric`.
+    /// Calls per second, by quota name: that of an operation, or of a group such as `symmetric`.
     #[serde(default)]
     pub requests: BTreeMap<String, u32>,
-    /// What an account or a key may have.
+    /// The resource quotas of an account or a key.
     #[serde(default)]
     pub resources: Resources,
-    /// What IAM lets an account have, by the name of the quota.
+    /// The IAM quotas of an account, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub iam: BTreeMap<String, usize>,
-    /// Clusters and HSMs.
+    /// The quotas of CloudHSM clusters and HSMs.
     #[serde(default)]
     pub cloudhsm: cloudhsm::quotas::CloudHsmQuotas,
 }

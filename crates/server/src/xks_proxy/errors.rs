@@ -13,7 +13,8 @@ pub(super) fn unknown_path() -> ErrorResponse {
     ErrorResponse::new(ErrorName::InvalidUriPath, message)
 }
 
-/// The message does not tell an unknown access key ID from a wrong secret.
+/// Returns the error for a rejected signature. It does not distinguish an unknown access key ID
+/// from a wrong secret.
 pub(super) fn of_signature(failure: &AuthFailure) -> ErrorResponse {
     let message = match failure {
         AuthFailure::Expired { .. } | AuthFailure::NotYetCurrent { .. } => {

@@ -1,4 +1,4 @@
-//! One rule: which calls it is about, which of them it strikes, and what happens to them.
+//! A fault rule: the calls that it matches, which of those it affects, and its effect on them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -20,11 +20,11 @@ use crate::services;
 /// Longer than any client waits.
 const LATENCY_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// A rule as it is written.
+/// A rule as it is configured.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Written {
-    /// The operations of KMS; all without a word.
+    /// The KMS operations to match. An empty list matches all.
     operations: Vec<String>,
     /// The caller's account.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,52 +32,52 @@ pub(super) struct Written {
     /// The caller's ARN, or that of its role.
     #[serde(skip_serializing_if = "Option::is_none")]
     caller: Option<String>,
-    /// A key that the call is about: id, ARN or `alias/…`.
+    /// A key that the call uses: its ID, its ARN or `alias/…`.
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<String>,
-    /// Only the first so many calls.
+    /// Affects only this many calls, starting with the next.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<u64>,
-    /// Only every so many-th call.
+    /// Affects only every n-th call.
     #[serde(skip_serializing_if = "Option::is_none")]
     every: Option<u64>,
-    /// Only with this probability, from 0 to 1.
+    /// Affects each call with this probability, from 0 to 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     chance: Option<f64>,
-    /// How long they wait: `200ms`, or a range.
+    /// The delay to add: `200ms`, or a range.
     #[serde(skip_serializing_if = "Option::is_none")]
     latency: Option<Latency>,
-    /// The exception they end with.
+    /// The exception with which the call fails.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
-    /// Its text instead of AWS's.
+    /// The exception's message, in place of AWS's.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<String>,
-    /// The connection is cut instead of an answer.
+    /// Closes the connection instead of responding.
     #[serde(skip_serializing_if = "Option::is_none")]
     cut: Option<Cut>,
 }
 
-/// How long a call waits.
+/// The delay of a call.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(untagged)]
 enum Latency {
     Fixed(String),
-    /// At least, and at most.
+    /// The minimum and the maximum.
     Between([String; 2]),
 }
 
-/// When the connection is cut.
+/// The point at which the connection is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Cut {
-    /// Before anything is done.
+    /// Before the operation runs.
     Before,
-    /// When all is done, and its answer is lost.
+    /// After the operation has run, so that only its response is lost.
     After,
 }
 
-/// A rule in force.
+/// A validated rule with its counters.
 pub(super) struct Rule {
     operations: Vec<&'static str>,
     account: Option<AccountId>,
@@ -90,7 +90,7 @@ pub(super) struct Rule {
     struck: AtomicU64,
 }
 
-/// Which of the calls it is about a rule strikes.
+/// Selects which of the matching calls a rule affects.
 enum When {
     Always,
     First(u64),
@@ -98,14 +98,14 @@ enum When {
     Chance(f64),
 }
 
-/// What becomes of a call that is struck.
+/// The outcome of an affected call.
 enum End {
     Error(KmsException, Option<String>),
     Cut(Cut),
 }
 
 impl Rule {
-    /// Errors: what is wrong with it.
+    /// Validates `written`. The error describes the problem.
     pub(super) fn new(written: &Written) -> Result<Self, String> {
         let operations = written.operations.iter().map(|name| {
             let found = services::find(&kms::SERVICE, input::trim(name).trim_start_matches("kms:"));
@@ -132,7 +132,7 @@ impl Rule {
         Ok(rule)
     }
 
-    /// Whether it is about `call`, which touched its keys already.
+    /// Returns whether the rule matches `call`, whose keys are already resolved.
     pub(super) fn is_about(&self, call: &FaultSubject<'_>) -> Result<bool, Failure> {
         let is_caller = |arn: &String| call.callers.contains(&arn.as_str());
         if *call.op.service != kms::SERVICE
@@ -153,12 +153,13 @@ impl Rule {
         Ok(false)
     }
 
-    /// Counts a call that it is about: how many there were before.
-    pub(super) fn note_met(&self) -> u64 {
+    /// Counts a matching call, and returns the number of earlier ones.
+    pub(super) fn count_match(&self) -> u64 {
         self.met.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Whether it strikes the call before which it met `met` others; `drawn` is from 0 to below 1.
+    /// Returns whether the rule affects the call that follows `met` earlier matches, and counts it
+    /// if so. `drawn` is a random number in `[0, 1)`.
     pub(super) fn strikes(&self, met: u64, drawn: f64) -> bool {
         let strikes = match self.when {
             When::Always => true,
@@ -170,7 +171,8 @@ impl Rule {
         strikes
     }
 
-    /// Lets it happen to `call`; `drawn`, from 0 to below 1, says how much of a range. Errors: that of the rule.
+    /// Applies the rule to `call`, and returns the rule's error if it has one. `drawn`, in
+    /// `[0, 1)`, selects the latency within its range.
     pub(super) async fn happen(&self, call: &FaultSubject<'_>, drawn: f64) -> Result<(), Failure> {
         let (least, most) = self.latency;
         let latency = least + most.saturating_sub(least).mul_f64(drawn);
@@ -193,14 +195,14 @@ impl Rule {
         }
     }
 
-    /// How many calls it was about, and how many it struck.
+    /// Returns the numbers of matched and of affected calls.
     pub(super) fn counts(&self) -> [(&'static str, u64); 2] {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         [("met", count(&self.met)), ("struck", count(&self.struck))]
     }
 }
 
-/// Whether `text` names the key: by id, ARN, or alias of its own account and Region.
+/// Returns whether `text` names `key` by its ID, its ARN, or an alias in its account and Region.
 fn is_named(call: &FaultSubject<'_>, key: &KeyName, text: &str) -> Result<bool, Failure> {
     let arn = key.arn();
     // An alias ARN starts like the ARN of its key.
@@ -277,7 +279,7 @@ fn end(written: &Written) -> Result<Option<End>, String> {
     }
 }
 
-/// What AWS says with this exception, where that is known; some name the key.
+/// Returns AWS's message for this exception, if it is known. Some messages name the key.
 fn aws_text(exception: KmsException, call: &FaultSubject<'_>) -> Option<String> {
     let about_key = |text: fn(&str) -> String| call.keys.first().map(|key| text(&key.arn()));
     match exception {

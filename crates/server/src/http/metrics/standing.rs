@@ -1,4 +1,5 @@
-//! How things stand at the moment of a scrape: asked for only then, so that the request path pays nothing for it.
+//! The gauges of the server's current state. They are read only during a scrape, so they cost the
+//! request path nothing.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,33 +16,33 @@ use super::Families;
 use super::cluster::Cluster;
 use crate::server::Server;
 
-/// What is asked for at a scrape.
+/// The server's state at the time of a scrape.
 pub(super) struct Standing {
     calls_in_flight: usize,
     audit: AuditStatus,
-    /// Nothing while the domain is sealed.
+    /// `None` while the domain is sealed.
     open: Option<Open>,
     is_sealed: bool,
 }
 
-/// What is known only while the domain is open.
+/// The state that is available only while the domain is unsealed.
 struct Open {
     store_writable: bool,
-    /// Nothing when the store cannot be read.
+    /// `None` if the store cannot be read.
     outbox_records: Option<usize>,
     keys_pending_deletion: usize,
-    /// What CloudWatch will not show.
+    /// The number of samples that were dropped from CloudWatch metrics.
     measurements_dropped: u64,
-    /// Nothing when no key material expires.
+    /// `None` if no key material expires.
     expiry_seconds: Option<f64>,
     /// How far the system clock is ahead of domain time.
     clock_offset_seconds: i64,
     certificates: Expiries,
-    /// Nothing before the first count.
+    /// `None` before the first count.
     overdue_rotations: Option<usize>,
     /// The lag of alarm evaluation, and the number of failed evaluations.
     alarms: (Duration, u64),
-    /// Nothing on a single server.
+    /// `None` on a single server.
     cluster: Option<Cluster>,
 }
 
@@ -66,8 +67,8 @@ impl Standing {
             "1 while the server is sealed, else 0.",
             Some(u32::from(self.is_sealed)),
         )?;
-        self.tell_audit(families)?;
-        self.tell_open(families)?;
+        self.encode_audit(families)?;
+        self.encode_open(families)?;
         families.info(
             "build",
             "The running version.",
@@ -75,7 +76,7 @@ impl Standing {
         )
     }
 
-    fn tell_audit(&self, families: &mut Families<'_>) -> fmt::Result {
+    fn encode_audit(&self, families: &mut Families<'_>) -> fmt::Result {
         families.counter(
             "audit_records",
             "Records written to the audit log.",
@@ -110,7 +111,7 @@ impl Standing {
         )
     }
 
-    fn tell_open(&self, families: &mut Families<'_>) -> fmt::Result {
+    fn encode_open(&self, families: &mut Families<'_>) -> fmt::Result {
         let open = self.open.as_ref();
         if let Some(cluster) = open.and_then(|open| open.cluster.as_ref()) {
             cluster.tell(families)?;
@@ -184,7 +185,7 @@ fn reserve_number(reserve: ReserveState) -> u32 {
 impl Open {
     fn of(kms: &Arc<Kms>) -> Self {
         let timers = &kms.records.timers;
-        // What cannot be read keeps its place in the index; the timers tell of it.
+        // An unreadable record keeps its entry in the index, and the timers report it.
         let _ = timers.refresh(&kms.records);
         let (now, clocks) = (kms.later_time(), kms.differing_clocks());
         Self {

@@ -1,4 +1,5 @@
-//! Passes a change to the leader of a cluster, which authenticates, decides and audits it again.
+//! Forwards a change to the leader of a cluster, which authenticates, authorizes and audits it
+//! again.
 
 use std::pin::pin;
 
@@ -38,7 +39,7 @@ struct Written {
     is_uncopied: Option<bool>,
 }
 
-/// Has `server` answer the changes that other nodes forward.
+/// Registers the handler for changes that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, Write(forward): Write| async move {
         let kms = server.kms()?;

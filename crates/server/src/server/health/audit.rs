@@ -11,11 +11,11 @@ use crate::server::readiness::UNSYNCED_TIME_MAX;
 /// A record is normally signed within milliseconds.
 const UNSIGNED_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Notices records that stay unsigned. Only those written while the server is open count, because
-/// a log that is resumed after a restart is signed only with its next record.
+/// Detects audit records that stay unsigned. Only those written while the server is unsealed count,
+/// because a log that is resumed after a restart is signed only with its next record.
 #[derive(Default)]
 pub(super) struct SigningWatch {
-    /// The length of the log at the last look.
+    /// The length of the log at the previous check.
     sequence: Option<u64>,
     /// The length that a checkpoint must cover, and when it was first seen.
     awaited: Option<(u64, Instant)>,

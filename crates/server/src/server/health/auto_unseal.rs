@@ -21,7 +21,8 @@ use crate::server::{Secrets, Server, Unsealing};
 
 /// The pause between checks of unchanged sources. A check may hash a passphrase.
 const INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The pause until the first check, which must find a fault again before webhooks hear of its end.
+/// The pause before the first check. It must be short enough to find a lasting fault again before
+/// webhooks report that the fault has ended.
 const FIRST_PAUSE: Duration = Duration::from_secs(60);
 
 pub(in crate::server) const WRONG_SECRET: &str = "the secret configured in [seal] does not unseal \
@@ -108,7 +109,8 @@ async fn opens(
     ))
 }
 
-/// Returns why sources fail. Each is asked alone, so that one that works hides no other.
+/// Returns the failures of the sources. Each is tested alone, so that a working source cannot hide
+/// a broken one.
 async fn check(server: &Server, secrets: &dyn Secrets) -> Result<Vec<String>, CallError> {
     let mut failures = Vec::new();
     if !secrets.is_configured() {

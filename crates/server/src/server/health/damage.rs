@@ -36,7 +36,8 @@ pub(in crate::server) enum KnownDamage {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(in crate::server) struct Segment {
     name: String,
-    /// The file's ctime, in seconds and nanoseconds. While it stays, the file is not read again.
+    /// The file's ctime, in seconds and nanoseconds. While it is unchanged, the file is not read
+    /// again.
     changed: (i64, i64),
     /// The SHA-256 of its content, unless that cannot be read. A copy of the file is damaged too.
     digest: Option<String>,
@@ -61,7 +62,7 @@ impl KnownDamage {
         })
     }
 
-    /// Has the records of `kms` check these rows again.
+    /// Makes the records of `kms` check the damaged rows again.
     pub(in crate::server) fn recall(&self, kms: &Kms) {
         let (Self::V1 { rows, .. }, tables) = (self, kms.catalog.store_tables());
         for key in rows.iter().filter_map(|row| hex::decode(row)) {

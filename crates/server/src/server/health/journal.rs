@@ -16,13 +16,13 @@ const WARNING_REMINDER: Duration = Duration::from_secs(24 * 60 * 60);
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Entry<'f> {
     Appeared(&'f Finding),
-    /// The first of this many occurrences.
+    /// A reminder, with the first finding and the number of occurrences.
     Continues(&'f Finding, usize),
-    /// With the cause.
+    /// The end of a condition, with its cause.
     Ended(Condition, String),
 }
 
-/// The conditions that hold.
+/// The conditions that currently apply.
 #[derive(Default)]
 pub(super) struct Journal(BTreeMap<Condition, Tracked>);
 

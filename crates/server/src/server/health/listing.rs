@@ -12,11 +12,11 @@ pub(super) const LISTED_MAX: usize = 20;
 pub struct ListedFinding {
     /// The name of the condition.
     pub name: String,
-    /// How urgent it is.
+    /// The severity of the condition.
     pub severity: Severity,
-    /// What is wrong.
+    /// A description of the problem.
     pub cause: String,
-    /// What to do about it.
+    /// The remedy.
     pub next_step: String,
     /// The node that reports it; present only with `--all`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

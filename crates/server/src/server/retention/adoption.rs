@@ -35,7 +35,7 @@ use super::running;
 use crate::server::Server;
 
 const JOB: &str = "reading the audit logs in the backup target";
-/// The pause between two looks at the list of logs, which does not use the target.
+/// The pause between two checks of the registry of logs. Such a check does not access the target.
 const TICK: Duration = Duration::from_millis(100);
 /// How often all logs are compared with the archive.
 const FULL_INTERVAL: Duration = Duration::from_secs(5 * 60);
@@ -43,7 +43,7 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// A shorter failure is not reported.
 const FAILURE_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// The worker.
+/// The worker that downloads other logs from the backup target.
 pub(super) struct Adopter {
     server: Weak<Server>,
     /// The situation of the last full round, and when the next is due.
@@ -62,8 +62,8 @@ struct Situation {
     own: LogId,
     /// The time of a restore whose earlier logs have not been found.
     restore: Option<Millis>,
-    /// Whether the archive has been seen to work since that restore, so that an empty one is no
-    /// missing disk.
+    /// Whether the archive has been seen to work since that restore. Only then can an empty archive
+    /// be told from a missing disk.
     is_archive_usable: bool,
     /// The first segment of each log that only copies have.
     detached: Vec<(LogId, u64)>,
@@ -71,7 +71,8 @@ struct Situation {
     lacks_evicted: bool,
 }
 
-/// What a round knows of the server. The records are not held meanwhile, because sealing waits for them.
+/// The server's state at the start of a round. The round does not hold the records, because sealing
+/// waits for them.
 struct Round {
     situation: Situation,
     registry: Registry,
@@ -87,13 +88,13 @@ struct Round {
     reached: HashMap<LogId, LogState>,
 }
 
-/// What a round has found in the archive.
+/// The result of a round.
 #[derive(Default)]
 struct Found {
     /// The logs that were downloaded, with their states.
     logs: Vec<(LogId, LogState)>,
     continuity: Option<Continuity>,
-    /// The former logs of which it now has all that this server has.
+    /// The former logs for which the archive now has everything that this server has.
     sent: Vec<LogId>,
     /// Whether a former log could not be updated.
     has_unsent: bool,
@@ -114,10 +115,10 @@ impl Adopter {
 
     /// Returns the round that is due, if any.
     fn plan(&self, server: &Server, kms: &Kms, interval: Duration) -> Option<Round> {
-        // The upkeep of the copies reports a list that cannot be read.
+        // The job that maintains the copies reports an unreadable registry.
         let (registry, time) = (Registry::read(kms).ok()?, Time::of(kms));
         let own = kms.audit.id();
-        // The time is the present one if its record is damaged.
+        // If its record is damaged, the restore time reads as the current time, and is ignored.
         let restore = kms
             .restore_time()
             .filter(|restore| !(time.now..=server.env.clock.now()).contains(restore));
@@ -196,7 +197,7 @@ impl Adopter {
                 registry.set_unarchived(*id, false);
             }
             if found.continuity.is_some() {
-                // A node whose copy still lags says so again.
+                // A node whose copy still lags sets its flag again.
                 (registry.continuity, registry.unarchived) = (found.continuity, None);
             }
         };
@@ -397,7 +398,7 @@ impl Round {
             true => self.folder.clone(),
             false => copy_folder(&self.folder, id),
         };
-        // That log may itself have begun with a restore that nothing made up for.
+        // That log may itself have begun with a restore whose earlier records were never recovered.
         let first = StoredSegment::open(&segment_path(&folder, oldest.first)).ok();
         let began = self
             .registry
@@ -410,7 +411,8 @@ impl Round {
         })
     }
 
-    /// Applies the pruning of a former log to the archive, and sends what only this server has of it.
+    /// Applies the pruning of a former log to the archive, and uploads the part that only this
+    /// server has.
     fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<()> {
         if self.may_destroy {
             archive.prune(log.id, log.first)?;
@@ -442,7 +444,7 @@ impl Round {
     }
 }
 
-/// Returns whether the list of logs can take what the archive adds to it.
+/// Returns whether logs from the archive may be added to the registry now.
 fn may_list(server: &Server, kms: &Kms) -> bool {
     let is_finalized = kms
         .records
@@ -452,7 +454,7 @@ fn may_list(server: &Server, kms: &Kms) -> bool {
     is_finalized && is_writable(kms) && !server.folder.path().join(MARKER_FILE).exists()
 }
 
-/// Decides how much of the next segment the disk of `folder` takes.
+/// Decides whether the next downloaded segment is stored whole in `folder`, or as evicted.
 pub(super) fn place(archive: &AuditArchive, folder: &Path) -> io::Result<Placement> {
     files::check_room(folder)?;
     Ok(

@@ -33,7 +33,7 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(20);
 const LAG_MAX: Duration = Duration::from_secs(60);
 /// How often an idle server writes the state of its log.
 const STATE_INTERVAL: Duration = Duration::from_secs(60);
-/// How often the archive is listed again, to notice what others have done to it.
+/// How often the archive is listed again, to detect changes by others.
 const LISTING_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// How long a server that stops waits for its last copy.
 const STOP_TIME_MAX: Duration = Duration::from_secs(5);
@@ -41,7 +41,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(5);
 /// The state of the copying.
 #[derive(Default)]
 pub(super) struct Archiving {
-    /// With the time of its listing. Locked during a round.
+    /// The current upload, with the time at which the archive was listed. Locked during a round.
     upload: tokio::sync::Mutex<Option<(Upload, Instant)>>,
     status: Mutex<Status>,
 }
@@ -60,7 +60,7 @@ struct Status {
     overtaken: Option<LogId>,
 }
 
-/// The worker.
+/// The worker that copies the log.
 pub(super) struct Archiver(pub(super) Weak<Server>);
 
 /// The work of one round.
@@ -120,7 +120,7 @@ impl Archiving {
         locked(&self.status).overtaken
     }
 
-    /// Returns its condition. That is computed here, because a round can hang.
+    /// Returns the finding if the copy lags. It is computed on demand, because a round can hang.
     pub(super) fn finding(&self, archive: &AuditArchive, now: Instant) -> Option<Finding> {
         let (status, address) = (locked(&self.status), archive.address());
         status.is_lagging(now).then(|| {
@@ -219,7 +219,8 @@ impl Server {
         if is_replaced || !self.backups.may_archive_audit_log(&kms) {
             return None;
         }
-        // In this order: the time must not be later than the end, nor the end belong to a later log.
+        // The order matters: the time must not be later than the end, and the end must not belong
+        // to a later log.
         let (time, end) = (self.env.clock.now().into(), self.audit.durable_end());
         let standby = self
             .settings
@@ -241,7 +242,7 @@ impl Server {
 }
 
 impl Round {
-    /// Also returns the space that eviction can use.
+    /// Runs the round. The last value returned is the space in the archive that eviction can use.
     fn run(
         self,
         archive: &AuditArchive,
@@ -297,7 +298,7 @@ impl Round {
             true => Ok(()),
             false => upload.write_state(&self.folder, writer, first, (self.end, self.time)),
         };
-        // Even after a failure, because the target may be full.
+        // Pruning runs even after a failure, because the target may be full.
         upload.prune(first)?;
         let is_complete = sent?;
         stated?;

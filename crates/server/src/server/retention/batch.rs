@@ -31,7 +31,7 @@ pub(super) type Keys = HashMap<CheckpointKeyId, Vec<u8>>;
 /// The segments that are due by their dates or sizes.
 #[derive(Clone, Copy)]
 pub(super) struct Due {
-    /// The first segment that is not.
+    /// The first segment that is not due.
     pub(super) end: u64,
     /// `None` if they are due by size.
     pub(super) cutoff: Option<Cutoff>,

@@ -26,17 +26,18 @@ use crate::server::Server;
 
 /// The most segments that one round compresses or evicts, because a server that stops waits for it.
 const SEGMENTS_PER_ROUND_MAX: usize = 8;
-/// The most segments without a copy that eviction passes over, before it takes the copy to be behind.
+/// The most segments without a copy that eviction skips, before it concludes that the copy is
+/// behind.
 const UNCOPIED_MAX: usize = 16;
 /// How long the segments of the last search stay in memory, at least.
 const SEARCH_MEMORY_TIME: Duration = Duration::from_secs(10);
 
-/// The worker.
+/// The worker that compresses, summarizes and evicts segments.
 pub(super) struct Compaction {
     server: Weak<Server>,
     /// The segments that need no more work, each with the change times of its file and its summary.
     finished: HashMap<PathBuf, Stamp>,
-    /// Whether those could be compressed.
+    /// Whether compression was allowed when those segments were finished.
     may_compress: bool,
     released: tokio::time::Instant,
 }
@@ -47,7 +48,7 @@ type Stamp = [Option<(i64, i64)>; 2];
 struct Round {
     log: PathBuf,
     folders: Vec<PathBuf>,
-    /// The last free space is for records.
+    /// Whether the disk has room. Its last free space is reserved for audit records.
     has_room: bool,
     may_compress: bool,
     archive: Option<AuditArchive>,
@@ -131,7 +132,7 @@ pub(super) fn may_compress(kms: &Kms) -> bool {
 impl Round {
     fn of(kms: &Kms, archive: Option<AuditArchive>) -> Self {
         let log = kms.audit.folder().to_owned();
-        // The upkeep of the copies reports a list that cannot be read.
+        // The job that maintains the copies reports an unreadable registry.
         let listed = Registry::read(kms).unwrap_or_default().logs.into_iter();
         let copies = listed.map(|other| copy_folder(&log, &other.id));
         Self {
@@ -245,7 +246,8 @@ fn stamp(segment: &Path) -> Stamp {
     })
 }
 
-/// Pruning, a backup or the backup target is in the way, and the next round tries again.
+/// Returns whether pruning, a backup or the backup target caused `error`, so that the next round
+/// can try again.
 fn is_transient(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::WouldBlock)
         || Unfetched::of(error).is_some()

@@ -16,7 +16,7 @@ use super::pruner::{Pruned, checkpoint_keys};
 use super::survey::Survey;
 use crate::server::Server;
 
-/// What to remove.
+/// The criteria for removing segments.
 #[derive(Clone, Copy)]
 pub(super) struct Expiry {
     pub(super) cutoff: Cutoff,
@@ -27,7 +27,7 @@ pub(super) struct Expiry {
     pub(super) includes_absent: bool,
 }
 
-/// What one pruning of copies passes on to the next.
+/// The state that is kept between prunings of the copies.
 #[derive(Default)]
 pub(super) struct CopyPruner(HashMap<LogId, Survey>);
 
@@ -124,7 +124,7 @@ async fn check_delivered(server: &Server, log: &Log) -> Result<(), Obstacle> {
         .map_or(Ok(()), |trail| Err(Obstacle::Undelivered(trail)))
 }
 
-/// Commits the start of `log`, which removes `files`.
+/// Commits the new first segment of `log`, which causes the removal of `files`.
 async fn remove(
     server: &Server,
     log: &Log,

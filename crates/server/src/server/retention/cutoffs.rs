@@ -65,8 +65,8 @@ impl Now {
     }
 }
 
-/// How far the trusted time was ahead of the dates of records, and since which date. Without it, a
-/// record would be born expired after the development clock has advanced.
+/// How far the trusted time was ahead of the dates of records, and since which date. Without this,
+/// a new record would expire at once after the development clock has advanced.
 #[derive(Default)]
 pub(super) struct Leads(VecDeque<(UnixMillis, Duration)>);
 

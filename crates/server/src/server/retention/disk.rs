@@ -19,7 +19,8 @@ use super::files::{self, Space, blocking};
 const LOW_DIVISOR: u64 = 5;
 /// With this much left, only growth makes a disk low.
 const PLENTY_BYTES: u64 = 10 << 30;
-/// Segments are evicted while the room is less than this many halves of a low one.
+/// Segments are evicted while the free space is below this many halves of the threshold for a low
+/// disk.
 const SHORT_HALVES: u64 = 3;
 /// During a warning, this fraction of the room is ignored, so that it does not flap at a threshold.
 const HYSTERESIS_DIVISOR: u64 = 5;
@@ -59,7 +60,8 @@ struct Sample {
     evicted_bytes: u64,
 }
 
-/// The retention of the log, and how much more of it the backup target takes off this disk.
+/// The retention of the log, and the number of bytes that can still be evicted to the backup
+/// target.
 pub(super) type Limits = (Retention, u64);
 
 impl Forecast {
@@ -193,7 +195,7 @@ fn time_until_full(
     if growth_within(horizon) <= counted_room {
         return None;
     }
-    // A warning that lasts can have its date beyond the horizon.
+    // Because of the hysteresis, the date of a continuing warning can lie beyond the horizon.
     let mut hours = (0..)
         .map(|hour| SAMPLE_INTERVAL * hour)
         .take_while(|time| *time <= horizon * 2);

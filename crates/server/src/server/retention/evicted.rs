@@ -1,8 +1,10 @@
 //! Reports the evicted segments that the backup target lacks, and gives up those that are lost
-//! (docs/design/audit.md). It covers all logs in the data folder, also on a server that sends none.
+//! (docs/design/audit.md). It covers all logs in the data folder, even on a server that uploads
+//! none.
 //!
-//! INVARIANT: only a comparison with the target ends the report. With a new target it stands from the
-//! start, because an operator takes its absence for permission to delete the former one.
+//! INVARIANT: only a comparison with the target clears the report. With a new target, the report is
+//! active from the start, because an operator takes its absence as permission to delete the former
+//! target.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -25,7 +27,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long an operator waits for the present and the former targets.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// The worker.
+/// The worker that compares the evicted segments with the target.
 pub(super) struct EvictedWatch(pub(super) Weak<Server>);
 
 impl Worker for EvictedWatch {
@@ -143,15 +145,16 @@ impl Server {
         Ok(lacking)
     }
 
-    /// The upkeep of the copies reports a list that cannot be read.
+    /// Returns the registry of logs, or an empty one. The job that maintains the copies reports an
+    /// unreadable registry.
     fn registry(&self) -> Registry {
         let listed = self.answering().and_then(|kms| Registry::read(&kms).ok());
         listed.unwrap_or_default()
     }
 }
 
-/// Returns whether the report stands at a start of the server whose log is in `folder`. It does not
-/// use the target, and reads the segments only if that was not complete before.
+/// Returns whether the report is active when the server whose log is in `folder` starts. It does
+/// not access the target, and reads the segments only if the target was not known to be complete.
 pub(super) fn is_in_doubt(archive: &AuditArchive, folder: &Path) -> bool {
     !archive.was_complete() && !Evicted::list(folder).is_ok_and(|evicted| evicted.is_empty())
 }

@@ -76,7 +76,7 @@ impl SegmentFile {
 #[derive(Clone, Copy)]
 pub(super) struct Space {
     pub(super) used: u64,
-    /// What users other than root can still allocate.
+    /// The space that users other than root can still allocate.
     pub(super) free: u64,
 }
 

@@ -1,4 +1,5 @@
-//! Enters the logs that came through the backup target in the list of logs. It does no I/O.
+//! Adds the logs that were downloaded from the backup target to the registry of logs. It does no
+//! I/O.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub(super) struct Time {
     pub(super) is_on_hold: bool,
 }
 
-/// What decides the entry of a log.
+/// The facts that determine a log's entry in the registry.
 pub(super) struct Listing<'l> {
     pub(super) kms: &'l Kms,
     pub(super) standbys: &'l [ServingStandby],

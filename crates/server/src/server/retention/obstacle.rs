@@ -25,7 +25,8 @@ pub(super) enum Obstacle {
 }
 
 impl Obstacle {
-    /// Returns whether it is more than a wait, which a healthy server also has.
+    /// Returns whether this is a failure, as opposed to a delay that a healthy server can also
+    /// have.
     pub(super) fn is_failure(&self) -> bool {
         match self {
             Self::Sealed

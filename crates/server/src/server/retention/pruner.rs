@@ -47,7 +47,7 @@ pub struct Pruned {
     pub obstacle: Option<String>,
 }
 
-/// What one pruning passes on to the next.
+/// The state that is kept between prunings.
 #[derive(Default)]
 pub(super) struct Pruner {
     survey: Survey,
@@ -61,7 +61,7 @@ pub(super) struct Pruner {
     inner_breaks: Vec<Break>,
 }
 
-/// What to remove.
+/// A request to remove segments.
 struct Request {
     limit: Limit,
     /// The setting or command to name in the statement.
@@ -125,7 +125,7 @@ impl Pruner {
     ) -> Result<(), Obstacle> {
         let retention = server.retention.settings();
         let now = server.answering().map(|kms| Now::of(&kms));
-        // A sealed server is reported as such.
+        // A sealed server has a health condition of its own.
         let Some(now) = now.filter(|_| retention != Retention::default()) else {
             return Ok(());
         };
@@ -251,7 +251,8 @@ impl Pruner {
         Ok(found)
     }
 
-    /// Lists the first of `files` in place of `listed`, if a signed statement explains that start.
+    /// Advances this log's start in the registry from `listed` to the first of `files`, if a signed
+    /// statement explains that start.
     async fn announce_start(
         &mut self,
         server: &Server,

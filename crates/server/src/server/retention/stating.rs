@@ -1,5 +1,5 @@
-//! Writes what pruning needs to the log, even on a full disk: a new segment, and a statement with a
-//! checkpoint in the same segment.
+//! Writes to the audit log on behalf of pruning, even on a full disk. It begins a new segment, and
+//! writes a statement with a checkpoint in the same segment.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::obstacle::Obstacle;
 
 /// An attempt fails if the segment ends before the checkpoint.
 const ATTEMPTS_MAX: usize = 3;
-/// How often a signature is looked for: for ten seconds in all.
+/// How often to poll for the checkpoint: for ten seconds in all.
 const POLLS_MAX: usize = 2000;
 const POLL_PAUSE: Duration = Duration::from_millis(5);
 

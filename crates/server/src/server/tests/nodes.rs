@@ -139,7 +139,7 @@ async fn a_starting_node_does_not_trust_etcd_alone() {
     let cluster = Cluster::of(2).await;
     let returning = &cluster.nodes[1];
     cluster.nodes[0].nodes().stop();
-    returning.server.open_anew().await;
+    returning.server.reopen_records().await;
     let nodes = returning.nodes();
     until(|| {
         nodes
