@@ -1,9 +1,9 @@
-//! How far a store is, and the statement that says so. Anyone can read a statement; whether it is genuine only the key
-//! process can tell.
+//! The position of a store in its history, and the authenticated statement of that position, which
+//! detects rollbacks. Anyone can read a statement, but only the key process can verify it.
 
 use crate::wire::{Field, Malformed, Reader, decode};
 
-/// The length of a statement: what is signed, and 32 bytes of HMAC-SHA-256.
+/// The length of a statement: the signed bytes, and 32 bytes of HMAC-SHA-256.
 pub const STATEMENT_LENGTH: usize = SIGNED_LENGTH + TAG_LENGTH;
 
 const MAGIC: &[u8; 8] = b"SRANCHOR";
@@ -11,16 +11,16 @@ const FORMAT: u16 = 1;
 const SIGNED_LENGTH: usize = MAGIC.len() + 2 + 16 + 4 + 8 + 32 + 8 + 8;
 const TAG_LENGTH: usize = 32;
 
-/// How far a store is.
+/// The position of a store in its history of commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// How often a store was accepted that did not fit.
+    /// The number of times that a store was accepted although it did not match its anchor.
     pub epoch: u32,
-    /// Counts the commits, those that were given up too.
+    /// The number of commits, including abandoned ones.
     pub sequence: u64,
-    /// The root of the store's rows.
+    /// The root hash of the store's rows.
     pub root: [u8; 32],
-    /// The sequence of the position that this one follows.
+    /// The sequence number of the preceding position.
     pub base: u64,
     /// The version of `hsm.seal`.
     pub seal: u64,
@@ -33,20 +33,20 @@ impl Position {
     }
 }
 
-/// A statement as it is stored.
+/// An authenticated position, in its stored form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Statement {
-    /// Whose store it is about.
+    /// The ID of the domain that owns the store.
     pub domain: [u8; 16],
-    /// How far that is.
+    /// The position of the store.
     pub position: Position,
-    /// HMAC-SHA-256, under a key of the key process, of all before it.
+    /// The HMAC-SHA-256 of all preceding bytes, under a key of the key process.
     pub tag: [u8; TAG_LENGTH],
 }
 
 impl Statement {
-    /// What the tag is made of: `SRANCHOR` ‖ format ‖ domain ‖ epoch ‖ sequence ‖ root ‖ base ‖ seal, integers big
-    /// endian.
+    /// Returns the bytes that the tag covers: `SRANCHOR` ‖ format ‖ domain ‖ epoch ‖ sequence ‖
+    /// root ‖ base ‖ seal. Integers are big-endian.
     pub fn signed_bytes(domain: &[u8; 16], position: &Position) -> Vec<u8> {
         let mut out = Vec::with_capacity(STATEMENT_LENGTH);
         out.extend_from_slice(MAGIC);
@@ -60,10 +60,10 @@ impl Statement {
         out
     }
 
-    /// The statement in `bytes`, which may hold zeros after it, as a slot of the anchor file does.
+    /// Reads a statement that may be followed by zeros, as in a slot of the anchor file.
     ///
     /// # Errors
-    /// [`Malformed`] when it is none that this version can read.
+    /// [`Malformed`] if `bytes` is not a statement that this version can read.
     pub fn read_padded(bytes: &[u8]) -> Result<Self, Malformed> {
         let (statement, rest) = bytes.split_at_checked(STATEMENT_LENGTH).ok_or(Malformed)?;
         if rest.iter().any(|byte| *byte != 0) {

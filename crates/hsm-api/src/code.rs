@@ -1,4 +1,4 @@
-//! What the key process says when it says no: numbers, never text.
+//! The status codes of the key process. It reports errors only as numbers, never as text.
 
 crate::numbers! {
     /// The status of a reply.
@@ -13,7 +13,7 @@ crate::numbers! {
         UnknownSession = 3,
         /// Too many slow commands are waiting.
         Busy = 4,
-        /// A self-test failed: only Status is answered.
+        /// A self-test failed, so only GetStatus is available.
         Failed = 5,
         /// The domain is sealed or there is none.
         Sealed = 10,
@@ -41,23 +41,24 @@ crate::numbers! {
         SignatureRefused = 25,
         /// The message authentication code is not valid for this key and message.
         MacRefused = 26,
-        /// The time of the wrapping key is over.
+        /// The wrapping key has expired.
         WrappingKeyExpired = 27,
-        /// The wrapped material does not open, or is not of the key's spec; or material makes no valid
-        /// signature.
+        /// The wrapped material cannot be decrypted or does not match the key's spec, or the
+        /// material produces no valid signature.
         MaterialRefused = 28,
         /// The message is too long for the key, or its length is not that of the scheme's input.
         InputRefused = 29,
-        /// The public key of the other side, or of the recipient, is none that can be used.
+        /// The public key of the peer or the recipient is invalid or unsupported.
         PublicKeyRefused = 30,
-        /// In this life a checkpoint of another writer was signed, or one of this sequence or a later one.
+        /// The key process has signed checkpoints for too many other writers since it started, or
+        /// one for this writer with the same or a later sequence number.
         CheckpointRefused = 31,
-        /// The store has not been compared with its anchor, or they do not fit.
+        /// The store has not been compared with its anchor, or does not match it.
         Unanchored = 32,
-        /// There is nothing to accept, the store is not where it was said to be, or the base is not a position
-        /// that may stand.
+        /// There is no mismatch to accept, the store is not at the stated position, or the base is
+        /// not a valid position to continue from.
         AnchorRefused = 33,
-        /// The seed shows no such code now, or it counted before.
+        /// The one-time code is not currently valid for this seed, or was already used.
         OneTimeCodeRefused = 34,
         /// There is no memory for more records.
         NoRoom = 35,

@@ -1,4 +1,4 @@
-//! The table of commands that the KMS service gives its key process. A command's number is never reused.
+//! The commands that the service sends to its key process. A command's number is never reused.
 
 use std::time::Duration;
 
@@ -14,33 +14,35 @@ use crate::wire::{Field, List, Malformed, Reader};
 pub use crate::table::Command;
 
 commands! {
-    /// Answered in every phase.
+    /// Returns the status of the key process. Available in every phase.
     1 GetStatus {} -> Status;
-    /// Makes a domain. Empty only; takes effect with Confirm, whose reply carries the shares.
+    /// Creates a domain. Available only in the phase Empty. It takes effect with Confirm, whose
+    /// reply carries the shares.
     2 Initialize<'a> {
         /// How to seal the root key.
         kind: SealKind,
-        /// Shares needed, 2 to `shares`; 0 unless the kind is Shares.
+        /// The number of shares needed to unseal, 2 to `shares`; 0 unless the kind is Shares.
         threshold: u8,
-        /// Shares made, at most 16; 0 unless the kind is Shares.
+        /// The number of shares to generate, at most 16; 0 unless the kind is Shares.
         shares: u8,
-        /// The key file's 32 bytes or the passphrase, in a box to the exchange key ([`PURPOSE_UNSEAL`]);
-        /// empty for Shares.
+        /// The key file's 32 bytes or the passphrase, encrypted to the exchange key
+        /// ([`PURPOSE_UNSEAL`]); empty for Shares.
         secret: &'a [u8],
         /// The X25519 key to which the shares are sealed ([`PURPOSE_SHARE`]).
         recipient: [u8; 32],
     } -> PendingChange;
-    /// Hands over the bytes of `hsm.seal`. Empty only.
+    /// Loads the contents of `hsm.seal`. Available only in the phase Empty.
     3 LoadSeal<'a> {
         /// The file's bytes.
         seal: &'a [u8],
     } -> ();
-    /// Offers the unseal secret. Sealed only.
+    /// Submits an unseal secret. Available only in the phase Sealed.
     4 Unseal<'a> {
-        /// Key file, passphrase or one share, in a box to the exchange key ([`PURPOSE_UNSEAL`]).
+        /// A key file, passphrase or single share, encrypted to the exchange key
+        /// ([`PURPOSE_UNSEAL`]).
         secret: &'a [u8],
     } -> UnsealProgress;
-    /// Says that the seal of this version is durable: the pending change takes effect.
+    /// Reports that the seal of this version is durable, so that the pending change takes effect.
     5 Confirm {
         /// The version that PendingChange named.
         version: u64,
@@ -52,43 +54,47 @@ commands! {
     } -> ();
     /// Adds a domain key of the next epoch and makes it current.
     7 RotateDomain {} -> PendingChange;
-    /// Forgets the domain key of an epoch that is not current: its tokens are lost for good.
+    /// Deletes the domain key of an epoch that is not current. Its tokens can never be opened
+    /// again.
     8 RetireEpoch {
         /// The epoch.
         epoch: u32,
     } -> PendingChange;
-    /// The keys under which the service seals, names and sums up its records. Open, anchored or not.
+    /// Returns the keys with which the service encrypts, names and hashes its records. Available in
+    /// the phase Open, even before the store matches its anchor.
     9 GetStoreKeys {} -> StoreKeys;
-    /// Says that the store goes from the position of sequence `base` to one with this root. `base` is the last that
-    /// stands, or one given since.
+    /// Issues the statement for a commit that takes the store from the position `base` to this
+    /// root. `base` must be the last position known to be committed, or one issued since.
     10 AdvanceAnchor {
-        /// The sequence of the position that stands now.
+        /// The sequence number of the store's current position.
         base: u64,
-        /// The root of the store afterwards.
+        /// The root of the store after the commit.
         root: [u8; 32],
     } -> Anchored;
-    /// Compares the store with its anchor. Until they fit, no command on a token is answered.
+    /// Compares the store with its anchor. Until they match, every command on a token is refused.
     11 CheckAnchor<'a> {
-        /// What the service has of both.
+        /// The state of the store and the anchor.
         found: Found<'a>,
     } -> Checked;
-    /// Goes on with a store that does not fit, in the next epoch. Open, and not anchored, only.
+    /// Accepts a store that does not match its anchor, and begins the next anchor epoch. Available
+    /// only in the phase Open, while the store is not anchored.
     13 AcceptAnchor<'a> {
-        /// What the service has; CheckAnchor must find that it does not fit.
+        /// The state of the store and the anchor, for which CheckAnchor must find a mismatch.
         found: Found<'a>,
         /// The sequence of the store's statement, 0 when it has none.
         sequence: u64,
     } -> Anchored;
-    /// Takes the ring of a later seal of the open domain, which the key process of another node made. The seal in use
-    /// changes nothing, and an earlier one is refused.
+    /// Adopts the domain keys from a later seal of the open domain, which another node's key
+    /// process wrote. Sending the current seal changes nothing, and an earlier one is refused.
     14 AdoptSeal<'a> {
         /// The content of `hsm.seal`, already durable.
         seal: &'a [u8],
     } -> ();
 
-    /// Makes key material and wraps it. Slow for RSA.
+    /// Generates key material and wraps it. Slow for RSA.
     16 GenerateKey<'a> {
-        /// What the key shall be; its origin is Generated, and no usage that needs a command of its own.
+        /// The key's attributes. The origin must be Generated, and the usage must not have a
+        /// generation command of its own.
         attributes: Attributes<'a>,
     } -> NewKey;
     /// Wraps the same material with another state and the next version.
@@ -103,7 +109,7 @@ commands! {
         /// The key.
         token: &'a [u8],
     } -> Token;
-    /// The public key of an asymmetric key.
+    /// Returns the public key of an asymmetric key.
     19 GetPublicKey<'a> {
         /// The key.
         token: &'a [u8],
@@ -112,24 +118,25 @@ commands! {
     20 Replicate<'a> {
         /// The key.
         token: &'a [u8],
-        /// Where the new token's key is.
+        /// The placement of the new token.
         placement: &'a [u8],
-        /// Its state there.
+        /// The state of the new token.
         state: State,
     } -> Token;
-    /// Makes the key pair under which key material may come in. Slow for RSA.
+    /// Generates a key pair for importing key material. Slow for RSA.
     21 GenerateWrappingKey<'a> {
-        /// What the pair shall be: usage Unwrap, an RSA spec or Sm2, and for which identity and until when.
+        /// The pair's attributes: the usage Unwrap, an RSA spec or Sm2, the identity of the key to
+        /// import, and the expiry time.
         attributes: Attributes<'a>,
     } -> NewWrappingKey;
-    /// Takes in key material that is wrapped under a wrapping key's public half.
+    /// Imports key material that is wrapped under the public key of a wrapping key.
     22 ImportKey<'a> {
         /// The wrapping key: of the same owner, identity and placement as the new key.
         wrapping: &'a [u8],
         /// The wrapped material: raw bytes of a Symmetric or Hmac key, the seed of an ML-DSA key, the text of a
         /// signing secret, else a PKCS#8 PrivateKeyInfo.
         wrapped: &'a [u8],
-        /// What the key shall be; its origin is Imported.
+        /// The key's attributes. The origin must be Imported.
         attributes: Attributes<'a>,
     } -> NewKey;
 
@@ -137,31 +144,32 @@ commands! {
     32 Encrypt<'a> {
         /// The key.
         token: &'a [u8],
-        /// How; it must fit the key.
+        /// The algorithm, which must suit the key.
         scheme: EncryptionScheme,
         /// The canonical encryption context; empty unless the scheme is Symmetric.
         context: &'a [u8],
         /// The plaintext.
         plaintext: &'a [u8],
     } -> Ciphertext;
-    /// Decrypts what Encrypt, ReEncrypt or the data key commands made, or others with the public key.
+    /// Decrypts a ciphertext from Encrypt, ReEncrypt or a data key command, or one that was made
+    /// elsewhere with the public key.
     33 Decrypt<'a> {
         /// The key.
         token: &'a [u8],
-        /// How; it must fit the key.
+        /// The algorithm, which must suit the key.
         scheme: EncryptionScheme,
         /// The canonical encryption context; empty unless the scheme is Symmetric.
         context: &'a [u8],
         /// The ciphertext.
         ciphertext: &'a [u8],
-        /// For whom ([`RECIPIENT_LENGTH_MAX`]).
+        /// The recipient's public key, or empty (see [`RECIPIENT_LENGTH_MAX`]).
         recipient: &'a [u8],
     } -> Plaintext;
     /// Decrypts under one key and encrypts under another; the plaintext stays inside.
     34 ReEncrypt<'a> {
         /// The key that decrypts.
         source: &'a [u8],
-        /// How it decrypts.
+        /// The decryption algorithm.
         source_scheme: EncryptionScheme,
         /// Its canonical encryption context.
         source_context: &'a [u8],
@@ -169,12 +177,12 @@ commands! {
         ciphertext: &'a [u8],
         /// The key that encrypts.
         destination: &'a [u8],
-        /// How it encrypts.
+        /// The encryption algorithm.
         destination_scheme: EncryptionScheme,
         /// Its canonical encryption context.
         destination_context: &'a [u8],
     } -> Ciphertext;
-    /// Random bytes, in plaintext and encrypted.
+    /// Generates a data key, and returns it both in plaintext and encrypted.
     35 GenerateDataKey<'a> {
         /// The key.
         token: &'a [u8],
@@ -182,10 +190,10 @@ commands! {
         context: &'a [u8],
         /// 1 to [`DATA_KEY_LENGTH_MAX`] bytes.
         length: u16,
-        /// For whom ([`RECIPIENT_LENGTH_MAX`]).
+        /// The recipient's public key, or empty (see [`RECIPIENT_LENGTH_MAX`]).
         recipient: &'a [u8],
     } -> DataKey;
-    /// Random bytes, encrypted only.
+    /// Generates a data key, and returns it only encrypted.
     36 GenerateDataKeyWithoutPlaintext<'a> {
         /// The key.
         token: &'a [u8],
@@ -194,23 +202,25 @@ commands! {
         /// 1 to [`DATA_KEY_LENGTH_MAX`] bytes.
         length: u16,
     } -> Ciphertext;
-    /// Random bytes.
+    /// Generates random bytes.
     37 GenerateRandom<'a> {
         /// 1 to [`DATA_KEY_LENGTH_MAX`] bytes.
         length: u16,
-        /// For whom ([`RECIPIENT_LENGTH_MAX`]).
+        /// The recipient's public key, or empty (see [`RECIPIENT_LENGTH_MAX`]).
         recipient: &'a [u8],
     } -> Plaintext;
-    /// Makes a text secret of [`SECRET_TEXT_LENGTH`] characters, wraps it, and shows it this once.
+    /// Generates and wraps a text secret of [`SECRET_TEXT_LENGTH`] characters. Only this reply
+    /// reveals it.
     38 GenerateSecret<'a> {
-        /// What the key shall be: spec SigningSecret, usage DeriveSigningKey.
+        /// The key's attributes, with the spec SigningSecret and the usage DeriveSigningKey.
         attributes: Attributes<'a>,
     } -> NewSecret;
-    /// HMAC-SHA-256 chain over four labels, from `prefix ‖ secret`; fewer would give a wider key.
+    /// Derives a signing key from `prefix ‖ secret` by an HMAC-SHA-256 chain over four labels.
+    /// Fewer labels would give a key with a wider scope.
     39 DeriveSigningKey<'a> {
         /// The wrapped secret.
         token: &'a [u8],
-        /// What precedes the secret.
+        /// The bytes that precede the secret.
         prefix: &'a [u8],
         /// The first label.
         first: &'a [u8],
@@ -221,32 +231,33 @@ commands! {
         /// The fourth label.
         fourth: &'a [u8],
     } -> SigningKey;
-    /// An asymmetric key pair: the private half in plaintext and encrypted. Slow for RSA.
+    /// Generates a key pair, and returns the private key both in plaintext and encrypted. Slow for
+    /// RSA.
     40 GenerateDataKeyPair<'a> {
         /// The key that encrypts the private half.
         token: &'a [u8],
         /// The canonical encryption context.
         context: &'a [u8],
-        /// What the pair shall be.
+        /// The spec of the key pair.
         spec: Spec,
-        /// For whom the private half is ([`RECIPIENT_LENGTH_MAX`]).
+        /// The public key of the private half's recipient, or empty (see [`RECIPIENT_LENGTH_MAX`]).
         recipient: &'a [u8],
     } -> DataKeyPair;
-    /// An asymmetric key pair, the private half encrypted only. Slow for RSA.
+    /// Generates a key pair, and returns the private key only encrypted. Slow for RSA.
     41 GenerateDataKeyPairWithoutPlaintext<'a> {
         /// The key that encrypts the private half.
         token: &'a [u8],
         /// The canonical encryption context.
         context: &'a [u8],
-        /// What the pair shall be.
+        /// The spec of the key pair.
         spec: Spec,
     } -> SealedKeyPair;
-    /// Makes the seed of a device that shows codes, [`CODE_SEED_LENGTH`] bytes, wraps it, and shows it this once.
+    /// Generates and wraps a TOTP seed of [`CODE_SEED_LENGTH`] bytes. Only this reply reveals it.
     42 GenerateCodeSeed<'a> {
-        /// What the key shall be: spec CodeSeed, usage VerifyCode.
+        /// The key's attributes, with the spec CodeSeed and the usage VerifyCode.
         attributes: Attributes<'a>,
     } -> NewSecret;
-    /// An HMAC under a key that belongs to a symmetric key, and does nothing else.
+    /// Computes an HMAC under a dedicated MAC key that belongs to a symmetric key.
     43 TransitMac<'a> {
         /// The symmetric key.
         token: &'a [u8],
@@ -270,9 +281,9 @@ commands! {
     48 Sign<'a> {
         /// The key.
         token: &'a [u8],
-        /// How; it must fit the key.
+        /// The algorithm, which must suit the key.
         scheme: SignatureScheme,
-        /// What the message is.
+        /// The form of the message.
         input: SignatureInput,
         /// The message.
         message: &'a [u8],
@@ -281,16 +292,16 @@ commands! {
     49 Verify<'a> {
         /// The key.
         token: &'a [u8],
-        /// How; it must fit the key.
+        /// The algorithm, which must suit the key.
         scheme: SignatureScheme,
-        /// What the message is.
+        /// The form of the message.
         input: SignatureInput,
         /// The message.
         message: &'a [u8],
         /// The signature.
         signature: &'a [u8],
     } -> ();
-    /// The HMAC of at most [`MESSAGE_LENGTH_MAX`] bytes, with the hash of the key's spec.
+    /// Computes the HMAC of at most [`MESSAGE_LENGTH_MAX`] bytes, with the hash of the key's spec.
     50 GenerateMac<'a> {
         /// The key.
         token: &'a [u8],
@@ -306,39 +317,40 @@ commands! {
         /// Its HMAC, untruncated.
         mac: &'a [u8],
     } -> ();
-    /// The x coordinate that the key and a public key agree on (SP 800-56A).
+    /// Performs ECDH with a peer's public key, and returns the x coordinate (SP 800-56A).
     52 DeriveSharedSecret<'a> {
         /// The key.
         token: &'a [u8],
         /// The other side's public key, a DER SubjectPublicKeyInfo on the same curve.
         public: &'a [u8],
-        /// For whom ([`RECIPIENT_LENGTH_MAX`]).
+        /// The recipient's public key, or empty (see [`RECIPIENT_LENGTH_MAX`]).
         recipient: &'a [u8],
     } -> Plaintext;
-    /// A fresh shared secret and its encapsulation (FIPS 203).
+    /// Generates a shared secret and its encapsulation (FIPS 203).
     53 Encapsulate<'a> {
         /// The key.
         token: &'a [u8],
     } -> Encapsulated;
-    /// The shared secret of an encapsulation; one that this key's public half did not make gives a
-    /// pseudo-random secret (FIPS 203, implicit rejection).
+    /// Recovers the shared secret from an encapsulation. One for another key gives a pseudo-random
+    /// secret (FIPS 203, implicit rejection).
     54 Decapsulate<'a> {
         /// The key.
         token: &'a [u8],
         /// The encapsulation.
         ciphertext: &'a [u8],
     } -> Plaintext;
-    /// Signs where the audit log stands ([`crate::checkpoint`]), by Ed25519. In one life of the key process
-    /// there are at most eight writers, and each sequence exceeds its writer's last:
+    /// Signs a checkpoint of the audit log ([`crate::checkpoint`]) with Ed25519. A key process
+    /// serves at most eight writers until it restarts, and each writer's sequence numbers must
+    /// increase. Otherwise the command fails with
     /// [`Code::CheckpointRefused`](crate::Code::CheckpointRefused).
     55 SignCheckpoint<'a> {
         /// The key, of usage SignAudit.
         token: &'a [u8],
-        /// Who writes the log.
+        /// The ID of the log's writer.
         writer: [u8; 16],
-        /// How many records it has written.
+        /// The number of records that it has written.
         sequence: u64,
-        /// The link of the chain after them.
+        /// The link of the hash chain after those records.
         link: [u8; 32],
     } -> SignedCheckpoint;
     /// Signs at most [`MESSAGE_LENGTH_MAX`] bytes of the audit log's digest files, by RSASSA-PKCS1-v1_5 with
@@ -349,8 +361,9 @@ commands! {
         /// The message.
         message: &'a [u8],
     } -> Signature;
-    /// Verifies a code (RFC 6238) by the key process's own clock: that of this step, the one before or the one after.
-    /// Any other is [`Code::OneTimeCodeRefused`](crate::Code::OneTimeCodeRefused).
+    /// Verifies a TOTP code (RFC 6238) by the key process's own clock. It accepts the code of the
+    /// current, previous or next time step. Any other is
+    /// [`Code::OneTimeCodeRefused`](crate::Code::OneTimeCodeRefused).
     57 VerifyCode<'a> {
         /// The seed.
         token: &'a [u8],
@@ -358,27 +371,28 @@ commands! {
         code: &'a [u8],
         /// How many steps the clock of the device is ahead of ours, at most [`STEPS_AHEAD_MAX`] either way.
         ahead: i64,
-        /// The last step whose code counted: its code and earlier ones do not.
+        /// The time step of the last accepted code. Codes up to that step are refused.
         last: u64,
     } -> CountedCode;
-    /// Verifies two codes that follow each other, of a device whose clock is ahead or behind by at most
-    /// [`STEPS_AHEAD_MAX`] steps. Errors as of VerifyCode.
+    /// Verifies two consecutive codes of a device whose clock is ahead or behind by at most
+    /// [`STEPS_AHEAD_MAX`] steps. It fails as VerifyCode does.
     58 SynchronizeCodes<'a> {
         /// The seed.
         token: &'a [u8],
         /// The code, as digits.
         first: &'a [u8],
-        /// The one after it.
+        /// The next code.
         second: &'a [u8],
         /// As in VerifyCode.
         last: u64,
     } -> SynchronizedCodes;
-    /// Verifies the HMAC-SHA1 of at most [`MESSAGE_LENGTH_MAX`] bytes under a secret, with which links of older clients are signed. A bad
-    /// one is [`Code::SignatureRefused`](crate::Code::SignatureRefused).
+    /// Verifies the HMAC-SHA1 with which older clients sign links, over at most
+    /// [`MESSAGE_LENGTH_MAX`] bytes. A bad one is
+    /// [`Code::SignatureRefused`](crate::Code::SignatureRefused).
     59 VerifyLink<'a> {
         /// The wrapped secret.
         token: &'a [u8],
-        /// What the link says.
+        /// The link's string to sign.
         message: &'a [u8],
         /// Its signature, 20 bytes.
         signature: &'a [u8],
@@ -450,7 +464,7 @@ commands! {
     } -> RecoveredKeys;
 }
 
-/// What the service has of a store and its anchor.
+/// The state of a store and its anchor, as the service found them.
 pub struct Found<'a> {
     /// The root of the store's rows.
     pub root: [u8; 32],
@@ -480,13 +494,13 @@ impl<'a> Field<'a> for Found<'a> {
     }
 }
 
-/// The box purpose of unseal secrets on their way into the key process.
+/// The purpose label for encrypting unseal secrets to the key process.
 pub const PURPOSE_UNSEAL: &[u8] = b"strongroom unseal v1";
-/// The box purpose of shares on their way out.
+/// The purpose label for encrypting new shares to their recipient.
 pub const PURPOSE_SHARE: &[u8] = b"strongroom share v1";
 /// The longest plaintext of Encrypt, in bytes.
 pub const PLAINTEXT_LENGTH_MAX: usize = 4096;
-/// The longest ciphertext that Decrypt looks at, in bytes.
+/// The longest ciphertext that Decrypt accepts, in bytes.
 pub const CIPHERTEXT_LENGTH_MAX: usize = 6144;
 /// The longest canonical encryption context, in bytes: 8 KiB of text and its length prefixes.
 pub const CONTEXT_LENGTH_MAX: usize = 16 * 1024;
@@ -496,22 +510,23 @@ pub const DATA_KEY_LENGTH_MAX: usize = 1024;
 pub const MESSAGE_LENGTH_MAX: usize = 4096;
 /// The most input of a transit command that fits in a frame beside its token, in bytes.
 pub const TRANSIT_INPUT_LENGTH_MAX: usize = 60 * 1024;
-/// The longest recipient, in bytes. A recipient is the DER SubjectPublicKeyInfo of an RSA key: where one
-/// is given, the reply holds no plaintext but a CMS EnvelopedData that only it opens; empty means none.
+/// The longest recipient, in bytes. A recipient is the DER SubjectPublicKeyInfo of an RSA key, or
+/// empty for none. If a command has one, the reply holds a CMS EnvelopedData for that key instead
+/// of the plaintext.
 pub const RECIPIENT_LENGTH_MAX: usize = 1024;
 /// The longest wrapped material of ImportKey, in bytes.
 pub const WRAPPED_LENGTH_MAX: usize = 6144;
-/// How far ahead the end of a new wrapping key may lie: a day, and what two clocks may differ by.
+/// The longest lifetime of a new wrapping key: one day, plus an allowance for clock skew.
 pub const WRAPPING_KEY_LIFETIME_MAX: Duration = Duration::from_secs(24 * 60 * 60 + 5 * 60);
 /// The length of a generated text secret, in characters.
 pub const SECRET_TEXT_LENGTH: usize = 40;
-/// The length of the seed of a device that shows codes, in bytes.
+/// The length of a TOTP seed, in bytes.
 pub const CODE_SEED_LENGTH: usize = 40;
-/// How far the clock of such a device may be from ours: ten minutes, in steps of 30 seconds.
+/// The maximum clock drift of a TOTP device: ten minutes, in steps of 30 seconds.
 pub const STEPS_AHEAD_MAX: i64 = 20;
 
 crate::numbers! {
-    /// What became of an unseal secret.
+    /// The outcome of submitting an unseal secret.
     UnsealOutcome: u8 {
         /// The domain is open.
         Opened = 0,
@@ -527,19 +542,19 @@ crate::numbers! {
 }
 
 crate::numbers! {
-    /// How a store and its anchor go together.
+    /// The result of comparing a store with its anchor.
     Fit: u8 {
-        /// The store is what was answered last, or one commit ahead of it that never was.
+        /// The store is at the last acknowledged commit, or one unacknowledged commit ahead of it.
         Fits = 0,
         /// The store is older than the anchor, or of another epoch.
         StoreBehind = 2,
-        /// The store's rows are not those of its statement.
+        /// The store's rows do not match its statement.
         StoreChanged = 3,
-        /// The store has no genuine statement, and should.
+        /// The store's statement is missing or not authentic.
         StoreUnstated = 4,
-        /// There is no genuine anchor, and there should be.
+        /// The anchor is missing or not authentic.
         AnchorMissing = 5,
-        /// The anchor is older than what the store follows.
+        /// The anchor is older than the position that precedes the store's.
         AnchorBehind = 6,
         /// `hsm.seal` is older than the anchor.
         SealBehind = 7,
@@ -567,7 +582,8 @@ crate::message! {
         is_encrypting: bool,
         /// The length in bytes that the data key must have.
         key_length: u8,
-        /// The length of GCM's tag in bytes.
+        /// The first statement of a new domain, which must be durable before the seal. Otherwise
+        /// empty.
         tag_length: u8,
         /// The initialization vector.
         iv: &'a [u8],
@@ -594,16 +610,16 @@ crate::message! {
         /// The shares of a new slot, each encrypted to the recipient.
         shares: List<Vec<u8>>,
     }
-    /// The answer to Confirm.
+    /// The reply to Confirm.
     Confirmed {
-        /// The shares of a new domain, each in a box to the recipient.
+        /// The shares of a new domain, each encrypted to the recipient.
         shares: List<Vec<u8>>,
     }
-    /// The answer to Unseal.
+    /// The reply to Unseal.
     UnsealProgress {
-        /// What became of the secret.
+        /// The outcome for the submitted secret.
         outcome: UnsealOutcome,
-        /// The number of the share, 0 when it was none.
+        /// The number of the share, or 0 if the secret was not a share.
         share: u8,
         /// Shares given so far.
         given: u8,
@@ -612,11 +628,11 @@ crate::message! {
     }
     /// The service's three keys.
     StoreKeys {
-        /// Seals record values.
+        /// The key that encrypts record values.
         seal: Secret<[u8; 32]>,
-        /// Makes record names.
+        /// The key that derives record names.
         name: Secret<[u8; 32]>,
-        /// Makes the root of the store.
+        /// The key that computes the root of the store.
         anchor: Secret<[u8; 32]>,
     }
     /// A statement ([`crate::anchor`]).
@@ -624,11 +640,11 @@ crate::message! {
         /// Its bytes.
         statement: Vec<u8>,
     }
-    /// The answer to CheckAnchor.
+    /// The reply to CheckAnchor.
     Checked {
-        /// Whether they fit.
+        /// The result of the comparison.
         fit: Fit,
-        /// The statement to go on with; empty unless they fit.
+        /// The statement to continue from; empty unless the store matches its anchor.
         statement: Vec<u8>,
     }
     /// A wrapped key.
@@ -666,12 +682,12 @@ crate::message! {
         /// The secret: a text, or the bytes of a seed.
         secret: Secret<Vec<u8>>,
     }
-    /// A code that counts.
+    /// An accepted one-time code.
     CountedCode {
         /// Its step, counted from the Unix epoch.
         step: u64,
     }
-    /// Two codes that count.
+    /// Two accepted consecutive one-time codes.
     SynchronizedCodes {
         /// The step of the second.
         step: u64,
@@ -695,7 +711,7 @@ crate::message! {
         /// The public half, a DER SubjectPublicKeyInfo.
         public: Vec<u8>,
     }
-    /// What the caller, or the recipient that the command named, may see.
+    /// A secret result, for the caller or for the recipient that the command named.
     Plaintext {
         /// The bytes, or a CMS EnvelopedData of them.
         plaintext: Secret<Vec<u8>>,
@@ -733,11 +749,12 @@ crate::message! {
         /// The bytes.
         signature: Vec<u8>,
     }
-    /// A signed checkpoint: what the key process added, and its signature over all of it.
+    /// The fields that the key process added to a checkpoint, and its signature over the whole
+    /// checkpoint.
     SignedCheckpoint {
-        /// Drawn at random when the key process started.
+        /// The random ID of the key process, chosen when it started.
         boot: [u8; 16],
-        /// When it signed by its own clock, in milliseconds since the Unix epoch.
+        /// The time of signing by the key process's clock, in milliseconds since the Unix epoch.
         time: u64,
         /// The signature, 64 bytes.
         signature: Vec<u8>,
@@ -747,7 +764,7 @@ crate::message! {
         /// The bytes.
         mac: Vec<u8>,
     }
-    /// A shared secret and what carries it.
+    /// A shared secret and its encapsulation.
     Encapsulated {
         /// The secret.
         secret: Secret<[u8; 32]>,

@@ -1,4 +1,4 @@
-//! Frames, as they lie one after another in a message of the socketpair.
+//! Request and reply frames. One message on the socket pair holds a sequence of frames.
 
 use crate::Code;
 use crate::wire::{Field, Malformed, Reader};
@@ -8,7 +8,8 @@ pub const FRAME_LENGTH_MAX: usize = 64 * 1024;
 /// The longest message, in bytes: a batch of frames.
 pub const MESSAGE_LENGTH_MAX: usize = 128 * 1024;
 
-/// The most sockets between a service and its key process: one for each thread of either that has work for the other.
+/// The maximum number of sockets between a service and its key process: one for each thread, on
+/// either side, that has work for the other side.
 pub const CHANNELS_MAX: usize = 33;
 
 /// A request on its way to the key process.
@@ -81,7 +82,7 @@ pub fn append_reply(out: &mut Vec<u8>, id: u64, code: Code, write_body: impl FnO
     append_reply_with_status(out, id, code.number(), write_body);
 }
 
-/// The same for tables whose status is not a [`Code`].
+/// As [`append_reply`], for command tables whose status is not a [`Code`].
 pub fn append_reply_with_status(
     out: &mut Vec<u8>,
     id: u64,
@@ -130,7 +131,7 @@ fn framed<'a>(reader: &mut Reader<'a>) -> Result<Reader<'a>, Malformed> {
     reader.take(length).map(Reader::new)
 }
 
-/// The frames of a message, ending after the last one or after the first that is malformed.
+/// Iterates over the frames of a message. The iterator ends after the first malformed frame.
 pub fn frames<'a, F: Field<'a> + 'a>(
     message: &'a [u8],
 ) -> impl Iterator<Item = Result<F, Malformed>> + 'a {

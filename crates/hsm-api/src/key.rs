@@ -1,5 +1,5 @@
-//! What a key is to the key process: attributes that are bound into its token, in numbers that
-//! never change their meaning.
+//! The attributes that the key process binds into a key's token. Their numbers never change their
+//! meaning.
 
 use crate::scheme::WrappingScheme;
 use crate::wire::{Field, Malformed, Reader};
@@ -14,13 +14,13 @@ pub const SALT_LENGTH: usize = 24;
 pub const TOKEN_LENGTH_MAX: usize = 16 * 1024;
 
 crate::numbers! {
-    /// What kind of material a key holds.
+    /// The kind of material that a key holds.
     Spec: u16 {
         /// 32 random bytes from which message keys are derived.
         Symmetric = 1,
         /// A text secret from which scoped signing keys are derived by an HMAC-SHA-256 chain.
         SigningSecret = 2,
-        /// The seed of a device that shows codes (RFC 6238).
+        /// The seed of a TOTP device (RFC 6238).
         CodeSeed = 3,
         /// HMAC-SHA-224.
         Hmac224 = 8,
@@ -61,9 +61,9 @@ crate::numbers! {
         /// ML-KEM-1024.
         MlKem1024 = 58,
     }
-    /// What a key may be used for.
+    /// The operations that a key allows.
     Usage: u8 {
-        /// Encrypt, Decrypt, ReEncrypt; of Symmetric keys the data key commands, too.
+        /// Encrypt, Decrypt and ReEncrypt. Symmetric keys also allow the data key commands.
         EncryptDecrypt = 1,
         /// Sign, Verify.
         SignVerify = 2,
@@ -77,7 +77,7 @@ crate::numbers! {
         EncapsulateDecapsulate = 6,
         /// ImportKey.
         Unwrap = 7,
-        /// Of Ed25519 keys SignCheckpoint, of RSA keys SignDigest.
+        /// SignCheckpoint for Ed25519 keys, and SignDigest for RSA keys.
         SignAudit = 8,
         /// VerifyCode, SynchronizeCodes.
         VerifyCode = 9,
@@ -103,12 +103,12 @@ crate::numbers! {
 /// The identifier of key material: KBKDF(material, "strongroom material id v1", identity).
 pub type MaterialId = [u8; 32];
 
-/// What a wrapping key is bound to besides its identity.
+/// The attributes that only a wrapping key has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wrapping {
     /// How material must be wrapped.
     pub scheme: WrappingScheme,
-    /// Until when material is taken, in milliseconds since the Unix epoch.
+    /// The expiry time of the wrapping key, in milliseconds since the Unix epoch.
     pub not_after: u64,
 }
 
@@ -116,9 +116,10 @@ pub struct Wrapping {
 /// every derivation, so equal material under another identity is another key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attributes<'a> {
-    /// Who the key is, 1 to [`IDENTITY_LENGTH_MAX`] bytes.
+    /// The identity of the key, 1 to [`IDENTITY_LENGTH_MAX`] bytes.
     pub identity: &'a [u8],
-    /// Where the key is, 0 to [`PLACEMENT_LENGTH_MAX`] bytes.
+    /// The location of this copy of the key, such as its Region, 0 to [`PLACEMENT_LENGTH_MAX`]
+    /// bytes.
     pub placement: &'a [u8],
     /// The session that owns the key; 0 is the KMS service.
     pub owner: u32,
@@ -132,7 +133,7 @@ pub struct Attributes<'a> {
     pub state: State,
     /// Counts the changes of this key's attributes.
     pub version: u64,
-    /// Of keys with usage Unwrap, and of no other.
+    /// The wrapping attributes, which are present exactly if the usage is Unwrap.
     pub wrapping: Option<Wrapping>,
 }
 
@@ -152,8 +153,8 @@ mod tag {
 }
 
 impl<'a> Attributes<'a> {
-    /// Whether the variable-length attributes are within their limits, and all that belongs together is
-    /// there.
+    /// Returns whether the variable-length attributes are within their limits, and `wrapping` is
+    /// present exactly if the usage is Unwrap.
     pub fn is_sound(&self) -> bool {
         (1..=IDENTITY_LENGTH_MAX).contains(&self.identity.len())
             && self.placement.len() <= PLACEMENT_LENGTH_MAX
@@ -165,7 +166,7 @@ impl<'a> Attributes<'a> {
         let mut previous = 0;
         while let Ok(tag) = reader.field::<u8>() {
             let value = reader.field::<&[u8]>()?;
-            // Ascending tags: one encoding, and no attribute twice.
+            // Tags must ascend, so that the encoding is unique and no attribute occurs twice.
             if tag <= previous {
                 return Err(Malformed);
             }
@@ -296,7 +297,7 @@ impl<'a> TokenHeader<'a> {
         })
     }
 
-    /// The header's bytes for a new token.
+    /// Returns the encoded header of a new token.
     pub fn write(epoch: u32, salt: &[u8; SALT_LENGTH], attributes: &Attributes<'_>) -> Vec<u8> {
         let mut out = vec![Self::FORMAT];
         epoch.write(&mut out);

@@ -1,5 +1,6 @@
-//! The command tables of the key processes: frames, messages and codes, in a hand-written bounded
-//! codec. Both sides of each table link this crate; it does no I/O and knows nothing of AWS.
+//! The protocols of the key process and the HSMs: frames, messages and status codes, in a
+//! hand-written bounded codec. Both sides of each protocol link this crate. It does no I/O and
+//! knows nothing of AWS.
 
 pub mod anchor;
 pub mod application;

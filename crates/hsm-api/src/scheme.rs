@@ -1,8 +1,8 @@
-//! The ways to use a key, as numbers that never change their meaning. Which scheme fits which key is the
-//! key process's to decide.
+//! The algorithms for using a key, as numbers that never change their meaning. The key process
+//! decides which schemes a key supports.
 
 crate::numbers! {
-    /// How to encrypt and decrypt.
+    /// An encryption algorithm.
     EncryptionScheme: u8 {
         /// The message format of Symmetric keys.
         Symmetric = 1,
@@ -13,7 +13,7 @@ crate::numbers! {
         /// SM2 public key encryption (GB/T 32918.4), ciphertext as ASN.1.
         Sm2 = 4,
     }
-    /// How key material is wrapped on its way in.
+    /// An algorithm that wraps key material for import.
     WrappingScheme: u8 {
         /// RSAES-OAEP with SHA-1 of the material.
         OaepSha1 = 1,
@@ -26,7 +26,7 @@ crate::numbers! {
         /// SM2 public key encryption of the material.
         Sm2 = 5,
     }
-    /// How to sign and verify.
+    /// A signature algorithm.
     SignatureScheme: u8 {
         /// RSASSA-PKCS1-v1_5 with SHA-256.
         RsaPkcs1Sha256 = 1,
@@ -55,11 +55,11 @@ crate::numbers! {
         /// SM2 signature (GB/T 32918.2) with SM3 and the default identifier.
         Sm2 = 13,
     }
-    /// What the message of a signature is.
+    /// The form of the message to sign or verify.
     SignatureInput: u8 {
-        /// The message itself. Of Ed25519Prehashed, what is hashed first.
+        /// The message itself. For Ed25519Prehashed, it is the input of the prehash.
         Message = 1,
-        /// Its hash, by the hash of the scheme. Not for Ed25519 and MlDsa.
+        /// The message's digest, by the hash of the scheme. Not for Ed25519 and MlDsa.
         Digest = 2,
         /// The 64 bytes mu of FIPS 204 §6.2. Only for MlDsa.
         ExternalMu = 3,

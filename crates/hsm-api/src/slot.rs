@@ -53,7 +53,7 @@ crate::message! {
         /// Whether this process has opened it.
         is_opened: bool,
     }
-    /// What an operator needs to make one proof.
+    /// The values that an operator needs to make one proof.
     Challenge {
         /// The key to encrypt the proof to.
         exchange_key: [u8; 32],

@@ -1,18 +1,18 @@
-//! What the key process tells about itself.
+//! The status that the key process reports.
 
 use crate::slot::SlotStatus;
 use crate::wire::List;
 
 crate::numbers! {
-    /// The life of a key process.
+    /// The lifecycle phase of a key process.
     Phase: u8 {
-        /// No domain: it can be made or its seal loaded.
+        /// There is no domain yet. The service can create one, or load its seal.
         Empty = 0,
         /// The seal is loaded; the unseal secret is missing.
         Sealed = 1,
         /// Keys can be used.
         Open = 2,
-        /// A self-test failed. Nothing but Status is answered.
+        /// A self-test failed, so only GetStatus is available.
         Failed = 3,
     }
     /// How the root key is sealed.
@@ -49,14 +49,14 @@ impl SealKind {
 }
 
 crate::message! {
-    /// One protection, and whether it holds on this machine.
+    /// A security protection of the process, and whether it is in effect on this machine.
     Protection {
         /// Its name, as printed.
         name: String,
-        /// Whether it holds.
+        /// Whether it is in effect.
         held: bool,
     }
-    /// The answer to Status.
+    /// The reply to GetStatus.
     Status {
         /// The phase.
         phase: Phase,
@@ -70,7 +70,7 @@ crate::message! {
         unsealed_by: String,
         /// The version of the loaded or confirmed `hsm.seal`.
         seal_version: u64,
-        /// Shares needed to unseal, by the slot that has received the most; 0 without a slot of shares.
+        /// The threshold of the slot that has received the most shares; 0 if no slot has shares.
         shares_needed: u8,
         /// Shares given so far.
         shares_given: u8,

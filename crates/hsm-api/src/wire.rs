@@ -3,7 +3,7 @@
 
 use strongroom_base::{Secret, Wipe};
 
-/// The input is not an encoding of what was expected.
+/// The input is not a valid encoding of the expected type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Malformed;
 
@@ -24,7 +24,7 @@ impl<'a> Reader<'a> {
         Self { rest: bytes }
     }
 
-    /// The next `count` bytes.
+    /// Reads the next `count` bytes.
     #[inline]
     pub fn take(&mut self, count: usize) -> Result<&'a [u8], Malformed> {
         let (taken, rest) = self.rest.split_at_checked(count).ok_or(Malformed)?;
@@ -32,7 +32,7 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    /// The next field.
+    /// Reads the next field.
     #[inline]
     pub fn field<F: Field<'a>>(&mut self) -> Result<F, Malformed> {
         F::read(self)
@@ -47,7 +47,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// All that is left.
+    /// Returns the unread bytes.
     pub fn rest(self) -> &'a [u8] {
         self.rest
     }
@@ -57,8 +57,8 @@ impl<'a> Reader<'a> {
 pub trait Field<'a>: Sized {
     /// Reads one value.
     fn read(reader: &mut Reader<'a>) -> Result<Self, Malformed>;
-    /// Appends the value. Byte strings over [`BYTES_MAX`] and lists over [`LIST_MAX`] are a bug of
-    /// the caller and are cut, which the reader then refuses.
+    /// Appends the value. A byte string over [`BYTES_MAX`] or a list over [`LIST_MAX`] is a bug in
+    /// the caller: a debug build panics, and a release build truncates it.
     fn write(&self, out: &mut Vec<u8>);
 }
 

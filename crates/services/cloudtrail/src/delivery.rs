@@ -1,5 +1,6 @@
-//! Delivery of the audit log: what trails want, as CloudTrail's files with signed digests, to a folder or an S3
-//! endpoint; all of it to a syslog receiver. It changes nothing of the log, and forgets nothing it could not hand over.
+//! Delivers the audit log. The events that trails select go to a folder or an S3 endpoint, as
+//! CloudTrail log files with signed digests. All events go to a syslog receiver. Delivery never
+//! modifies the log, and retries whatever it could not deliver.
 
 pub mod backlog;
 mod digests;
@@ -33,18 +34,18 @@ pub use drain::drain;
 use sink::Sink;
 use syslog::SyslogSink;
 
-/// How often files are delivered, and how long a digest's period is, unless configured otherwise.
+/// The default interval between deliveries of log files.
 pub const INTERVAL: Duration = Duration::from_secs(5 * 60);
 /// As [`INTERVAL`], in development.
 pub const INTERVAL_IN_DEVELOPMENT: Duration = Duration::from_secs(5);
 /// The period of a digest (CloudTrail User Guide, "CloudTrail digest file structure": each hour).
 pub const DIGEST_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
-/// Where the audit log is delivered to.
+/// The destinations and intervals of audit log delivery.
 pub struct Delivery {
-    /// What takes the files of trails; nothing delivers none.
+    /// The destination of the trails' files. Without one, no files are delivered.
     pub sink: Option<Arc<dyn Sink>>,
-    /// What takes all events as messages.
+    /// The syslog receiver, which gets all events.
     pub syslog: Option<SyslogSink>,
     /// How often files are delivered.
     pub interval: Duration,
@@ -52,7 +53,7 @@ pub struct Delivery {
     pub digest_interval: Duration,
 }
 
-/// Delivers what is in the folder `log` until `kms` is closed, but not while it is on hold.
+/// Delivers the audit log in the folder `log` until `kms` is closed. Pauses while it is on hold.
 pub async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     let deliver = || async {
         let files = rounds::run(kms.clone(), Arc::clone(&delivery), log.clone());
@@ -63,7 +64,7 @@ pub async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     runner::while_allowed(&kms, Activity::RunSchedules, deliver).await;
 }
 
-/// How long to wait after failures: longer after each, and never for good.
+/// The backoff between failed attempts. It grows with each failure, up to a maximum.
 #[derive(Default)]
 struct Pause(Backoff);
 
@@ -71,7 +72,7 @@ impl Pause {
     const MIN: Duration = Duration::from_secs(1);
     const MAX: Duration = Duration::from_secs(5 * 60);
 
-    /// The pause after one more failure.
+    /// Records a failure, and returns the time to wait.
     fn after_failure(&mut self) -> Duration {
         self.0.after_failure(Self::MIN, Self::MAX)
     }

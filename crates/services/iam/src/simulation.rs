@@ -1,5 +1,6 @@
-//! What policies would decide (IAM API, SimulateCustomPolicy, SimulatePrincipalPolicy): by the code that decides on
-//! requests, on nothing but what the input brings. Key policies and grants are never looked up.
+//! The policy simulator (IAM API, SimulateCustomPolicy, SimulatePrincipalPolicy). It uses the code
+//! that authorizes real requests, but takes the resource policy and condition keys only from its
+//! input. It never looks up key policies or grants.
 
 mod inputs;
 mod judged;
@@ -24,9 +25,9 @@ use inputs::Simulation;
 use judged::Judge;
 use policies::{Set, Simulated, invalid};
 
-/// The most questions on a page (IAM API, MaxItems).
+/// The maximum number of evaluations on a page (IAM API, MaxItems).
 const PAGE_MAX: usize = 1000;
-/// The most steps that the answers of a page may take: some seconds.
+/// The maximum number of matching steps for one page, which take a few seconds.
 const STEPS_MAX: usize = 1 << 33;
 
 /// IAM API, SimulateCustomPolicy.
@@ -88,13 +89,13 @@ where
             Output = SimulatePolicyResponse,
         >,
 {
-    // Each of the steps, as each of the questions, may take long.
+    // Each of the following steps and evaluations can be slow.
     aside().await;
     set.resource_given(simulation.resource_policy)?;
     let judge = Judge::new(simulation, &set);
     let questions = simulation.questions()?;
     require_affordable(set.bytes(), simulation.text_bytes(), questions.len())?;
-    // Only what is on the page is decided.
+    // Only the requested page is evaluated.
     let page = pages::of_list(input, questions, |question| {
         format!("{:08}", question.number)
     })?;
@@ -106,8 +107,9 @@ where
     Ok(I::answer(results, page.marker))
 }
 
-/// Refuses a simulation that could take a processor for minutes: every character of a pattern may meet every one of
-/// the texts, for each question of a page. Errors: InvalidInput.
+/// Refuses a simulation that could occupy a processor for minutes. In the worst case, each
+/// evaluation on a page compares every byte of the policies with every byte of the input. Errors:
+/// InvalidInput.
 fn require_affordable(policies: usize, texts: usize, questions: usize) -> Result<(), Failure> {
     let on_page = questions.min(PAGE_MAX);
     let steps = policies.saturating_mul(texts).saturating_mul(on_page);
@@ -166,7 +168,7 @@ fn context_keys(set: &Set) -> GetContextKeysForPolicyResponse {
     }
 }
 
-/// The condition keys of `policies`, each in the first of its spellings.
+/// Returns the condition keys of `policies`. Of names that differ only in case, it keeps the first.
 fn keys_asked_for<'p>(policies: impl IntoIterator<Item = &'p Simulated>) -> Vec<String> {
     let mut seen = BTreeSet::new();
     let keys = policies.into_iter().flat_map(|policy| policy.keys.clone());

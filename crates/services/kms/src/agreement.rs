@@ -1,4 +1,4 @@
-//! Secrets shared with others: DeriveSharedSecret, Encapsulate and Decapsulate.
+//! The operations that establish a shared secret: DeriveSharedSecret, Encapsulate and Decapsulate.
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::{
@@ -13,11 +13,11 @@ use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_hsm_api::command as hsm;
 
 use super::cryptography::{
-    carried_out, key_arn, material_in_use, usable_key, would_have_succeeded,
+    await_reply, key_arn, material_in_use, usable_key, would_have_succeeded,
 };
 use super::recipient::{self, Audience};
 
-/// KMS API, DeriveSharedSecret. ECDH is the only algorithm there is.
+/// KMS API, DeriveSharedSecret. ECDH is the only algorithm.
 pub(super) struct DeriveSharedSecret;
 
 impl Operation for DeriveSharedSecret {
@@ -48,7 +48,7 @@ impl Operation for DeriveSharedSecret {
             public: &input.public_key.0,
             recipient: audience.key(),
         };
-        let derived = carried_out(request.kms().key_process.call(&command)).await?;
+        let derived = await_reply(request.kms().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         let shown = audience.show(derived.plaintext);
         Ok(DeriveSharedSecretResponse {
@@ -61,7 +61,7 @@ impl Operation for DeriveSharedSecret {
     }
 }
 
-/// KMS API, Encapsulate. ML_KEM is the only algorithm there is.
+/// KMS API, Encapsulate. ML_KEM is the only algorithm.
 pub(super) struct Encapsulate;
 
 impl Operation for Encapsulate {
@@ -82,7 +82,7 @@ impl Operation for Encapsulate {
         let key = usable_key(&request, KeyUsage::EncapsulateDecapsulate)?;
         let (_, token) = material_in_use(&request, key)?;
         let command = hsm::Encapsulate { token };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
+        let made = await_reply(request.kms().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         let secret = Secret::new(made.secret.expose().to_vec());
         Ok(EncapsulateResponse {
@@ -94,7 +94,8 @@ impl Operation for Encapsulate {
     }
 }
 
-/// KMS API, Decapsulate. What another key encapsulated gives a secret that nobody has (FIPS 203).
+/// KMS API, Decapsulate. A ciphertext for another key yields a pseudo-random secret instead of an
+/// error (FIPS 203, implicit rejection).
 pub(super) struct Decapsulate;
 
 impl Operation for Decapsulate {
@@ -117,7 +118,7 @@ impl Operation for Decapsulate {
         require_length(key.record.spec, ciphertext)?;
         let (_, token) = material_in_use(&request, key)?;
         let command = hsm::Decapsulate { token, ciphertext };
-        let opened = carried_out(request.kms().key_process.call(&command)).await?;
+        let opened = await_reply(request.kms().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(DecapsulateResponse {
             key_id: Some(key_arn(key)),
@@ -127,7 +128,8 @@ impl Operation for Decapsulate {
     }
 }
 
-/// Refuses what nobody encapsulated for a key of this spec. Whatever has the right length opens.
+/// Refuses a ciphertext whose length is wrong for `spec`. Any ciphertext of the right length
+/// decapsulates.
 fn require_length(spec: KeySpec, ciphertext: &[u8]) -> Result<(), Failure> {
     let found = ciphertext.len();
     match spec.encapsulated_bytes() {

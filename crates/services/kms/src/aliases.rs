@@ -1,4 +1,4 @@
-//! Aliases: names of keys in one account and Region.
+//! The alias operations. An alias is a name for a key in one account and Region.
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::{
@@ -23,13 +23,13 @@ use strongroom_store::{Cursor, Expect, Table};
 
 use crate::{paging, transit};
 
-/// Marks the markers of these lists.
+/// The list IDs that tie a paging marker to its list.
 const ALIASES_LIST: u8 = 2;
 const KEY_ALIASES_LIST: u8 = 5;
 const ALIASES_DEFAULT: usize = 50;
 const ALIASES_MAX: usize = 100;
 
-/// Refuses names that no alias may have.
+/// Refuses a malformed alias name.
 fn check_name(name: &AliasNameType) -> Result<(), Refusal> {
     let name = name.as_str();
     let invalid = |text: String| Err(Refusal::new(KmsException::Validation, text));
@@ -42,7 +42,8 @@ fn check_name(name: &AliasNameType) -> Result<(), Refusal> {
     }
 }
 
-/// Whether it is a name of AWS's, which no key of a customer may have. That is told only of a target that the caller may name.
+/// Returns whether `name` is reserved for AWS managed keys. CreateAlias and UpdateAlias report this
+/// only after they have authorized the caller for the target key.
 fn is_of_aws(name: &AliasNameType) -> bool {
     name.as_str().starts_with(managed_keys::PREFIX)
 }
@@ -62,7 +63,7 @@ fn check_target(target: &KeyIdType) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Refuses one alias more than a key may have.
+/// Refuses another alias for a key that has reached its alias quota.
 fn require_room(kms: &Kms, key: &Key) -> Result<(), Failure> {
     let quota = quotas::aliases_per_key(kms.quotas().as_deref());
     let aliases = (kms.records).list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?;
@@ -74,8 +75,8 @@ fn require_room(kms: &Kms, key: &Key) -> Result<(), Failure> {
     Ok(())
 }
 
-/// KMS API, UpdateAlias: what an alias names stays of one kind and usage, or ciphertext and signatures
-/// would silently stop to fit.
+/// Requires the new target to have the same family and usage as the old one (KMS API, UpdateAlias).
+/// Otherwise existing ciphertexts and signatures would silently stop working.
 fn require_likeness(old: &Key, new: &Key) -> Result<(), Failure> {
     let kind = |key: &Key| (key.record.spec.family(), key.record.usage);
     if kind(old) == kind(new) {
@@ -87,7 +88,7 @@ fn require_likeness(old: &Key, new: &Key) -> Result<(), Failure> {
     ))
 }
 
-/// KMS API, CreateAlias. It also takes the name of a deleted transit key.
+/// KMS API, CreateAlias. It can also take over the alias of a deleted transit key.
 pub(super) struct CreateAlias;
 
 impl Operation for CreateAlias {
@@ -129,7 +130,8 @@ impl Operation for CreateAlias {
                 ));
             }
             changes = changes
-                // The deletion cannot be cancelled meanwhile.
+                // Writing the old key makes the commit conflict with a concurrent
+                // CancelKeyDeletion.
                 .put_key(Expect::At(old.version), &old.record)
                 .delete_key_alias(&old.name, &name.name);
             (expect, before) = (Expect::At(alias.version), Some(old.name.clone()));
@@ -146,8 +148,8 @@ impl Operation for CreateAlias {
         let changes = changes
             .put_alias(&name, expect, &alias)
             .put_key_alias(&key.name, &name.name)
-            // Every alias changes its key's version: two cannot both be the last one there is room for,
-            // and the key cannot begin to be deleted meanwhile.
+            // Each new alias changes the version of its key. Two concurrent calls therefore cannot
+            // both take the last place in the quota, and the key's deletion cannot begin meanwhile.
             .put_key(Expect::At(key.version), &key.record);
         note_new_target(request.kms(), &name, before.as_ref());
         request.commit(changes).await?;
@@ -155,7 +157,8 @@ impl Operation for CreateAlias {
     }
 }
 
-/// Notes that an alias is about to name another key than `before`, where somebody wants to see that late.
+/// Reports a change of the alias's target to a development server's hooks, which can simulate
+/// eventual consistency. `before` is the previous target.
 fn note_new_target(kms: &Kms, name: &AliasName, before: Option<&KeyName>) {
     if let Some(hooks) = kms.hooks() {
         hooks.note_alias(kms.domain_time(), name, before);
@@ -177,7 +180,7 @@ impl Operation for UpdateAlias {
     fn targets(input: &UpdateAliasRequest) -> Vec<Target<'_>> {
         let name = input.alias_name.as_str();
         let alias = match is_of_aws(&input.alias_name) {
-            // What it names does not matter, and there may be nothing yet.
+            // The call will be refused whatever the alias points to, and it may not exist yet.
             true => Target::NewAlias { name },
             false => Target::Alias { name },
         };
@@ -199,7 +202,8 @@ impl Operation for UpdateAlias {
             record.target = new.name.id.clone();
             note_new_target(request.kms(), name, Some(&old.name));
             changes = changes
-                // A decision may rest on the aliases of a key: losing one changes its version, too.
+                // Authorization can depend on a key's aliases, so losing one also changes its
+                // version.
                 .put_key(Expect::At(old.version), &old.record)
                 .delete_key_alias(&old.name, &name.name)
                 .put_key_alias(&new.name, &name.name);
@@ -235,7 +239,7 @@ impl Operation for DeleteAlias {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let (name, alias, key) = request.alias()?;
         let changes = Changes::default()
-            // As above: whoever may do something only while the key has this alias.
+            // Authorization can depend on a key's aliases, so losing one changes its version.
             .put_key(Expect::At(key.version), &key.record)
             .delete_alias(name, alias.version)
             .delete_key_alias(&key.name, &name.name);
@@ -302,7 +306,7 @@ async fn aliases_of_account(request: &Authorized<'_, ListAliases>) -> Result<Pag
     Ok((shown.into_iter().map(|(_, entry)| entry).collect(), next))
 }
 
-/// A part of the list of aliases, which is open where a bound is absent.
+/// A range of the alias list. A missing bound leaves that end open.
 struct Span<'s> {
     after: Option<&'s Cursor>,
     last: Option<&'s Cursor>,
@@ -316,8 +320,8 @@ impl Span<'_> {
     }
 }
 
-/// Adds the aliases of AWS managed keys that do not exist yet, where they will be once they do: so paging
-/// shows none twice when one comes into being meanwhile.
+/// Adds the aliases of AWS managed keys that do not exist yet, at the positions that they will have
+/// once created. Paging thus shows no alias twice if its key is created between two pages.
 fn add_absent(
     records: &Repository,
     account: &AccountId,
@@ -349,7 +353,7 @@ fn name_of(account: &AccountId, region: &Region, name: &str) -> AliasName {
     }
 }
 
-/// A key has few aliases: they are sorted by name and paged in memory.
+/// Lists the aliases of one key. A key has few, so they are sorted by name and paged in memory.
 fn aliases_of_key(
     request: &Authorized<'_, ListAliases>,
     key_id: &KeyIdType,

@@ -9,7 +9,7 @@ use strongroom_hsm_api::key::MaterialId;
 use super::cryptography::material_in_use;
 use super::key_stores::{self, StoreKey};
 
-/// What encrypts and decrypts for a key.
+/// The backend that encrypts and decrypts for a key.
 pub(super) enum Cipher<'k> {
     /// The key process, with this token.
     Token(&'k [u8]),

@@ -1,5 +1,5 @@
-//! What the cryptographic operations share: the encryption context, the material in use, the wait for the
-//! key process, and the dry run. Holds no operation of its own.
+//! Code that the cryptographic operations share: checks of the encryption context, selection of the
+//! key material, calls to the key process, and dry runs. This module defines no operation.
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::{
@@ -22,12 +22,14 @@ use strongroom_hsm_api::{Code, ciphertext};
 use crate::versions;
 use crate::versions::retirement::require_unretired;
 
-/// The longest encryption context: the bytes of all keys and values. How AWS counts its 8 KiB is not documented.
+/// The maximum size of an encryption context, as the total bytes of its keys and values. AWS does
+/// not document how it counts its 8 KiB.
 pub(super) const CONTEXT_BYTES_MAX: usize = 8192;
-/// What the key process is told besides of each pair: two lengths. Of a thousand pairs and more it is the longer part.
+/// The size of the two length prefixes that the canonical form adds to each pair. They dominate the
+/// size of a context with a thousand pairs or more.
 const PAIR_OVERHEAD_BYTES: usize = 8;
 
-/// Refuses an encryption context that nothing may be encrypted with.
+/// Refuses an encryption context that is too long or has an empty value.
 pub(super) fn check_context(context: Option<&EncryptionContextType>) -> Result<(), Refusal> {
     match is_too_long(context) || has_empty_value(context) {
         true => Err(invalid_context()),
@@ -35,8 +37,9 @@ pub(super) fn check_context(context: Option<&EncryptionContextType>) -> Result<(
     }
 }
 
-/// Refuses an encryption context that nothing can be decrypted with. Up to version 0.1 values could be empty: what was
-/// encrypted then still opens, so a ciphertext of ours is tried before [`unopened`] refuses its context.
+/// Checks the encryption context for decrypting `ciphertext`. Stored ciphertexts may have a context
+/// with empty values and must still decrypt, so a ciphertext in our format is tried before
+/// [`unopened`] refuses its context.
 pub(super) fn check_context_of(
     ciphertext: &[u8],
     context: Option<&EncryptionContextType>,
@@ -48,7 +51,8 @@ pub(super) fn check_context_of(
     }
 }
 
-/// Why a ciphertext was not decrypted, as AWS says it: of an invalid context, nothing else.
+/// Returns the error to report for a failed decryption. As in AWS, an invalid context takes
+/// precedence over any other refusal.
 pub(super) fn unopened(context: Option<&EncryptionContextType>, failure: Failure) -> Failure {
     match failure {
         Failure::Refused(_) if has_empty_value(context) => invalid_context().into(),
@@ -78,7 +82,8 @@ pub(super) fn canonical_context(context: Option<&EncryptionContextType>) -> Vec<
     canonical(pairs.map(|(key, value)| (key.as_str(), value.as_str())))
 }
 
-/// The condition keys of encryption: kms:EncryptionAlgorithm, of which absent is SYMMETRIC_DEFAULT, and the context.
+/// Sets the condition keys for the encryption context and for kms:EncryptionAlgorithm, which
+/// defaults to SYMMETRIC_DEFAULT.
 pub(super) fn encryption_keys<'i>(
     keys: &mut Keys<'i>,
     algorithm: Option<EncryptionAlgorithmSpec>,
@@ -89,7 +94,7 @@ pub(super) fn encryption_keys<'i>(
     keys.encryption_context(context);
 }
 
-/// The key of an operation that is there for `usage` only, and may be used now.
+/// Returns the request's key, after checking that its state allows use and that it has `usage`.
 pub(super) fn usable_key<'r, O: Operation>(
     request: &'r Authorized<'_, O>,
     usage: KeyUsage,
@@ -124,7 +129,7 @@ pub(super) fn material_in_use<'k, O: Operation>(
     Ok((material, token))
 }
 
-/// Notes the material that is used. Only symmetric keys have material that AWS tells apart.
+/// Adds the material ID to the audit record. AWS reports material IDs only for symmetric keys.
 pub(super) fn note_material<O: Operation>(
     request: &Authorized<'_, O>,
     key: &Key,
@@ -135,24 +140,25 @@ pub(super) fn note_material<O: Operation>(
     }
 }
 
-/// Waits for the key process.
-pub(super) async fn carried_out<R: for<'b> Field<'b>>(answer: Answer<R>) -> Result<R, Failure> {
+/// Waits for the key process's reply, and converts its errors with [`refusal`].
+pub(super) async fn await_reply<R: for<'b> Field<'b>>(answer: Answer<R>) -> Result<R, Failure> {
     answer.await.map_err(refusal)
 }
 
-/// What the key process refuses of the input, as the exception that the API has for it.
+/// Converts an error of the key process. A rejection of the client's input becomes the matching KMS
+/// exception.
 pub(super) fn refusal(error: CallError) -> Failure {
     match error {
         CallError::Refused(Code::CiphertextRefused) => refuse(KmsException::InvalidCiphertext),
         CallError::Refused(Code::SignatureRefused) => refuse(KmsException::KmsInvalidSignature),
         CallError::Refused(Code::MacRefused) => refuse(KmsException::KmsInvalidMac),
-        // KMS API, DeriveSharedSecret: AWS says no more of a public key.
+        // KMS API, DeriveSharedSecret: AWS gives no details about an invalid public key.
         CallError::Refused(Code::PublicKeyRefused) => refuse(KmsException::Validation),
         other => Failure::from(other),
     }
 }
 
-/// Success is an error when the request is a dry run.
+/// Fails with DryRunOperationException if the request is a dry run. Call it after all other checks.
 pub(super) fn would_have_succeeded(dry_run: Option<NullableBooleanType>) -> Result<(), Failure> {
     match dry_run {
         Some(NullableBooleanType(true)) => Err(refuse_with(

@@ -1,4 +1,4 @@
-//! Data keys and data key pairs, which symmetric keys make and seal for use elsewhere.
+//! The operations that generate a data key or data key pair and encrypt it under a symmetric key.
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::{
@@ -18,7 +18,7 @@ use strongroom_hsm_api::key::{MaterialId, Spec};
 
 use super::cipher::{Cipher, cipher_in_use, require_usable};
 use super::cryptography::{
-    canonical_context, carried_out, check_context, encryption_keys, key_arn, material_id,
+    await_reply, canonical_context, check_context, encryption_keys, key_arn, material_id,
     usable_key, would_have_succeeded,
 };
 use super::key_stores;
@@ -61,7 +61,7 @@ impl Operation for GenerateDataKey {
                     length,
                     recipient,
                 };
-                let made = carried_out(request.kms().key_process.call(&command)).await?;
+                let made = await_reply(request.kms().key_process.call(&command)).await?;
                 (made.plaintext, made.ciphertext)
             }
             Cipher::Store(key) => key.generate_data_key(context, length, recipient).await?,
@@ -114,7 +114,7 @@ impl Operation for GenerateDataKeyWithoutPlaintext {
                     context,
                     length,
                 };
-                carried_out(request.kms().key_process.call(&command))
+                await_reply(request.kms().key_process.call(&command))
                     .await?
                     .ciphertext
             }
@@ -165,7 +165,7 @@ impl Operation for GenerateDataKeyPair {
             spec: pair_spec(&request, input.key_pair_spec)?,
             recipient: audience.key(),
         };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
+        let made = await_reply(request.kms().key_process.call(&command)).await?;
         turns::confirm_output(&request, sealing.key).await?;
         would_have_succeeded(input.dry_run)?;
         let shown = audience.show(made.plaintext);
@@ -176,7 +176,8 @@ impl Operation for GenerateDataKeyPair {
             key_id: Some(key_arn(sealing.key)),
             key_pair_spec: Some(input.key_pair_spec),
             ciphertext_for_recipient: shown.for_recipient,
-            // KMS API, GenerateDataKeyPair: unlike GenerateDataKey's it is told to recipients, too.
+            // KMS API, GenerateDataKeyPair: unlike GenerateDataKey, it also returns the material ID
+            // if the request has a recipient.
             key_material_id: Some(material_id(sealing.material)),
         })
     }
@@ -213,7 +214,7 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
             context: &sealing.context,
             spec: pair_spec(&request, input.key_pair_spec)?,
         };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
+        let made = await_reply(request.kms().key_process.call(&command)).await?;
         turns::confirm_output(&request, sealing.key).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateDataKeyPairWithoutPlaintextResponse {
@@ -226,7 +227,8 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
     }
 }
 
-/// What seals a data key: the current material of a symmetric key, and the canonical context.
+/// The inputs for encrypting a data key: a symmetric key's current material and the canonical
+/// context.
 struct Sealing<'k> {
     key: &'k Key,
     material: &'k MaterialId,
@@ -241,7 +243,7 @@ impl<'k> Sealing<'k> {
     ) -> Result<Self, Failure> {
         require_usable(request.kms(), request.key()?)?;
         let key = usable_key(request, KeyUsage::EncryptDecrypt)?;
-        // Absent is SYMMETRIC_DEFAULT: key pairs seal no data keys.
+        // `None` means SYMMETRIC_DEFAULT, so this refuses asymmetric keys.
         key.require_encryption_algorithm(None)?;
         let (material, cipher) = cipher_in_use(request, key)?;
         Ok(Self {
@@ -273,7 +275,7 @@ fn data_key_length(
     length.ok_or_else(|| Refusal::new(KmsException::Validation, text::NUMBER_OF_BYTES_OR_KEY_SPEC))
 }
 
-/// The spec of a data key pair as the key process names it, if the Region has it.
+/// Converts `spec` for the key process. Refuses a spec that the request's Region does not offer.
 fn pair_spec<O: Operation>(
     request: &Authorized<'_, O>,
     spec: DataKeyPairSpec,
@@ -289,7 +291,7 @@ fn pair_spec<O: Operation>(
     ))
 }
 
-/// The KMS keys that a data key pair is like.
+/// Returns the KMS key spec that corresponds to a data key pair spec.
 fn key_spec(spec: DataKeyPairSpec) -> KeySpec {
     match spec {
         DataKeyPairSpec::Rsa2048 => KeySpec::Rsa2048,

@@ -60,8 +60,9 @@ impl Operation for ScheduleKeyDeletion {
     }
 }
 
-/// The key's record when it is to be deleted. The window of a primary that has replicas begins when the
-/// last of them is gone: KMS developer guide, deleting multi-Region keys.
+/// Returns the key's record with its deletion scheduled. For a primary key with replicas, the
+/// waiting period begins when the last replica is deleted (KMS developer guide, deleting
+/// multi-Region keys).
 async fn pending(kms: &Kms, key: &Key, days: u32) -> Result<KeyRecord, Failure> {
     if key.has_replicas() {
         let mut record = with_state(kms, key, KeyState::PendingReplicaDeletion).await?;
@@ -73,7 +74,7 @@ async fn pending(kms: &Kms, key: &Key, days: u32) -> Result<KeyRecord, Failure> 
     Ok(record)
 }
 
-/// The model allows 1 to 365 days, the service 7 to 30.
+/// Returns the waiting period. The API model allows 1 to 365 days, but the service only 7 to 30.
 fn window_days(input: &ScheduleKeyDeletionRequest) -> Result<i32, Refusal> {
     let days = input
         .pending_window_in_days
@@ -121,8 +122,8 @@ impl Operation for CancelKeyDeletion {
     }
 }
 
-/// Returns whether the deletion of `key` has begun. Its date does not decide that, because a needed
-/// key outlasts it.
+/// Returns whether the deletion of `key` has begun. The deletion date cannot decide this, because a
+/// key that its account still needs is kept beyond that date.
 fn is_being_deleted(kms: &Kms, key: &Key) -> bool {
     !kms.records.timers.is_incomplete() && key.record.deletion == Some(Millis::DELETION_BEGUN)
 }

@@ -1,4 +1,5 @@
-//! The grants and replicas of a key. Neither is data under that key, so neither counts as live.
+//! Finds the grants and replicas that depend on a key. Neither is data encrypted under that key, so
+//! neither counts as a live dependent.
 
 use strongroom_core::access::authorize::Thing;
 use strongroom_core::access::grants::id_text;

@@ -1,5 +1,5 @@
-//! Encrypt, Decrypt and ReEncrypt with symmetric keys and key pairs. Everything secret happens in the key
-//! process or a custom key store; here are the rules of the API around it.
+//! Encrypt, Decrypt and ReEncrypt, for symmetric and asymmetric keys. This module applies the rules
+//! of the API. The key process or a custom key store performs the cryptography.
 
 use strongroom_audit::Resource;
 use strongroom_aws::error::{KmsException, Refusal};
@@ -25,7 +25,7 @@ use strongroom_hsm_api::scheme::EncryptionScheme;
 
 use super::cipher::{Cipher, cipher_in_use, require_usable};
 use super::cryptography::{
-    canonical_context, carried_out, check_context, encryption_keys, key_arn, material_id,
+    await_reply, canonical_context, check_context, encryption_keys, key_arn, material_id,
     note_material, refusal, unopened, would_have_succeeded,
 };
 use super::key_stores::StoreKey;
@@ -239,18 +239,19 @@ async fn moved(
     Ok(CiphertextType(made.ciphertext))
 }
 
-/// One side of an encryption: a key that fits its algorithm and context.
+/// The source or destination of an operation: a key, with an algorithm and a context that are valid
+/// for it.
 struct Side<'k> {
     key: &'k Key,
     material: &'k MaterialId,
     cipher: Cipher<'k>,
     algorithm: EncryptionAlgorithmSpec,
-    /// In its canonical form; empty with asymmetric algorithms.
+    /// The encryption context in canonical form. It is empty for asymmetric algorithms.
     context: Vec<u8>,
 }
 
 impl<'k> Side<'k> {
-    /// The side that encrypts, under the current material.
+    /// Returns the destination side, which uses the key's current material.
     fn encrypting<O: Operation>(
         request: &'k Authorized<'_, O>,
         key: &'k Key,
@@ -270,7 +271,7 @@ impl<'k> Side<'k> {
         })
     }
 
-    /// The side that decrypts `source`, under the material it names if it names any.
+    /// Returns the source side. A symmetric ciphertext names the material to use.
     fn decrypting<O: Operation>(
         request: &'k Authorized<'_, O>,
         key: &'k Key,
@@ -308,7 +309,7 @@ impl<'k> Side<'k> {
             context: &self.context,
             plaintext,
         };
-        let made = carried_out(kms.key_process.call(&command)).await?;
+        let made = await_reply(kms.key_process.call(&command)).await?;
         Ok(CiphertextType(made.ciphertext))
     }
 
@@ -329,20 +330,20 @@ impl<'k> Side<'k> {
             ciphertext,
             recipient,
         };
-        Ok(carried_out(kms.key_process.call(&command)).await?.plaintext)
+        Ok(await_reply(kms.key_process.call(&command)).await?.plaintext)
     }
 
     fn scheme(&self) -> EncryptionScheme {
         encryption_scheme(self.algorithm)
     }
 
-    /// What replies tell of the material: nothing of key pairs.
+    /// Returns the material ID for the response. Asymmetric keys report none.
     fn material_id(&self) -> Option<BackingKeyIdType> {
         let is_symmetric = self.key.record.spec == KeySpec::SymmetricDefault;
         is_symmetric.then(|| material_id(self.material))
     }
 
-    /// The key and, if it is symmetric, the material, as the audit tells them.
+    /// Returns the audit record's entry for the key, with the material ID if the key is symmetric.
     fn used(&self) -> Resource {
         let is_symmetric = self.key.record.spec == KeySpec::SymmetricDefault;
         Resource {
@@ -370,7 +371,8 @@ impl<'k> Side<'k> {
     }
 }
 
-/// The canonical encryption context, which only the symmetric algorithm has; an empty one is none.
+/// Returns the canonical encryption context. Asymmetric algorithms accept only an absent or empty
+/// one.
 fn context_for(
     algorithm: EncryptionAlgorithmSpec,
     context: Option<&EncryptionContextType>,
@@ -386,8 +388,9 @@ fn context_for(
     }
 }
 
-/// Refuses a key that decrypts nothing, or nothing by this algorithm. Whether the default algorithm fits is
-/// left to the ciphertext: with a key pair it is the ciphertext that AWS finds at fault.
+/// Returns the algorithm, after checking that `key` can decrypt with it. The default algorithm is
+/// not checked here, because for an asymmetric key AWS reports that mismatch as a fault of the
+/// ciphertext.
 fn require_decryption(
     key: &Key,
     algorithm: Option<EncryptionAlgorithmSpec>,
@@ -401,9 +404,9 @@ fn require_decryption(
     }
 }
 
-/// The material of `key` that a ciphertext names. Errors: InvalidCiphertextException when the blob is
-/// none of ours, IncorrectKeyException when it names another key's material, and
-/// KMSInvalidStateException when that version is retired.
+/// Returns the material of `key` that `ciphertext` names. Errors: InvalidCiphertextException if the
+/// ciphertext is not in our format, IncorrectKeyException if it names another key's material, and
+/// KMSInvalidStateException if that version is retired.
 pub(super) fn named_material<'k, O: Operation>(
     request: &'k Authorized<'_, O>,
     key: &'k Key,

@@ -1,4 +1,4 @@
-//! Creating, listing and ending grants. What a grant allows is decided in `authorize`, never here.
+//! The operations that create, list, retire and revoke grants. Only `authorize` evaluates grants.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ use strongroom_store::Cursor;
 use super::cryptography::{has_empty_value, invalid_context, would_have_succeeded};
 use crate::paging;
 
-/// Marks the markers of these lists.
+/// The list IDs that tie a paging marker to its list.
 const GRANTS_LIST: u8 = 6;
 const RETIRABLE_GRANTS_LIST: u8 = 7;
 const GRANTS_DEFAULT: usize = 50;
@@ -152,7 +152,7 @@ fn created(request: &Authorized<'_, CreateGrant>, grant: &GrantRecord) -> Create
     }
 }
 
-/// The answer without its token.
+/// Returns the response for the audit record, which omits the grant token.
 fn recorded_answer(key: &Key, grant: &GrantRecord) -> Value {
     Value::texts([
         ("grantId", grants::id_text(&grant.id).as_str()),
@@ -160,8 +160,8 @@ fn recorded_answer(key: &Key, grant: &GrantRecord) -> Value {
     ])
 }
 
-/// KMS API, CreateGrant: one grantee, at most one who retires, and a service as grantee only for one
-/// resource and with someone to retire the grant.
+/// Checks the principals (KMS API, CreateGrant). A grant has exactly one grantee and at most one
+/// retiring principal. A grant to a service also needs a SourceArn and a retiring principal.
 fn check_parties(input: &CreateGrantRequest) -> Result<(), Refusal> {
     if input.grantee_principal.is_some() == input.grantee_service_principal.is_some() {
         let text = text::exactly_one_of("GranteePrincipal", "GranteeServicePrincipal");
@@ -216,7 +216,8 @@ fn check_context_constraint(context: Option<&EncryptionContextType>) -> Result<(
     Ok(())
 }
 
-/// Refuses operations that the key cannot do, and encryption context where there is none.
+/// Refuses operations that the key does not support, and context constraints for a key that takes
+/// no encryption context.
 fn require_fit(input: &CreateGrantRequest, key: &Key) -> Result<(), Refusal> {
     let valid = grantable(key);
     let asked = &input.operations.0;
@@ -251,8 +252,8 @@ fn symmetry(spec: KeySpec) -> Symmetry {
     }
 }
 
-/// KMS Developer Guide, "Grant operations": those that keys of this kind can do, in the order in which
-/// messages list them.
+/// Returns the grant operations that `key` supports, in the order in which error messages list them
+/// (KMS Developer Guide, "Grant operations").
 fn grantable(key: &Key) -> Vec<wire::GrantOperation> {
     use wire::GrantOperation as Op;
     let mut operations = vec![Op::CreateGrant, Op::RetireGrant, Op::DescribeKey];
@@ -282,7 +283,8 @@ fn grantable(key: &Key) -> Vec<wire::GrantOperation> {
     operations
 }
 
-/// What the request says of the grant, with principals that exist. Errors: InvalidArnException.
+/// Returns the terms of the requested grant, with its principals resolved. Errors:
+/// InvalidArnException.
 fn terms(request: &Authorized<'_, CreateGrant>) -> Result<GrantTerms, Failure> {
     let (input, call) = (request.input(), request.call());
     let grantee = party(
@@ -330,14 +332,15 @@ fn pairs(EncryptionContextType(pairs): EncryptionContextType) -> BTreeMap<String
         .collect()
 }
 
-/// Why nobody is named. What each is called depends on who asks.
+/// The reason that a principal cannot be resolved. Each operation reports it in its own way.
 enum Unnamed {
-    /// A unique id that nobody has, or has any more.
+    /// No user or role has this unique ID, or it was deleted.
     UniqueId,
     Refused(Refusal),
 }
 
-/// Whom CreateGrant names: a principal or a service, each with the member of the input that may hold it.
+/// Resolves the grantee or the retiring party, which is either a principal or a service. Each value
+/// comes with the name of its request member, for error messages.
 fn party(
     call: &Call<'_>,
     (member, principal): (&str, Option<&PrincipalIdType>),
@@ -363,7 +366,7 @@ fn party(
     Ok(Some(named))
 }
 
-/// The principal with this ARN or unique id, if there is one now; a role's session need not have begun.
+/// Resolves an ARN or unique ID to an existing principal. A role session need not have begun.
 fn named(
     call: &Call<'_>,
     principal: &PrincipalIdType,
@@ -435,7 +438,7 @@ impl Operation for ListGrants {
     }
 }
 
-/// The grantee whose grants are asked for.
+/// Returns the grantee by which the request filters the list, if any.
 fn filter(request: &Authorized<'_, ListGrants>) -> Result<Option<GrantParty>, Failure> {
     let (input, caller) = (request.input(), request.caller());
     if let Some(service) = &input.grantee_service_principal {
@@ -454,7 +457,8 @@ fn filter(request: &Authorized<'_, ListGrants>) -> Result<Option<GrantParty>, Fa
     }
 }
 
-/// KMS API, ListGrants: only a service may ask what is granted to a service.
+/// Requires the caller to be `service`. KMS API, ListGrants: only a service may list its own
+/// grants.
 fn service_itself(caller: &Caller, service: &ServicePrincipalType) -> Result<GrantParty, Failure> {
     if matches!(caller.identity, Identity::Service) && caller.arn == service.as_str() {
         return Ok(GrantParty::Service(caller.arn.clone()));
@@ -491,7 +495,7 @@ fn listed(
     })
 }
 
-/// The grant with this id on the key, unless there is none.
+/// Returns the grant with this ID on `key`, if it exists.
 fn with_id<O: Operation>(
     request: &Authorized<'_, O>,
     key: &KeyName,
@@ -533,7 +537,8 @@ fn entry(call: &Call<'_>, grant: GrantRecord) -> Result<GrantListEntry, Failure>
 
 type WireParty = (Option<PrincipalIdType>, Option<ServicePrincipalType>);
 
-/// Who has a unique id is shown by the ARN of today, and who has none any more by the id.
+/// Converts a party for a response. One that is stored by unique ID is shown by its current ARN, or
+/// by the ID if it was deleted.
 fn wire_party(call: &Call<'_>, party: Option<GrantParty>) -> Result<WireParty, Failure> {
     Ok(match party {
         Some(GrantParty::Principal(_, arn)) => (Some(arn.into()), None),
@@ -556,12 +561,12 @@ fn wire_context(pairs: BTreeMap<String, String>) -> EncryptionContextType {
     )
 }
 
-/// Observed of AWS: grants are dated in whole seconds.
+/// Truncates `time` to whole seconds, as observed in the creation dates of AWS's grants.
 fn whole_seconds(time: UnixMillis) -> Millis {
     Millis(time.seconds().saturating_mul(1000))
 }
 
-/// KMS API, ListRetirableGrants, of principals of the caller's account.
+/// KMS API, ListRetirableGrants. It accepts only principals of the caller's account.
 pub(super) struct ListRetirableGrants;
 
 impl Operation for ListRetirableGrants {
@@ -602,12 +607,12 @@ impl Operation for ListRetirableGrants {
     }
 }
 
-/// The principal that the request names. Those of other accounts are as absent as those of none.
+/// Resolves the retiring principal. A principal of another account is reported as not found.
 fn own_principal(request: &Authorized<'_, ListRetirableGrants>) -> Result<GrantParty, Failure> {
     let (input, caller) = (request.input(), request.caller());
     let Some(principal) = &input.retiring_principal else {
-        // KMS API, ListRetirableGrants: only a service may ask what a service retires, and services have no
-        // identity policy that would let them.
+        // KMS API, ListRetirableGrants: only a service may list the grants that it can retire, and
+        // services have no identity policy that would allow the call.
         let service = input.retiring_service_principal.as_ref();
         let service = service.map_or("*", ServicePrincipalType::as_str);
         return Err(refuse_with(
@@ -625,7 +630,7 @@ fn own_principal(request: &Authorized<'_, ListRetirableGrants>) -> Result<GrantP
     }
 }
 
-/// KMS API, RetireGrant. Whether the caller may is decided by the grant itself.
+/// KMS API, RetireGrant. The grant itself determines who may retire it.
 pub(super) struct RetireGrant;
 
 impl Operation for RetireGrant {
@@ -648,7 +653,7 @@ impl Operation for RetireGrant {
                 key_arn: key.as_str(),
                 id: grant.as_str(),
             },
-            // Refused by `check`; and without a target there is no grant to retire.
+            // `check` has refused this input, and without a target nothing can be retired.
             (None, _, _) => return Vec::new(),
         };
         vec![target]
@@ -664,7 +669,8 @@ impl Operation for RetireGrant {
     }
 }
 
-/// KMS API, RevokeGrant. Errors: NotFoundException, also of a grant that somebody else has just ended.
+/// KMS API, RevokeGrant. Errors: NotFoundException, also if a concurrent call has just removed the
+/// grant.
 pub(super) struct RevokeGrant;
 
 impl Operation for RevokeGrant {
@@ -688,7 +694,7 @@ impl Operation for RevokeGrant {
     }
 }
 
-/// Ends a grant that was found in the turn of its key.
+/// Removes a grant. The caller must have read it while holding the key's grants lock.
 async fn end<O: Operation>(
     request: &Authorized<'_, O>,
     grant: &GrantRecord,

@@ -23,13 +23,13 @@ pub(crate) const STORE_CHANGED: Declaration =
 pub(crate) const ALIAS_CHANGED: Declaration = Declaration::new(Unusable, changed_alias);
 pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, retired_versions);
 pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, |subject| {
-    // A rule for this harm can come first, and must not hide an opening.
+    // A rule for the lockout can match first, and must not hide that the policy also opens the key.
     let locking = locking_policy(subject)?;
     OPENED.describe(subject).or(Some(locking))
 });
 pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
     let sentence = exposure::by_policy(subject, former_document(subject).as_deref())?;
-    Some(with_way_back(subject, sentence).and(locking_policy(subject)))
+    Some(with_undo(subject, sentence).and(locking_policy(subject)))
 });
 pub(crate) const CREATED_OPEN: Declaration =
     Declaration::named(exposure::OPENED, Reachable, open_new_key);
@@ -37,7 +37,7 @@ pub(crate) const GRANTED: Declaration = Declaration::named(exposure::OPENED, Rea
 pub(crate) const ROTATION_DISABLED: Declaration =
     Declaration::without_harm("key_rotation_disabled", disabled_rotation);
 
-/// The work of timers.
+/// The harmful events that timers cause.
 pub(crate) const EVENTS: Events = &[
     ("DeleteExpiredKeyMaterial", &[MATERIAL_DELETED]),
     ("DeleteKey", &[MATERIAL_DELETED]),
@@ -181,12 +181,12 @@ fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
         subject.owner(),
         Some(&former_document(subject)?),
     )?;
-    Some(with_way_back(subject, sentence))
+    Some(with_undo(subject, sentence))
 }
 
 /// The undo restores the former policy. A caller who bypassed the lockout check may have left
 /// nobody who can run it.
-fn with_way_back(subject: &Subject<'_>, sentence: String) -> Description {
+fn with_undo(subject: &Subject<'_>, sentence: String) -> Description {
     let former = former_document(subject).and_then(|document| inline_policy(&document));
     let undo = former.map(|policy| {
         subject.aws(
@@ -208,7 +208,7 @@ fn with_way_back(subject: &Subject<'_>, sentence: String) -> Description {
     }
 }
 
-/// Returns false if no statement allows PutKeyPolicy, or one denies it to everybody.
+/// Returns false if no statement allows PutKeyPolicy, or one denies it to every principal.
 fn is_manageable(subject: &Subject<'_>, policy: &Policy) -> bool {
     const ACTION: &str = "kms:PutKeyPolicy";
     let Some(account) = reach::Account::of(subject) else {
@@ -269,7 +269,7 @@ fn open_grant(subject: &Subject<'_>) -> Option<Description> {
 /// Returns an alias of the key, or else its ID.
 fn key_name(subject: &Subject<'_>) -> String {
     let arn = subject.arn();
-    // The ARN is in the notification too, so a failure costs only comfort.
+    // The notification also has the ARN, so a failed lookup only makes it less readable.
     let alias = subject.kms.and_then(|kms| {
         let key = subject.former_key()?;
         kms.records

@@ -51,7 +51,7 @@ pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Find
             FIND_DELETION_DELAY,
         ),
     ] {
-        // The condition of the restriction stands for all of them.
+        // While destruction is restricted, the restriction's own condition covers all overdue keys.
         if !kms.may(Activity::Destroy) {
             break;
         }

@@ -1,5 +1,5 @@
-//! Importing key material: the wrapping key, the material, and its deletion. Which material may be a key's is
-//! decided in `imports`.
+//! The operations that import and delete key material. The core's `imports` module decides which
+//! material a key may accept.
 
 use std::time::Duration;
 
@@ -34,14 +34,14 @@ use crate::turns;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// KMS API, GetParametersForImport: how long material is taken under a wrapping key.
+/// How long a wrapping key stays valid (KMS API, GetParametersForImport).
 const PARAMETERS_VALID: Duration = DAY;
 
 /// KMS API, ImportKeyMaterial: ValidTo.
 const VALID_DAYS_MAX: u32 = 365;
 
-/// KMS API, GetParametersForImport. What it answers is stored nowhere: the import token is the wrapping key,
-/// bound to the key, its Region, the algorithm and the time.
+/// KMS API, GetParametersForImport. It stores nothing: the import token is the encrypted wrapping
+/// key, bound to the KMS key, its Region, the algorithm and the expiry time.
 pub(super) struct GetParametersForImport;
 
 impl Operation for GetParametersForImport {
@@ -96,8 +96,9 @@ impl Operation for GetParametersForImport {
     }
 }
 
-/// KMS API, GetParametersForImport: which wrapping fits which key. RSA material is too long for one block
-/// of RSA, and P-521's for one of 2,048 bits.
+/// Checks that the requested wrapping suits `key`, and returns its spec and scheme (KMS API,
+/// GetParametersForImport). An RSA private key is too long for any single RSA block, and a P-521
+/// key for a block of 2,048 bits.
 fn wrapping(
     key: &Key,
     input: &GetParametersForImportRequest,
@@ -132,7 +133,7 @@ fn wrapping(
     Err(unfit())
 }
 
-/// SM2 wraps in China only.
+/// Converts a wrapping key spec. SM2 is available only in the China Regions.
 fn wrapping_spec(spec: WrappingKeySpec, region: &Region) -> Option<Spec> {
     match spec {
         WrappingKeySpec::Rsa2048 => Some(Spec::Rsa2048),
@@ -142,7 +143,7 @@ fn wrapping_spec(spec: WrappingKeySpec, region: &Region) -> Option<Spec> {
     }
 }
 
-/// Kinds of material, as wrapping algorithms tell them apart.
+/// The kinds of key material that differ in their supported wrapping algorithms.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Material {
     Bytes,
@@ -240,7 +241,7 @@ pub(super) fn require_storable(kms: &Kms, description: Option<&str>) -> Result<(
         .require_version(StoreVersion::V3, "Importing a transit key", refusal)
 }
 
-/// Refuses members that do not fit the key, or each other.
+/// Refuses request members that are invalid for the key, or that contradict each other.
 fn require_fitting(key: &Key, input: &ImportKeyMaterialRequest) -> Result<(), Refusal> {
     let invalid = |text: String| Err(Refusal::new(KmsException::Validation, text));
     if let Some(member) = symmetric_member(input).filter(|_| !is_symmetric(key)) {
@@ -254,14 +255,14 @@ fn require_fitting(key: &Key, input: &ImportKeyMaterialRequest) -> Result<(), Re
         return invalid(text::KEY_MATERIAL_ID_OF_NEW.to_owned());
     }
     if key.is_replica() {
-        // KMS API, ImportKeyMaterial: new material comes to the primary first.
+        // KMS API, ImportKeyMaterial: new material must be imported into the primary key first.
         let text = text::replica_not_valid(&key.arn, "ImportKeyMaterial");
         return Err(Refusal::new(KmsException::UnsupportedOperation, text));
     }
     Ok(())
 }
 
-/// The first member given that only symmetric keys have, by its path.
+/// Returns the name of the first member in the request that only symmetric keys accept.
 fn symmetric_member(input: &ImportKeyMaterialRequest) -> Option<&'static str> {
     if input.import_type.is_some() {
         return Some("importType");
@@ -272,7 +273,7 @@ fn symmetric_member(input: &ImportKeyMaterialRequest) -> Option<&'static str> {
     (input.key_material_description.as_ref()).map(|_| "keyMaterialDescription")
 }
 
-/// When the material shall expire, if it shall.
+/// Validates and returns the expiry time of the material, or `None` if it does not expire.
 fn expiry(input: &ImportKeyMaterialRequest, now: UnixMillis) -> Result<Option<Millis>, Refusal> {
     let invalid = |text: &str| Err(Refusal::new(KmsException::Validation, text));
     let model = input.expiration_model;
@@ -281,7 +282,7 @@ fn expiry(input: &ImportKeyMaterialRequest, now: UnixMillis) -> Result<Option<Mi
         (true, None) => return invalid(text::VALID_TO_REQUIRED),
         (false, Some(_)) => return invalid(text::VALID_TO_FORBIDDEN),
         (false, None) => return Ok(None),
-        // CAP: whole seconds.
+        // Recorded from AWS (CAP): the time is truncated to whole seconds.
         (true, Some(DateType(time))) => UnixMillis(time.seconds().saturating_mul(1000)),
     };
     if valid_to <= now {
@@ -304,7 +305,8 @@ async fn unwrap(kms: &Kms, key: &Key, input: &ImportKeyMaterialRequest) -> Resul
     unwrapped.map_err(unwrap_failure)
 }
 
-/// The token that is refused here is the client's, so nothing is gained by another attempt.
+/// Converts an error of ImportKey. A refused token is the client's import token here, so a retry
+/// cannot help.
 fn unwrap_failure(error: CallError) -> Failure {
     let CallError::Refused(code) = error else {
         return error.into();
@@ -321,7 +323,8 @@ fn unwrap_failure(error: CallError) -> Failure {
     }
 }
 
-/// KMS API, DeleteImportedKeyMaterial. CAP: what is not there is deleted already.
+/// KMS API, DeleteImportedKeyMaterial. As in AWS (CAP), it succeeds if the material is already
+/// gone.
 pub(super) struct DeleteImportedKeyMaterial;
 
 impl Operation for DeleteImportedKeyMaterial {
@@ -353,8 +356,9 @@ impl Operation for DeleteImportedKeyMaterial {
     }
 }
 
-/// Refuses the material that nobody could import again, without which the whole key would stop: a
-/// version generated for a key from Vault, and the import's stand-in for a missing version.
+/// Refuses to delete material that cannot be imported again, because the whole key would stop
+/// working. That is a version generated here for a key from Vault, or the import's placeholder for
+/// a missing version.
 fn require_copy_elsewhere(key: &Key, id: &MaterialId) -> Result<(), Failure> {
     let Some(material) = key.material(id).filter(|material| !material.is_pending()) else {
         return Ok(());
@@ -376,7 +380,8 @@ fn require_copy_elsewhere(key: &Key, id: &MaterialId) -> Result<(), Failure> {
     }
 }
 
-/// The material that the client names, or the current one; none of a key that never had any.
+/// Returns the material that the request names, by default the current one. Returns `None` if it
+/// names none and the key never had material.
 fn material_to_delete(
     key: &Key,
     input: &DeleteImportedKeyMaterialRequest,
@@ -410,7 +415,7 @@ fn is_symmetric(key: &Key) -> bool {
     key.record.spec == KeySpec::SymmetricDefault
 }
 
-/// CAP: material of other keys has an id too, but it is not shown.
+/// Returns the material ID for a response. AWS (CAP) shows it only for symmetric keys.
 fn shown_id(key: &Key, id: &MaterialId) -> Option<String> {
     is_symmetric(key).then(|| hex::encode(id))
 }

@@ -1,4 +1,4 @@
-//! Creating, describing, listing and renaming keys.
+//! CreateKey, DescribeKey, ListKeys and UpdateKeyDescription.
 
 use std::sync::Arc;
 
@@ -32,9 +32,9 @@ use super::key_stores::{self, NewKey};
 use super::{imports, policies, tags};
 use crate::paging;
 
-/// Marks the markers of this list.
+/// The list ID that ties a paging marker to this list.
 const KEYS_LIST: u8 = 1;
-/// Of lists that would have the keys of other accounts, too.
+/// The list ID for a request that also asks for the keys of other accounts.
 const ALL_KEYS_LIST: u8 = 11;
 const KEYS_DEFAULT: usize = 100;
 const KEYS_MAX: usize = 1000;
@@ -42,8 +42,8 @@ const KEYS_MAX: usize = 1000;
 /// KMS API, CreateKey.
 pub(super) struct CreateKey;
 
-/// Answers CreateKey. On a development server two tags choose the key's id and material: their values may be longer than
-/// those of tags, and are told nowhere.
+/// Handles CreateKey. On a development server, two special tags choose the key's ID and material.
+/// Their values may exceed the usual length of tags, and are never reported.
 pub(super) fn create_key<'r>(call: &'r Call<'r>) -> Running<'r> {
     match &call.input {
         Input::Json(input) if call.kms.hooks().is_some() => Box::pin(async move {
@@ -78,7 +78,7 @@ impl Operation for CreateKey {
     }
 
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
-        // Refused by `check`, unless there are both.
+        // `check` has already refused an invalid spec or usage.
         if let Ok((spec, usage)) = spec_and_usage(input) {
             let (spec, usage) = (spec.wire().as_str(), usage.wire().as_str());
             keys.one("kms:keyspec", spec);
@@ -127,7 +127,8 @@ impl Operation for CreateKey {
             record.origin,
             KeyOrigin::AwsKms | KeyOrigin::ExternalKeyStore
         ) && chosen.is_none_or(|chosen| chosen.materials.is_empty());
-        // Before the token: who waits for all that are being made must not wait for those that are not begun.
+        // Wait for the turn before calling `making_token`, so that a task that waits for all tokens
+        // in progress does not also wait for queued ones.
         if is_made {
             material::turn(request.kms(), record.spec).await?;
         }
@@ -168,7 +169,7 @@ fn is_certain(failure: &Failure) -> bool {
         || failure.is_journal_refusal()
 }
 
-/// The record of the key that a request describes, still without material.
+/// Returns the record of the requested key, without key material.
 fn blank_record(request: &Authorized<'_, CreateKey>) -> Result<KeyRecord, Refusal> {
     let input = request.input();
     let (spec, usage) = spec_and_usage(input)?;
@@ -224,8 +225,8 @@ fn blank_record(request: &Authorized<'_, CreateKey>) -> Result<KeyRecord, Refusa
     })
 }
 
-/// KMS API, CreateKey: CustomerMasterKeySpec is the old name of KeySpec, and only symmetric encryption
-/// keys have a usage by default.
+/// Validates and returns the key's spec and usage. KMS API, CreateKey: CustomerMasterKeySpec is the
+/// old name of KeySpec, and only symmetric encryption keys have a default usage.
 fn spec_and_usage(input: &CreateKeyRequest) -> Result<(KeySpec, KeyUsage), Refusal> {
     let invalid = |text: &str| Refusal::new(KmsException::Validation, text);
     let synonym = input.customer_master_key_spec.map(wire::KeySpec::from);
@@ -294,7 +295,8 @@ impl Operation for ListKeys {
             .resource_owners
             .as_ref()
             .map_or(&[ResourceOwnerType::SelfOwned][..], |owners| &owners.0);
-        // A marker of one list of owners is none of another's, and the list of foreign keys has no pages.
+        // A marker is valid only for the same choice of owners. The list of foreign keys has no
+        // pages.
         let list = if owners.contains(&ResourceOwnerType::OtherAccountsViaRam) {
             ALL_KEYS_LIST
         } else {

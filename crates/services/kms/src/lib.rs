@@ -1,4 +1,4 @@
-//! The Key Management Service: its operations.
+//! The operations of the AWS Key Management Service API.
 
 #![expect(missing_docs, reason = "public only to this workspace")]
 
@@ -155,7 +155,7 @@ table! {
     "VerifyMac" json::<macs::VerifyMac>, Key ["kms:VerifyMac"], Cryptographic;
 }
 
-/// What users of AWS would notice, by operation. An empty list is the goal.
+/// The differences from AWS that users would notice, by operation. An empty list is the goal.
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "ConnectCustomKeyStore",
@@ -227,7 +227,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
 ];
 
-/// What its callers may have at most, in the order of documents.
+/// The limits of the service, in the order in which the documentation lists them.
 const LIMITS: &[Limit] = &[
     Limit(
         "bytes of all keys and values of an encryption context",

@@ -11,7 +11,7 @@ use strongroom_core::storage::records::KeyUsage;
 use strongroom_hsm_api::command as hsm;
 
 use super::cryptography::{
-    carried_out, key_arn, material_in_use, usable_key, would_have_succeeded,
+    await_reply, key_arn, material_in_use, usable_key, would_have_succeeded,
 };
 
 /// KMS API, GenerateMac.
@@ -34,7 +34,7 @@ impl Operation for GenerateMac {
         let (key, token) = mac_key(&request, input.mac_algorithm)?;
         let message = input.message.0.expose();
         let command = hsm::GenerateMac { token, message };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
+        let made = await_reply(request.kms().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateMacResponse {
             mac: Some(CiphertextType(made.mac)),
@@ -44,7 +44,7 @@ impl Operation for GenerateMac {
     }
 }
 
-/// KMS API, VerifyMac. A MAC that is not valid is an exception, never an answer.
+/// KMS API, VerifyMac. An invalid MAC is reported as an exception, never as `MacValid: false`.
 pub(super) struct VerifyMac;
 
 impl Operation for VerifyMac {
@@ -67,7 +67,7 @@ impl Operation for VerifyMac {
             message: input.message.0.expose(),
             mac: &input.mac.0,
         };
-        carried_out(request.kms().key_process.call(&command)).await?;
+        await_reply(request.kms().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(VerifyMacResponse {
             key_id: Some(key_arn(key)),
@@ -77,7 +77,7 @@ impl Operation for VerifyMac {
     }
 }
 
-/// The HMAC key and its token; only the algorithm of the key's spec fits.
+/// Returns the request's HMAC key and its token. `algorithm` must be the one of the key's spec.
 fn mac_key<'r, O: Operation>(
     request: &'r Authorized<'_, O>,
     algorithm: MacAlgorithmSpec,

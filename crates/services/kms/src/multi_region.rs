@@ -1,5 +1,5 @@
-//! Multi-Region keys: replicas are made, and the primary's role is passed on, each in one commit that
-//! tells all related keys. Nobody ever sees a key that is being created or updated.
+//! ReplicateKey and UpdatePrimaryRegion. Each updates all related multi-Region keys in one commit,
+//! so no key is ever stored in the Creating or Updating state.
 
 use strongroom_audit::Value;
 use strongroom_aws::error::{KmsException, Refusal};
@@ -28,10 +28,11 @@ use strongroom_store::COMMIT_WRITES_MAX;
 use super::versions::retirement;
 use super::{policies, tags};
 
-/// The most materials of a key that can be replicated: each needs a row in the same commit. Reached after
-/// 49 years of rotation every 90 days.
+/// The maximum number of materials that ReplicateKey copies, because each needs a row in the same
+/// commit. A key that rotates every 90 days reaches it after 49 years.
 pub(super) const REPLICATED_MATERIALS_MAX: usize = 200;
-// Besides: the record of a key in every Region, the replica's timer and policy, two audit records.
+// The commit also writes the key's record in every Region, the replica's timer and policy, and two
+// audit records.
 const _: () = assert!(REPLICATED_MATERIALS_MAX + regions::COUNT + 4 <= COMMIT_WRITES_MAX);
 
 /// KMS API, ReplicateKey.
@@ -41,7 +42,8 @@ impl Operation for ReplicateKey {
     type Input = ReplicateKeyRequest;
     type Output = ReplicateKeyResponse;
 
-    /// The primary, the account in whose name CreateKey happens in the replica's Region, and the replica's tags.
+    /// Authorizes the primary key, CreateKey for the account in the replica's Region, and the
+    /// replica's tags.
     fn targets(input: &ReplicateKeyRequest) -> Vec<Target<'_>> {
         let region = input.replica_region.as_str();
         let primary = Target::key_no_alias(&input.key_id);
@@ -85,7 +87,7 @@ impl Operation for ReplicateKey {
         request.call().note_key(&replica);
         let changes = creation(&replica.record, given.clone());
         let changes = relate(&request, changes, &replica)?;
-        let changes = noted_elsewhere(&request, changes, "CreateKey", &replica, None)?;
+        let changes = audit_in_other_region(&request, changes, "CreateKey", &replica, None)?;
         let changes = server_events::put_synchronized(&kms.env, changes, primary)?;
         let answer = ReplicateKeyResponse {
             replica_key_metadata: Some(metadata_at_first(&replica)),
@@ -102,7 +104,7 @@ impl Operation for ReplicateKey {
     }
 }
 
-/// The record of the replica that a request describes, still without material.
+/// Returns the record of the requested replica, without key material.
 fn blank_replica(
     request: &Authorized<'_, ReplicateKey>,
     primary: &Key,
@@ -143,8 +145,8 @@ fn blank_replica(
     })
 }
 
-/// Where the replica is to be, and where its related keys are, unless there can be none or `primary` may
-/// not be replicated now.
+/// Returns the Region of the new replica, and the Regions of the related keys. Fails if that Region
+/// cannot have a replica, or if `primary` cannot be replicated now.
 fn replica_region<'k>(
     primary: &'k Key,
     wanted: &RegionType,
@@ -184,7 +186,7 @@ fn existing_region(wanted: &RegionType, primary: &Region) -> Result<Region, Refu
     Ok(region)
 }
 
-/// The primary's materials as the replica that `record` describes holds them.
+/// Returns the primary key's materials, converted for the replica that `record` describes.
 async fn materials(
     request: &Authorized<'_, ReplicateKey>,
     record: &KeyRecord,
@@ -209,7 +211,8 @@ async fn materials(
     Ok(replicated)
 }
 
-/// Imported material as a Region knows it where it was not imported.
+/// Returns the replica's record of imported material, which has no token until it is imported
+/// there.
 fn still_to_import(material: &MaterialRecord) -> MaterialRecord {
     MaterialRecord {
         id: material.id,
@@ -221,8 +224,8 @@ fn still_to_import(material: &MaterialRecord) -> MaterialRecord {
     }
 }
 
-/// KMS API, ImportKeyMaterial: rotation to new material has to wait until every Region has it, and the new
-/// replica has not.
+/// Returns the role of a material after a replica is added. KMS API, ImportKeyMaterial: rotation to
+/// new material must wait until every Region has it, and the new replica does not.
 fn awaited_in_all(role: MaterialRole) -> MaterialRole {
     match role {
         MaterialRole::PendingRotation => MaterialRole::PendingMultiRegionImport,
@@ -232,7 +235,7 @@ fn awaited_in_all(role: MaterialRole) -> MaterialRole {
     }
 }
 
-/// Puts `replica` on the lists of all keys that it is related to.
+/// Adds the Region of `replica` to the records of all related keys.
 fn relate(
     request: &Authorized<'_, ReplicateKey>,
     changes: Changes,
@@ -250,8 +253,8 @@ fn relate(
     })
 }
 
-/// Notes what happened to `key` in its own Region, too: CloudTrail has an event in both.
-fn noted_elsewhere<O: Operation>(
+/// Adds an audit record in the Region of `key`, because CloudTrail shows an event in both Regions.
+fn audit_in_other_region<O: Operation>(
     request: &Authorized<'_, O>,
     changes: Changes,
     operation: &str,
@@ -264,7 +267,8 @@ fn noted_elsewhere<O: Operation>(
     Ok(changes.put_outbox(&record.event_id, &encoded(&record)?))
 }
 
-/// What AWS answers while it is still at work. Here the replica can be used as soon as this is read.
+/// Returns the replica's metadata in the state Creating, as AWS does. Here the replica is already
+/// usable when the client reads the response.
 fn metadata_at_first(replica: &Key) -> KeyMetadata {
     KeyMetadata {
         key_state: Some(WireState::Creating),
@@ -313,7 +317,7 @@ impl Operation for UpdatePrimaryRegion {
         let records = &request.kms().records;
         let regions = regions.clone().with_primary(&replica.name.region);
         let mut keys = related(records, primary)?;
-        // What was authorized and checked is what the commit relies on.
+        // The commit must depend on the version of the replica that was authorized and checked.
         for key in keys.iter_mut().filter(|key| key.name == replica.name) {
             key.clone_from(replica);
         }
@@ -324,7 +328,7 @@ impl Operation for UpdatePrimaryRegion {
             ("keyId", primary.arn.as_str()),
             ("primaryRegion", replica.name.region.as_str()),
         ]);
-        let changes = noted_elsewhere(
+        let changes = audit_in_other_region(
             &request,
             changes,
             "UpdatePrimaryRegion",
@@ -336,8 +340,8 @@ impl Operation for UpdatePrimaryRegion {
     }
 }
 
-/// Where the related keys of a primary are. AWS calls a replica a wrong state here, and a wrong resource where it is to
-/// be replicated.
+/// Returns the Regions of a primary key and its replicas. For a replica, AWS returns
+/// KMSInvalidStateException here, but UnsupportedOperationException from ReplicateKey.
 fn primary_regions(key: &Key) -> Result<&MultiRegionRecord, Failure> {
     let regions = regions_of(key)?;
     if key.is_replica() {
@@ -349,7 +353,7 @@ fn primary_regions(key: &Key) -> Result<&MultiRegionRecord, Failure> {
     Ok(regions)
 }
 
-/// Where the keys are that are related to `key`, unless it is a single-Region key.
+/// Returns the Regions of `key` and its related keys. Refuses a single-Region key.
 fn regions_of(key: &Key) -> Result<&MultiRegionRecord, Failure> {
     let regions = key.record.multi_region.as_ref();
     regions.ok_or_else(|| {

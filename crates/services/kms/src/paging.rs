@@ -1,4 +1,4 @@
-//! Limit, Marker, Truncated and NextMarker, the same in every list.
+//! Paging for all KMS list operations: Limit, Marker, Truncated and NextMarker.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::{LimitType, MarkerType};
@@ -6,8 +6,8 @@ use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::page_tokens;
 use strongroom_store::Cursor;
 
-/// The page size: what was asked for, at most `max`; `default` when nothing was. KMS may return
-/// fewer items than asked for.
+/// Returns the requested page size, or else `default`, capped at `max`. KMS may return fewer items
+/// than requested.
 pub(super) fn limit(asked: Option<LimitType>, default: usize, max: usize) -> usize {
     asked
         .and_then(|LimitType(limit)| usize::try_from(limit).ok())
@@ -15,25 +15,26 @@ pub(super) fn limit(asked: Option<LimitType>, default: usize, max: usize) -> usi
         .min(max)
 }
 
-/// The marker that stands for a place in a list, tied to the list's kind.
+/// Encodes a position as a marker that is valid only for the list with the ID `list`.
 pub(super) fn marker(list: u8, place: &[u8]) -> MarkerType {
     page_tokens::encode(&[list], place).into()
 }
 
-/// The place that `marker` stands for. Errors: InvalidMarkerException.
+/// Decodes the position in `marker`. Errors: InvalidMarkerException.
 pub(super) fn place(list: u8, marker: &MarkerType) -> Result<Vec<u8>, Failure> {
     page_tokens::decode(&[list], marker.as_str()).ok_or_else(|| refuse(KmsException::InvalidMarker))
 }
 
-/// A short list that is held whole: its kind, and what it is a list of.
+/// A short list that is paged in memory, identified by its list ID and the resource that owns it.
 pub(super) struct List<'l> {
     pub(super) kind: u8,
     pub(super) owner: &'l str,
 }
 
 impl List<'_> {
-    /// A page of `items`, sorted by their names, after the one that the marker names: what is added or
-    /// removed meanwhile makes no other item be skipped or shown twice.
+    /// Returns the page that follows the item named by the marker `after`. `items` must be sorted
+    /// by name. Concurrent additions and removals never cause another item to be skipped or
+    /// repeated.
     pub(super) fn page<T: Clone>(
         &self,
         items: &[T],
@@ -60,14 +61,15 @@ impl List<'_> {
             .ok_or_else(|| refuse(KmsException::InvalidMarker))
     }
 
-    /// Ties a marker to its list; no secret, so a few bytes are enough.
+    /// Returns the prefix that ties a marker to this list. It protects no secret, so a short digest
+    /// is enough.
     fn prefix(&self) -> Vec<u8> {
         let owner: [u8; 8] = page_tokens::digest(&[self.owner.as_bytes()]);
         [&[self.kind][..], &owner].concat()
     }
 }
 
-/// A page of a list in the store.
+/// Decodes a marker into a cursor of the store. Errors: InvalidMarkerException.
 pub(super) fn cursor(list: u8, marker: Option<&MarkerType>) -> Result<Option<Cursor>, Failure> {
     marker
         .map(|marker| place(list, marker).map(|place| Cursor::from_bytes(&place)))

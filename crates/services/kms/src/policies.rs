@@ -1,4 +1,4 @@
-//! Key policies: kept, checked and shown. What they allow is decided in `authorize`.
+//! The operations that validate, store and return key policies. `authorize` evaluates the policies.
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::{
@@ -24,13 +24,14 @@ use crate::paging;
 
 const DEFAULT_NAME: &str = "default";
 const RAM_NAME: &str = "AWS_RAM";
-/// Marks the markers of this list.
+/// The list ID that ties a paging marker to this list.
 const POLICIES_LIST: u8 = 3;
 const POLICIES_DEFAULT: usize = 100;
 const POLICIES_MAX: usize = 1000;
 
-/// Checks a policy that the caller wants on `key`, which may still be to be made: what to note in the key's
-/// record, and the document to store. Errors: MalformedPolicyDocumentException, LimitExceededException.
+/// Validates a new policy for `key`, which need not be stored yet. Returns the policy's kind for
+/// the key's record, and the document to store. Errors: MalformedPolicyDocumentException,
+/// LimitExceededException.
 pub(super) fn accept<O: Operation>(
     request: &Authorized<'_, O>,
     document: &PolicyType,
@@ -67,8 +68,8 @@ pub(super) fn accept<O: Operation>(
     Ok((kind, policy.to_pretty()))
 }
 
-/// KMS API, PutKeyPolicy, BypassPolicyLockoutSafetyCheck: whether the caller could replace `policy` once it
-/// is that of `key`.
+/// Returns whether the caller could still call PutKeyPolicy if `key` had `policy` (KMS API,
+/// PutKeyPolicy, BypassPolicyLockoutSafetyCheck).
 fn keeps_policy_writable<O: Operation>(
     request: &Authorized<'_, O>,
     policy: &Policy,
@@ -96,13 +97,14 @@ fn refusal(error: &PolicyError) -> Refusal {
     }
 }
 
-/// kms:PolicyName, whose default is the only name there is.
+/// Sets the condition key kms:PolicyName. It defaults to `default`, the only name that a policy
+/// has.
 fn name_key<'i>(name: Option<&'i PolicyNameType>, keys: &mut Keys<'i>) {
     let name = name.map_or(DEFAULT_NAME, PolicyNameType::as_str);
     keys.one("kms:policyname", name);
 }
 
-/// kms:BypassPolicyLockoutSafetyCheck, which is absent unless the request has it.
+/// Sets the condition key kms:BypassPolicyLockoutSafetyCheck, if the request has that member.
 pub(super) fn bypass_key(bypass: Option<BooleanType>, keys: &mut Keys<'_>) {
     let bypass = bypass.map(|bypass| bypass.0);
     keys.truth("kms:bypasspolicylockoutsafetycheck", bypass);
@@ -183,7 +185,8 @@ pub(super) fn replace(
         .put_policy(&key.name, expect, &PolicyRecord { document }))
 }
 
-/// Refuses every policy but the one that keys have here: that of RAM, which they may have on AWS, with `of_ram`.
+/// Refuses every policy name except `default`. `of_ram` is the error for `AWS_RAM`, a policy that
+/// keys can have only in AWS.
 fn require_default_name(
     name: Option<&PolicyNameType>,
     of_ram: (KmsException, &str),

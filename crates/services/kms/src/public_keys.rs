@@ -11,12 +11,13 @@ use strongroom_core::storage::records::KeyState;
 use strongroom_core::storage::spec::Family;
 use strongroom_hsm_api::command as hsm;
 
-use super::cryptography::{carried_out, key_arn, material_in_use};
+use super::cryptography::{await_reply, key_arn, material_in_use};
 use super::key_stores::token_public_key;
 use super::transit::Settings;
 use super::versions::{self, retirement};
 
-/// KMS API, GetPublicKey. A disabled key's public half may be read: it is no secret, and others have it.
+/// KMS API, GetPublicKey. It also works for a disabled key, because the public key is no secret and
+/// others already have it.
 pub(super) struct GetPublicKey;
 
 impl Operation for GetPublicKey {
@@ -41,7 +42,7 @@ impl Operation for GetPublicKey {
         } else {
             let (_, token) = material_in_use(&request, key)?;
             let command = hsm::GetPublicKey { token };
-            carried_out(request.kms().key_process.call(&command))
+            await_reply(request.kms().key_process.call(&command))
                 .await?
                 .der
         };

@@ -7,7 +7,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_hsm_api::command as hsm;
 
-use super::cryptography::carried_out;
+use super::cryptography::await_reply;
 use super::key_stores;
 use super::recipient::{self, Audience};
 
@@ -47,7 +47,7 @@ impl Operation for GenerateRandom {
             Some(id) => key_stores::generate_random(request.call(), id, length, recipient).await?,
             None => {
                 let command = hsm::GenerateRandom { length, recipient };
-                carried_out(request.kms().key_process.call(&command))
+                await_reply(request.kms().key_process.call(&command))
                     .await?
                     .plaintext
             }

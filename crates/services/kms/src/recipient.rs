@@ -1,5 +1,5 @@
-//! For whom a secret answer is: the caller, or the enclave that an attestation document proves. A secret that
-//! is for an enclave leaves the key process encrypted to the enclave's key only.
+//! The recipient of a secret response: the caller, or the enclave that an attestation document
+//! identifies. A secret for an enclave leaves the key process only encrypted to the enclave's key.
 
 use strongroom_attestation::Attestation;
 use strongroom_audit::Value;
@@ -11,7 +11,8 @@ use strongroom_core::access::attestation::attested;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 
-/// Refuses a recipient without its members. RSAES_OAEP_SHA_256 is the only KeyEncryptionAlgorithm there is.
+/// Refuses a recipient that lacks a required member. RSAES_OAEP_SHA_256 is the only
+/// KeyEncryptionAlgorithm.
 pub(super) fn check(recipient: Option<&RecipientInfo>) -> Result<(), Refusal> {
     let Some(recipient) = recipient else {
         return Ok(());
@@ -29,23 +30,22 @@ pub(super) fn check(recipient: Option<&RecipientInfo>) -> Result<(), Refusal> {
     }
 }
 
-/// For whom a secret is.
+/// The party that receives a secret.
 pub(super) enum Audience {
-    /// The caller.
     Caller,
-    /// The enclave whose public key this is, a DER SubjectPublicKeyInfo.
+    /// An enclave, with its public key as a DER SubjectPublicKeyInfo.
     Enclave(Vec<u8>),
 }
 
-/// A secret as a reply shows it, in one of two members.
+/// The two response members that can hold a secret. Exactly one is set.
 pub(super) struct Shown {
     pub(super) plaintext: Option<PlaintextType>,
     pub(super) for_recipient: Option<CiphertextType>,
 }
 
 impl Audience {
-    /// The audience of a request with this recipient. Errors: ValidationException when the document does not
-    /// prove an enclave; the operator's log alone learns why.
+    /// Returns the audience of a request with this recipient. Errors: ValidationException if the
+    /// attestation document is invalid. Only the server's log has the reason.
     pub(super) fn of(call: &Call<'_>, recipient: Option<&RecipientInfo>) -> Result<Self, Failure> {
         let Some(verified) = attested(call.kms, recipient) else {
             return Ok(Self::Caller);
@@ -59,7 +59,8 @@ impl Audience {
         Ok(Self::Enclave(attestation.public_key))
     }
 
-    /// The recipient of a command: the enclave's key, empty for the caller.
+    /// Returns the `recipient` field of a key process command: the enclave's key, or empty for the
+    /// caller.
     pub(super) fn key(&self) -> &[u8] {
         match self {
             Self::Caller => &[],
@@ -67,12 +68,12 @@ impl Audience {
         }
     }
 
-    /// Whether the caller may see the secret, and with it what is told of the material.
+    /// Returns whether the caller receives the secret, and with it the material ID.
     pub(super) fn is_caller(&self) -> bool {
         matches!(self, Self::Caller)
     }
 
-    /// What the key process answered to a command for this audience.
+    /// Puts the key process's output into the response member for this audience.
     pub(super) fn show(&self, secret: Secret<Vec<u8>>) -> Shown {
         match self {
             Self::Caller => Shown {
@@ -87,7 +88,8 @@ impl Audience {
     }
 }
 
-/// What the audit tells of an enclave (KMS Developer Guide, "Logging AWS KMS requests from Nitro Enclaves").
+/// Returns the audit record's description of an enclave (KMS Developer Guide, "Logging AWS KMS
+/// requests from Nitro Enclaves").
 fn recorded(attestation: &Attestation) -> Value {
     let image = attestation.pcrs.get(&0).map(|digest| hex::encode(digest));
     Value::texts([

@@ -1,7 +1,7 @@
-//! Gives a key the default policy for an operator, whatever its policy and state are.
+//! Resets a key to the default policy at an operator's request, whatever its policy and state are.
 //!
-//! This cannot expose the key of a certificate authority: the key's record denies `kms:Sign` on
-//! it, not its policy.
+//! This cannot expose the key of a certificate authority: the key's record denies `kms:Sign` on it,
+//! not its policy.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use strongroom_policy::Arn;
 
 use crate::policies;
 
-/// Returns the key with this ARN, unless its owner cannot change its policy.
+/// Returns the key with this ARN. Refuses an AWS managed key, whose policy is fixed.
 pub fn find(kms: &Kms, arn: &Arn) -> Result<Arc<Key>, Unchanged> {
     let refused = |reason: &str| Err(Unchanged::Refused(reason.to_owned()));
     let Some(name) = key_name(arn) else {

@@ -1,5 +1,5 @@
-//! Rotation of keys, as clients ask for it and see it. The rotation itself is in `rotation`, and is over when
-//! its call is answered, where AWS takes minutes.
+//! The key rotation operations. The core's `rotation` module performs the rotation, which completes
+//! before the call returns, whereas AWS takes minutes.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ use strongroom_core::storage::repository::Changes;
 use super::key_stores;
 use crate::paging;
 
-/// Marks the markers of this list.
+/// The list ID that ties a paging marker to this list.
 const ROTATIONS_LIST: u8 = 10;
 const ROTATIONS_DEFAULT: usize = 100;
 const ROTATIONS_MAX: usize = 1000;
@@ -40,17 +40,20 @@ const INCLUDE_TRANSIT_VERSIONS: &str = "IncludeTransitVersions";
 /// KMS API, EnableKeyRotation: RotationPeriodInDays.
 const PERIOD_DAYS_DEFAULT: u32 = 365;
 
-/// KMS API, RotateKeyOnDemand: in a key's life.
+/// The maximum number of on-demand rotations in a key's lifetime (KMS API, RotateKeyOnDemand).
 pub(super) const ON_DEMAND_ROTATIONS_MAX: u32 = 25;
 
-/// KMS API, RotateKeyOnDemand: so long before an automatic rotation there is none on demand.
+/// The time before an automatic rotation in which on-demand rotations are refused (KMS API,
+/// RotateKeyOnDemand).
 const PLAN_GUARD: Duration = Duration::from_secs(20 * 60);
 
-/// The states in which rotation settings get as far as the key's origin: material that is still to be
-/// imported never rotates automatically.
+/// The states that pass the state check of EnableKeyRotation and DisableKeyRotation. A key that is
+/// pending import fails the origin check instead, because imported material never rotates
+/// automatically.
 const CONFIGURABLE: &[KeyState] = &[KeyState::Enabled, KeyState::PendingImport];
 
-/// KMS API, EnableKeyRotation. What is on already keeps its plan, unless the period is another.
+/// KMS API, EnableKeyRotation. If rotation is already enabled, the schedule changes only if the
+/// request gives a different period.
 pub(super) struct EnableKeyRotation;
 
 impl Operation for EnableKeyRotation {
@@ -62,7 +65,8 @@ impl Operation for EnableKeyRotation {
     }
 
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
-        // CAP: absent is the default even of a key that keeps another period.
+        // Recorded from AWS (CAP): without a period in the request, the condition key has the
+        // default, even if the key keeps another period.
         let asked = input.rotation_period_in_days.map(|days| days.0.to_string());
         let days = asked.unwrap_or_else(|| PERIOD_DAYS_DEFAULT.to_string());
         keys.one("kms:rotationperiodindays", days);
@@ -87,7 +91,7 @@ impl Operation for EnableKeyRotation {
     }
 }
 
-/// KMS API, DisableKeyRotation. CAP: of a key that never rotates it succeeds.
+/// KMS API, DisableKeyRotation. As in AWS (CAP), it succeeds for a key spec that never rotates.
 pub(super) struct DisableKeyRotation;
 
 impl Operation for DisableKeyRotation {
@@ -112,7 +116,7 @@ impl Operation for DisableKeyRotation {
     }
 }
 
-/// Writes the plan to all related keys: they share it.
+/// Stores the rotation schedule in all related multi-Region keys, which share it.
 async fn set_plan<O: Operation>(
     request: &Authorized<'_, O>,
     plan: Option<RotationRecord>,
@@ -126,7 +130,7 @@ async fn set_plan<O: Operation>(
     Ok(NoOutput)
 }
 
-/// CAP: a key that is not symmetric is refused without a text.
+/// Refuses a key that is not symmetric. As in AWS (CAP), the error has no message.
 fn require_symmetric(key: &Key) -> Result<(), Failure> {
     if key.record.spec == KeySpec::SymmetricDefault {
         return Ok(());
@@ -148,8 +152,8 @@ fn require_configurable(key: &Key, operation: &str) -> Result<(), Failure> {
     }
 }
 
-/// KMS API, GetKeyRotationStatus. CAP: it succeeds for every key, and tells nothing of a plan while the key is
-/// pending deletion.
+/// KMS API, GetKeyRotationStatus. As in AWS (CAP), it succeeds for every key, and reports no
+/// schedule while the key is pending deletion.
 pub(super) struct GetKeyRotationStatus;
 
 impl Operation for GetKeyRotationStatus {
@@ -192,8 +196,9 @@ impl Operation for RotateKeyOnDemand {
 }
 
 /// A handler of RotateKeyOnDemand for Vault clients, which also generates material for a key that
-/// was imported from Vault. KMS's own never does, or it could take the place of a version that is
-/// being imported. It also adds versions to keys that sign or compute MACs.
+/// was imported from Vault. The KMS API's handler never does, because the new material could take
+/// the place of a version that is being imported. This one also adds versions to keys that sign or
+/// compute MACs.
 pub struct RotateTransit;
 
 impl Operation for RotateTransit {
@@ -291,8 +296,8 @@ impl Operation for ListKeyRotations {
     }
 }
 
-/// The materials to show, by their number in the key's life, which no other material ever gets while a list
-/// goes on: only the last one, still pending, can be deleted.
+/// Returns the materials to list, each with its index as the paging key. The indexes are stable
+/// between pages, because only the last material can be removed, and only while it is pending.
 fn entries(
     key: &Key,
     include: Option<IncludeKeyMaterial>,

@@ -1,4 +1,4 @@
-//! Sign and Verify, and which messages an algorithm takes.
+//! Sign and Verify, and the message types that each algorithm accepts.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::{
@@ -15,7 +15,7 @@ use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
 
 use super::cryptography::{
-    carried_out, key_arn, material_in_use, usable_key, would_have_succeeded,
+    await_reply, key_arn, material_in_use, usable_key, would_have_succeeded,
 };
 use super::key_stores::TokenSigner;
 use super::{turns, versions};
@@ -53,7 +53,7 @@ impl Operation for Sign {
                     input: signing.input,
                     message,
                 };
-                carried_out(request.kms().key_process.call(&command))
+                await_reply(request.kms().key_process.call(&command))
                     .await?
                     .signature
             }
@@ -70,7 +70,8 @@ impl Operation for Sign {
     }
 }
 
-/// KMS API, Verify. A signature that is not valid is an exception, never an answer.
+/// KMS API, Verify. An invalid signature is reported as an exception, never as
+/// `SignatureValid: false`.
 pub(super) struct Verify;
 
 impl Operation for Verify {
@@ -104,7 +105,7 @@ impl Operation for Verify {
                     message,
                     signature,
                 };
-                carried_out(request.kms().key_process.call(&command)).await?;
+                await_reply(request.kms().key_process.call(&command)).await?;
             }
             Signer::Store(signer) => {
                 signer.verify(signing.scheme, signing.input, message, signature)?
@@ -120,7 +121,8 @@ impl Operation for Verify {
     }
 }
 
-/// kms:SigningAlgorithm and kms:MessageType; KMS API, Sign: RAW by default.
+/// Sets the condition keys kms:SigningAlgorithm and kms:MessageType. The latter defaults to RAW
+/// (KMS API, Sign).
 fn signing_keys(
     keys: &mut Keys<'_>,
     algorithm: SigningAlgorithmSpec,
@@ -131,7 +133,8 @@ fn signing_keys(
     keys.one("kms:messagetype", message_type.as_str());
 }
 
-/// What Sign and Verify begin with: a key, an algorithm and a message that fit each other.
+/// The validated inputs of Sign and Verify: a key, an algorithm and a message type that are
+/// compatible.
 struct Signing<'k> {
     key: &'k Key,
     signer: Signer<'k>,
@@ -139,7 +142,7 @@ struct Signing<'k> {
     input: SignatureInput,
 }
 
-/// What holds the private key.
+/// The backend that holds the private key.
 enum Signer<'k> {
     /// The key process, with this token.
     KeyProcess(&'k [u8]),
@@ -173,7 +176,8 @@ impl<'k> Signing<'k> {
     }
 }
 
-/// What the key process makes of a message, if the message is one that key and algorithm take.
+/// Returns how the key process must interpret `message`. Refuses a message type or length that the
+/// algorithm does not accept.
 fn signature_input(
     key: &Key,
     algorithm: SigningAlgorithmSpec,
@@ -195,7 +199,8 @@ fn signature_input(
     })
 }
 
-/// That a message type does not fit: the key, when none of its algorithms takes it, else the algorithm.
+/// Returns the error message for an unsupported message type. It names the key spec if none of the
+/// key's algorithms accepts that type, and otherwise the algorithm.
 fn incompatible(key: &Key, algorithm: SigningAlgorithmSpec, message_type: MessageType) -> String {
     let spec = key.record.spec;
     let mut others = spec.signing_algorithms().iter();
@@ -205,14 +210,15 @@ fn incompatible(key: &Key, algorithm: SigningAlgorithmSpec, message_type: Messag
     text::message_type_without_key_spec(message_type.as_str(), spec.wire().as_str())
 }
 
-/// A message that an algorithm takes.
+/// The form in which an algorithm accepts a message.
 struct Taken {
     input: SignatureInput,
-    /// Its only length in bytes.
+    /// The required length in bytes, if it is fixed.
     length: Option<usize>,
 }
 
-/// KMS API, Sign, MessageType.
+/// Returns the form of a message of this type, or `None` if `algorithm` does not accept the type
+/// (KMS API, Sign, MessageType).
 fn taken(algorithm: SigningAlgorithmSpec, message_type: MessageType) -> Option<Taken> {
     use SigningAlgorithmSpec as Algorithm;
     let message = |length| Taken {
@@ -220,7 +226,8 @@ fn taken(algorithm: SigningAlgorithmSpec, message_type: MessageType) -> Option<T
         length,
     };
     match (message_type, algorithm) {
-        // What Ed25519ph signs is hashed again: the client's hash is the message (RFC 8032 §5.1).
+        // Ed25519ph hashes its input, so the client's digest is the message and is hashed again
+        // (RFC 8032 §5.1).
         (MessageType::Digest, Algorithm::Ed25519PhSha512) => Some(message(Some(64))),
         (MessageType::PreHash, Algorithm::Ed25519PhSha512) => Some(Taken {
             input: SignatureInput::Digest,
@@ -239,7 +246,7 @@ fn taken(algorithm: SigningAlgorithmSpec, message_type: MessageType) -> Option<T
     }
 }
 
-/// The bytes of the hash that an algorithm signs, if it signs one.
+/// Returns the length in bytes of the digest that `algorithm` signs, if it signs one.
 fn digest_length(algorithm: SigningAlgorithmSpec) -> Option<usize> {
     use SigningAlgorithmSpec as Algorithm;
     match algorithm {

@@ -1,4 +1,4 @@
-//! Enabling and disabling keys. The state lies in the key's tokens too, where the key process
+//! EnableKey and DisableKey. The state is also bound into the key's tokens, where the key process
 //! enforces it.
 
 use strongroom_aws::kms::{DisableKeyRequest, EnableKeyRequest};
@@ -58,7 +58,7 @@ async fn switch<O: Operation>(
     Ok(NoOutput)
 }
 
-/// The key's record with another state, in its tokens too.
+/// Returns the key's record with `state` set, both in the record and in its tokens.
 pub(super) async fn with_state(
     kms: &Kms,
     key: &Key,

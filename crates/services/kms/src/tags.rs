@@ -26,11 +26,11 @@ pub const DISK_NETWORKS_TAG: &str = "strongroom:disk-networks";
 
 /// KMS quotas: tags per key.
 pub(super) const TAGS_MAX: usize = 50;
-/// Marks the markers of this list.
+/// The list ID that ties a paging marker to this list.
 const TAGS_LIST: u8 = 4;
 const TAGS_PAGE: usize = 50;
 
-/// Refuses tags that no key may have: reserved, duplicate, too many, or of other characters.
+/// Refuses reserved or duplicate tag keys, too many tags, and invalid characters.
 pub(super) fn check(tags: Option<&TagList>) -> Result<(), Refusal> {
     let tags = tags.map_or(&[][..], |tags| &tags.0);
     let refuse = |text: &str| Err(Refusal::new(KmsException::Tag, text));
@@ -58,7 +58,7 @@ pub(super) fn are_given(tags: Option<&TagList>) -> bool {
     tags.is_some_and(|tags| !tags.0.is_empty())
 }
 
-/// Tags as they are stored.
+/// Converts the tags of a request to their stored form.
 pub(super) fn records(tags: Option<&TagList>) -> Vec<TagRecord> {
     let tags = tags.map_or(&[][..], |tags| &tags.0);
     tags.iter()

@@ -72,8 +72,8 @@ impl Settings {
     }
 }
 
-/// Returns whether Vault clients take `key` for deleted. It keeps its alias until CreateAlias asks for
-/// it, so that cancelling the deletion brings back its name, and `encrypt` creates no other key.
+/// Returns whether Vault clients see `key` as deleted. It keeps its alias until CreateAlias claims
+/// that, so that cancelling the deletion restores its name, and `encrypt` creates no other key.
 pub fn is_deleted(key: &Key) -> bool {
     use KeyState::{PendingDeletion, PendingReplicaDeletion};
     matches!(key.record.state, PendingDeletion | PendingReplicaDeletion)
@@ -86,8 +86,8 @@ pub fn is_first_version_retired(records: &Repository, key: &Key) -> Result<bool,
     Ok(key_versions::first(key) < minimum(records, key)?)
 }
 
-/// Refuses new `tags` that would stop the ciphertexts or signatures of `key`, or allow retired
-/// versions unasked: tools such as Terraform remove every tag that they do not know.
+/// Refuses new `tags` that would break the ciphertexts or signatures of `key`, or unintentionally
+/// allow retired versions: tools such as Terraform remove every tag that they do not know.
 pub(crate) fn require_settings_kept(key: &Key, tags: &[TagRecord]) -> Result<(), Failure> {
     let values = |name: &str| (value_of(&key.record.tags, name), value_of(tags, name));
     for name in [DERIVED_TAG, VERSION_TAG] {
@@ -123,9 +123,9 @@ pub(crate) fn require_settings_kept(key: &Key, tags: &[TagRecord]) -> Result<(),
     }
 }
 
-/// Refuses to give `key` an `alias` that joins versions and a named key, unless the caller may import
-/// into each of them. Otherwise it could use another's version, or plant its own. Errors:
-/// AccessDeniedException.
+/// Refuses to give `key` an `alias` that links imported versions to a transit key, unless the
+/// caller may import into each linked key. Otherwise the caller could use someone else's version,
+/// or plant its own. Errors: AccessDeniedException.
 pub(crate) fn require_importer(
     call: &Call<'_>,
     alias: &str,
@@ -135,7 +135,8 @@ pub(crate) fn require_importer(
     let earlier = key_versions::earlier(records, key, alias)?;
     let mut joined = Vec::from_iter(earlier.into_iter().map(|(_, key)| key));
     if let Some(named) = named_alias(alias).filter(|_| key_versions::number(key).is_some()) {
-        // An import names a new version before it fills it, and a policy may need that name.
+        // An import creates the alias of a new version before it imports the material, and a policy
+        // may depend on that alias.
         let aliases = records.list_key_aliases(&key.name, None, 1)?.records;
         if key.state() != KeyState::PendingImport || !aliases.is_empty() {
             joined.push(Arc::clone(key));
@@ -180,8 +181,8 @@ fn material<'k>(
     Ok(material)
 }
 
-/// Checks a ciphertext that names `material`, and was labelled with `version` when it was
-/// made. Material that was recovered since then may have moved it.
+/// Checks a ciphertext's `version` label against the `material` that it names. The version may have
+/// a higher number now, if other material was recovered since the encryption.
 fn require_material(
     key: &Key,
     material: &MaterialRecord,

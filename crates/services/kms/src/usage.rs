@@ -1,4 +1,4 @@
-//! When a key was last used.
+//! GetKeyLastUsage, which reports when a key was last used.
 
 use strongroom_aws::kms::{
     DateType, GetKeyLastUsageRequest, GetKeyLastUsageResponse, KeyLastUsageData,

@@ -1,5 +1,5 @@
-//! Whether a caller may use a key now. For services that keep what the key opened for a while: what they may not do any more, they
-//! learn here. Uses no key. A refusal is audited as a failed call of the operation.
+//! Checks whether a caller may use a key now, without using it. Services that cache decrypted data
+//! keys call this to notice revoked access. A refusal is audited as a failed call of the operation.
 
 use strongroom_aws::json::Json;
 use strongroom_aws::kms::{EncryptRequest, NullableBooleanType};
@@ -23,8 +23,8 @@ use super::versions::retirement;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Caching {
     Allowed,
-    /// The key is in a custom key store, whose owner can revoke it without telling KMS, or it has
-    /// retired versions, under which the data key may be.
+    /// The key is in a custom key store, whose owner can revoke it without notifying KMS, or it has
+    /// retired versions, one of which may have encrypted the data key.
     Forbidden,
 }
 
@@ -38,12 +38,13 @@ impl Caching {
     }
 }
 
-/// Whether `call`, of GenerateDataKey, would succeed. Errors: those of the operation.
+/// Checks that `call`, of GenerateDataKey, is allowed. Errors: those of the operation.
 pub async fn require_data_keys(call: &Call<'_>, input: &Json<'_>) -> Result<Caching, Failure> {
     require::<GenerateDataKey>(call, input).await
 }
 
-/// Whether `call`, of Decrypt, may decrypt with the key that it names. Errors: those of the operation.
+/// Checks that `call`, of Decrypt, is allowed with the key that it names. Errors: those of the
+/// operation.
 pub async fn require_decryption(call: &Call<'_>, input: &Json<'_>) -> Result<Caching, Failure> {
     require::<Decrypt>(call, input).await
 }

@@ -41,7 +41,8 @@ pub(crate) fn material_of(key: &Key, version: u32) -> Result<&MaterialRecord, Fa
     })
 }
 
-/// Returns the version that `material` is. Every call of the Vault port asks, so it sorts nothing.
+/// Returns the version number of `material`. It avoids sorting, because every call on the Vault
+/// port needs it.
 pub(crate) fn number_of(key: &Key, material: &MaterialId) -> Option<u32> {
     let order = |(place, material): (usize, &MaterialRecord)| {
         (material.rotated.map(|mark| mark.date), place)
@@ -87,7 +88,7 @@ pub(crate) fn reported(call: &Call<'_>, key: &Key) -> Result<Option<Version>, Fa
     Ok(number.map(wire))
 }
 
-/// Returns the number of an existing version, as a response has it.
+/// Converts the number of an existing version for a response.
 pub(crate) fn wire(number: u32) -> Version {
     Version(number.cast_signed())
 }

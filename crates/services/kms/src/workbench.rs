@@ -1,3 +1,3 @@
-//! The bench of this crate's tests.
+//! The test bench of this crate.
 
 strongroom_workbench::bench!(crate::DEFINITION);

@@ -2,7 +2,7 @@
 //! keeps that segment and all later ones.
 //!
 //! A stored position alone is not enough: it advances only with a delivery or a commit, so it lags
-//! behind records that nobody wants, and stands still on a full disk.
+//! behind records that no consumer selects, and does not advance on a full disk.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -57,7 +57,8 @@ pub struct Backlog {
 struct TrailBacklog {
     trail: TrailRecord,
     region: Region,
-    /// For the home Region, those with a position of their own. It stands in for all others.
+    /// For the home Region, the Regions with a position of their own. The home Region's position
+    /// covers all others.
     apart: Option<BTreeSet<Region>>,
     position: Position,
 }
@@ -108,8 +109,8 @@ impl Backlog {
         ))
     }
 
-    /// Returns the first segment before `end` with an undelivered record, and who waits for it.
-    /// It reads the log, and blocks.
+    /// Returns the first segment before `end` with an undelivered record, and the consumer that
+    /// awaits it. It reads the log, and blocks.
     ///
     /// # Errors
     /// If the log cannot be read.

@@ -1,5 +1,5 @@
-//! The digest of a period: when it is due, what it says, and how it is signed. What is due and said comes from the
-//! store alone, so that the same digest is put again after a crash.
+//! Schedules, builds and signs digest files. A digest's period and content depend only on stored
+//! records, so the same digest is delivered again after a crash.
 
 use std::time::Duration;
 
@@ -23,8 +23,8 @@ use crate::records::{
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The digest that a trail begins with: of the interval before it was started (CloudTrail User Guide, "Digest file
-/// chaining": it ends when logging begins, and has no predecessor).
+/// Returns a trail's first digest, which covers the interval before `started` (CloudTrail User
+/// Guide, "Digest file chaining": it ends when logging begins, and has no predecessor).
 pub(super) fn first(started: UnixMillis, interval: Duration) -> DigestRecord {
     let interval = i64::try_from(interval.as_millis()).unwrap_or(0);
     let since = UnixMillis(whole_second(started).0.saturating_sub(interval));
@@ -35,7 +35,7 @@ pub(super) fn first(started: UnixMillis, interval: Duration) -> DigestRecord {
     }
 }
 
-/// When the digest that is being collected ends, if it is due at `now`.
+/// Returns the end of the open digest's period, if that digest is due at `now`.
 pub(super) fn due(
     trail: &TrailRecord,
     delivery: &TrailDeliveryRecord,
@@ -57,7 +57,8 @@ pub(super) fn due(
     (end <= now).then_some(end)
 }
 
-/// Whether the digest that ends at `end` is the last, until the trail is started again or validates logs again.
+/// Returns whether the digest that ends at `end` closes its chain, because the trail is stopped or
+/// no longer validates logs.
 pub(super) fn is_last(trail: &TrailRecord, end: UnixMillis) -> bool {
     let stopped = trail.stopped.filter(|_| !trail.is_logging);
     let is_over = |stopped| end >= whole_second(UnixMillis::from(stopped));
@@ -66,9 +67,9 @@ pub(super) fn is_last(trail: &TrailRecord, end: UnixMillis) -> bool {
 
 /// A signed digest.
 pub(super) struct Signed {
-    /// The object to put.
+    /// The digest file to deliver.
     pub(super) object: Object,
-    /// What the next one says of it.
+    /// The reference to it that the next digest contains.
     pub(super) record: PreviousDigestRecord,
 }
 
@@ -88,7 +89,7 @@ pub(super) async fn sign(
     let message = digest.string_to_sign(json.as_bytes());
     let signed = keys.sign_digest(end, message.as_bytes()).await;
     let signed = signed.map_err(|_| unsigned())?;
-    // The keys changed in between: the next time both are of the new one.
+    // The signing key changed after its fingerprint was read. The retry uses the new key for both.
     if signed.fingerprint != digest.fingerprint {
         return Err(unsigned());
     }
@@ -168,7 +169,7 @@ fn log_file(record: &DeliveredFileRecord) -> LogFile {
     }
 }
 
-/// Digests tell whole seconds.
+/// Truncates `time` to whole seconds, the resolution of digests.
 fn whole_second(time: UnixMillis) -> UnixMillis {
     UnixMillis(time.seconds().saturating_mul(1000))
 }

@@ -9,7 +9,7 @@ use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::TrailName;
 
 use super::Delivery;
-use super::progress::Course;
+use super::progress::DeliveryContext;
 use super::rounds::{self, Delivered};
 use super::sink::Sink;
 
@@ -28,7 +28,7 @@ pub async fn drain(kms: &Arc<Kms>, delivery: &Delivery, log: &Path) -> Result<bo
     if !kms.may(Activity::RunSchedules) {
         return Ok(rounds::trails(kms)?.is_empty());
     }
-    let course = Course {
+    let context = DeliveryContext {
         log,
         copy: None,
         digest_interval: delivery.digest_interval,
@@ -36,21 +36,22 @@ pub async fn drain(kms: &Arc<Kms>, delivery: &Delivery, log: &Path) -> Result<bo
     };
     let mut is_delivered = true;
     for name in rounds::trails(kms)?.keys() {
-        is_delivered &= drain_trail(kms, &course, sink, name).await;
+        is_delivered &= drain_trail(kms, &context, sink, name).await;
     }
     Ok(is_delivered)
 }
 
 async fn drain_trail(
     kms: &Arc<Kms>,
-    course: &Course<'_>,
+    context: &DeliveryContext<'_>,
     sink: &dyn Sink,
     name: &TrailName,
 ) -> bool {
     for _ in 0..TURNS_MAX {
-        match rounds::deliver(&Arc::downgrade(kms), course, sink, name).await {
+        match rounds::deliver(&Arc::downgrade(kms), context, sink, name).await {
             Ok(Delivered::All) => return true,
-            // A stopped trail waits only for its end. Another waits for a digest, before its events.
+            // A stopped trail has delivered its events, and only waits to finish. A logging trail
+            // waits for a digest, which must precede its remaining events.
             Ok(Delivered::NotYet) => {
                 let trail = kms.records.trail(name);
                 return trail.is_ok_and(|it| it.is_none_or(|it| !it.record.is_logging));

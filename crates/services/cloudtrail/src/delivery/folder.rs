@@ -1,5 +1,5 @@
-//! Delivers into a folder: `ROOT/BUCKET/KEY`, metadata beside it. Files are whole or not there, and no name leads
-//! out of the folder.
+//! A sink that writes each object to `ROOT/BUCKET/KEY`, with its metadata in a file beside it.
+//! Files appear atomically, and no object name can escape from the folder.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -13,12 +13,12 @@ use strongroom_store::make_folder;
 
 use super::sink::{Object, Putting, Sink, SinkError};
 
-/// What the name of an object's metadata ends with.
+/// The suffix of the file that holds an object's metadata.
 pub const METADATA_SUFFIX: &str = ".metadata.json";
 
 const UNFINISHED: &str = ".unfinished";
 
-/// A folder that objects are put into.
+/// A sink that stores objects in a local folder.
 #[derive(Clone)]
 pub struct FolderSink {
     root: PathBuf,
@@ -28,10 +28,10 @@ pub struct FolderSink {
 }
 
 impl FolderSink {
-    /// The sink in `root`, which is made if need be; the folder above it must be there.
+    /// Returns a sink for `root`, and creates that folder if needed. Its parent must exist.
     ///
     /// # Errors
-    /// When it cannot be made.
+    /// If the folder cannot be created.
     pub fn open(root: &Path) -> io::Result<Self> {
         make_folder(root)?;
         Ok(Self {
@@ -104,7 +104,7 @@ fn write(root: &Path, object: &Object) -> Result<(), SinkError> {
     put_files(&folder, name, object).map_err(|error| failed(&error))
 }
 
-/// The metadata first: an object that is there has its own.
+/// Writes the metadata first, so that an object never exists without it.
 fn put_files(folder: &Path, name: &str, object: &Object) -> io::Result<()> {
     if !object.metadata.is_empty() {
         let metadata = object.metadata.iter().cloned();
@@ -121,7 +121,7 @@ fn put_file(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     draft.replace()
 }
 
-/// Whether `part` is the name of something in the folder it is looked up in: prefixes are chosen by clients.
+/// Returns whether `part` is a safe path component. Clients choose the prefixes of object keys.
 fn is_plain(part: &str) -> bool {
     !matches!(part, "" | "." | "..") && !part.contains('\0') && !part.ends_with(UNFINISHED)
 }

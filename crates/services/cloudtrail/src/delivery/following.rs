@@ -12,7 +12,7 @@ use strongroom_core::kms::Kms;
 use crate::copies::registry::{Log, Registry, is_writable};
 use crate::copies::{LogId, sources};
 
-/// By log, the end of its copy when a delivery last reached that.
+/// The end position of each log's copy at the time when delivery last caught up with it.
 #[derive(Default)]
 pub(super) struct Followed(HashMap<LogId, LogPosition>);
 
@@ -38,7 +38,7 @@ impl Followed {
         for log in registry.logs.iter().filter(|log| log.is_unattended(kms)) {
             if let Some(from) = position(&registry, log)
                 && let Some(extent) = sources::local_extent(kms, log.id).await
-                // Delivery would pass missing segments for good.
+                // Delivery would permanently skip the segments that such a copy lacks.
                 && !log.rejects(extent)
                 && self.0.get(&log.id) != Some(&extent.end)
             {

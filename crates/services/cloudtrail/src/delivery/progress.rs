@@ -1,5 +1,6 @@
-//! How far the delivery of one trail and Region is: what comes next, and what is written once it is done. Between the
-//! two nothing of the store is held, so that a slow sink keeps nothing from being sealed.
+//! The state machine that delivers one Region of a trail. [`next`] determines the next step, and
+//! [`finish`] stores its outcome. The caller holds nothing of the store between the two, so a slow
+//! sink cannot prevent the server from being sealed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -31,26 +32,28 @@ use crate::records::{
 };
 use crate::reverts;
 
-/// How long after a trail was stopped records of before may still reach the log.
+/// How long after a trail is stopped its earlier events may still reach the log.
 pub(super) const SETTLING: Duration = Duration::from_secs(5);
-/// How much of the log without a wanted event is read again rather than noted, in bytes.
+/// The number of bytes without a selected event that are read again instead of storing a new
+/// position.
 const UNNOTED_BYTES_MAX: u64 = 1 << 20;
 
-/// What comes next.
+/// The next step of a delivery.
 pub(super) enum Next {
-    /// Nothing for now.
+    /// There is nothing to deliver now.
     Nothing,
-    /// Nothing yet, but soon: the trail was stopped, and its end waits.
+    /// Delivery must wait, for example for a stopped trail's last events, and should be retried
+    /// soon.
     Soon,
     /// The log is damaged or cannot be read.
     Unreadable,
-    /// Something was noted; ask again.
+    /// The stored progress has changed. Call [`next`] again.
     Again,
-    /// This is to be put, and then to be marked as done.
+    /// Send this object to the sink, and then call [`finish`].
     Put(Box<Put>),
 }
 
-/// An object on its way.
+/// An object to send to the sink, with the progress to store afterwards.
 pub(super) struct Put {
     pub(super) object: Object,
     pub(super) trail: TrailRecord,
@@ -58,11 +61,11 @@ pub(super) struct Put {
     /// so delivering until none are left would never end.
     pub(super) ends_turn: bool,
     delivery: Stored<TrailDeliveryRecord>,
-    then: Then,
+    after_put: AfterPut,
 }
 
-/// What is written once the object is put.
-enum Then {
+/// The progress to store once the sink has accepted the object.
+enum AfterPut {
     Log {
         to: Position,
         file: DeliveredFileRecord,
@@ -74,8 +77,8 @@ enum Then {
     },
 }
 
-/// What does not change from one object to the next.
-pub(super) struct Course<'a> {
+/// The log and the settings, which are the same for all objects of a delivery.
+pub(super) struct DeliveryContext<'a> {
     pub(super) log: &'a Path,
     /// The other node's log of which `log` is a copy, if it is one.
     pub(super) copy: Option<&'a Source>,
@@ -84,28 +87,28 @@ pub(super) struct Course<'a> {
     pub(super) sink_access_key: Option<&'a str>,
 }
 
-impl Course<'_> {
+impl DeliveryContext<'_> {
     fn log_id(&self, kms: &Kms) -> LogId {
         self.copy.map_or(kms.audit.id(), |copy| copy.log.id)
     }
 }
 
-/// A trail with how far one Region of it is.
-struct At<'a> {
+/// One Region of a trail, with its stored progress at the time `now`.
+struct RegionDelivery<'a> {
     kms: &'a Kms,
-    course: &'a Course<'a>,
+    context: &'a DeliveryContext<'a>,
     trail: Stored<TrailRecord>,
     delivery: Stored<TrailDeliveryRecord>,
     now: UnixMillis,
 }
 
-/// What comes next for `region` of the trail `name`.
+/// Returns the next step for `region` of the trail `name`.
 ///
 /// # Errors
-/// Those of the store; [`Failure::Conflict`] when somebody changed the trail meanwhile.
+/// Those of the store; [`Failure::Conflict`] if the trail was changed concurrently.
 pub(super) async fn next(
     kms: &Kms,
-    course: &Course<'_>,
+    context: &DeliveryContext<'_>,
     name: &TrailName,
     region: &Region,
 ) -> Result<Next, Failure> {
@@ -113,59 +116,62 @@ pub(super) async fn next(
     let Some(trail) = kms.records.trail(name)? else {
         return Ok(Next::Nothing);
     };
-    if let Some(Source { log, .. }) = course.copy {
+    if let Some(Source { log, .. }) = context.copy {
         if log.has_running_node(kms) {
             return Ok(Next::Soon);
         }
-        // A node that can return may have more for a stopped trail, and ends it itself.
+        // A node that can return may have more events for a stopped trail, and finishes it itself.
         if log.ended.is_none() && !trail.record.is_logging {
             return Ok(Next::Nothing);
         }
     }
     let Some(mut delivery) = kms.records.trail_delivery(name, region)? else {
-        return begin(kms, course, &trail, region).await;
+        return begin(kms, context, &trail, region).await;
     };
     let had_unnamed = logs::has_unnamed(&delivery.record);
     logs::select(
         kms,
-        course.log_id(kms),
-        course.log,
+        context.log_id(kms),
+        context.log,
         &trail.record,
         &mut delivery.record,
     )
     .await?;
-    let at = At {
+    let state = RegionDelivery {
         kms,
-        course,
+        context,
         trail,
         delivery,
         now: kms.env.clock.now(),
     };
     // The first node names its log at once, even for a stopped trail. Otherwise another node would
     // take the position for its own when it becomes a single server, by a restore or a move.
-    if had_unnamed && !logs::has_unnamed(&at.delivery.record) {
-        at.write(Changes::default(), &at.delivery.record).await?;
+    if had_unnamed && !logs::has_unnamed(&state.delivery.record) {
+        state
+            .write(Changes::default(), &state.delivery.record)
+            .await?;
         return Ok(Next::Again);
     }
-    at.next().await
+    state.next().await
 }
 
-/// The first time of a trail's home Region; other Regions begin when an event is found in them.
+/// Creates the progress record of a trail's home Region. Other Regions get theirs when an event is
+/// found in them.
 async fn begin(
     kms: &Kms,
-    course: &Course<'_>,
+    context: &DeliveryContext<'_>,
     trail: &Stored<TrailRecord>,
     region: &Region,
 ) -> Result<Next, Failure> {
     let record = &trail.record;
-    // One that was stopped before its first turn has something to deliver, too.
+    // A trail that was stopped before its first turn also has events to deliver.
     let Some(started) = record.started else {
         return Ok(Next::Nothing);
     };
-    let (log, started) = (course.log.to_owned(), started.into());
+    let (log, started) = (context.log.to_owned(), started.into());
     let position = blocking(move || reader::place_of(&log, started)).await?;
     let position = position.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
-    let delivery = beginning(kms, course, record, region, position);
+    let delivery = beginning(kms, context, record, region, position);
     let changes = Changes::default().relying_on_trail(trail);
     let changes = changes.put_trail_delivery(Expect::Absent, &delivery);
     kms.records.commit_from_any_node(changes).await?;
@@ -174,7 +180,7 @@ async fn begin(
 
 fn beginning(
     kms: &Kms,
-    course: &Course<'_>,
+    context: &DeliveryContext<'_>,
     trail: &TrailRecord,
     region: &Region,
     position: Position,
@@ -192,11 +198,11 @@ fn beginning(
         error: None,
         digest_delivered: None,
         digest_error: None,
-        logs: logs::only(course.log_id(kms)),
+        logs: logs::only(context.log_id(kms)),
     }
 }
 
-/// Whether everything of a stopped trail is delivered.
+/// Returns whether the trail is stopped and completely delivered.
 pub(super) fn is_over(trail: &TrailRecord, delivery: &TrailDeliveryRecord) -> bool {
     let is_open = delivery.digest.is_some() || delivery.planned.is_some();
     let settled = settled_at(trail);
@@ -205,13 +211,13 @@ pub(super) fn is_over(trail: &TrailRecord, delivery: &TrailDeliveryRecord) -> bo
     !trail.is_logging && !is_open && !is_behind
 }
 
-/// When nothing of before the stop can come any more.
+/// Returns the time after which no event from before the trail's stop can reach the log.
 fn settled_at(trail: &TrailRecord) -> UnixMillis {
     let stopped = trail.stopped.map(UnixMillis::from);
     stopped.map_or(UnixMillis(0), |stopped| stopped.plus(SETTLING))
 }
 
-impl At<'_> {
+impl RegionDelivery<'_> {
     async fn next(self) -> Result<Next, Failure> {
         if is_over(&self.trail.record, &self.delivery.record) {
             return Ok(Next::Nothing);
@@ -221,12 +227,12 @@ impl At<'_> {
         }
         let (trail, delivery) = (&self.trail.record, &self.delivery.record);
         if trail.is_logging && trail.validates_logs && delivery.digest.is_none() {
-            return self.begin_digests(self.course.digest_interval).await;
+            return self.begin_digests(self.context.digest_interval).await;
         }
         if delivery.planned.is_some() {
             return self.planned().await;
         }
-        // A digest that is due waits for no log file: those of now belong to the next.
+        // A due digest does not wait for more log files. Those belong to the next digest.
         match self.due_digest() {
             Some(end) if trail.is_logging && (self.is_leading() || self.is_digest_full()) => {
                 self.digest(end).await
@@ -235,20 +241,20 @@ impl At<'_> {
         }
     }
 
-    /// Returns whether the copy bypasses the stored progress, which must then stay for its reverted
-    /// node to find.
+    /// Returns whether the copy continues past the stored position on another branch of the log.
+    /// The stored progress must then stay unchanged, for the reverted node to find.
     async fn is_copy_forked(&self) -> Result<bool, Failure> {
         let delivery = &self.delivery.record;
         let planned = delivery.planned.as_ref().map(|step| step.to);
         let reached = LogPosition::from(planned.unwrap_or(delivery.position));
-        let copy = self.course.copy.filter(|copy| copy.log.ended.is_none());
+        let copy = self.context.copy.filter(|copy| copy.log.ended.is_none());
         if copy
             .and_then(|copy| copy.extent)
             .is_none_or(|extent| extent.end <= reached)
         {
             return Ok(false);
         }
-        let log = self.course.log.to_owned();
+        let log = self.context.log.to_owned();
         let found = blocking(move || files::reaches(&log, reached)).await?;
         Ok(found.map_err(|error| Cause::Log(error.kind()))? == Some(false))
     }
@@ -264,7 +270,7 @@ impl At<'_> {
 
     fn due_digest(&self) -> Option<UnixMillis> {
         let (trail, delivery) = (&self.trail.record, &self.delivery.record);
-        digests::due(trail, delivery, self.course.digest_interval, self.now)
+        digests::due(trail, delivery, self.context.digest_interval, self.now)
     }
 
     /// Begins a chain whose first digest also covers the time `lead` before now.
@@ -275,10 +281,10 @@ impl At<'_> {
         Ok(Next::Again)
     }
 
-    /// The step that was planned before, perhaps in an earlier life.
+    /// Resumes the stored plan, which may date from before a restart.
     async fn planned(self) -> Result<Next, Failure> {
         let to = self.delivery.record.planned.as_ref().map(|step| step.to);
-        if let (Some(copy), Some(to)) = (self.course.copy, to)
+        if let (Some(copy), Some(to)) = (self.context.copy, to)
             && copy.extent.is_some_and(|Extent { end, .. }| {
                 (end.segment, end.offset) < (to.segment, to.offset)
             })
@@ -291,7 +297,7 @@ impl At<'_> {
         };
         match steps::object(&self.trail.record, &self.delivery.record, &batch) {
             Some((object, file)) => Ok(Next::Put(self.put_log(object, file, batch.to))),
-            // The events it was planned for are wanted no more: the trail was changed.
+            // The trail was changed, and no longer selects the planned events.
             None => self.pass_over(&batch).await,
         }
     }
@@ -310,7 +316,8 @@ impl At<'_> {
 
     async fn more_of_the_log(mut self) -> Result<Next, Failure> {
         if !self.trail.record.is_logging {
-            // What is committed but not yet in the log belongs to the trail, too: at least the event of its stop.
+            // Committed events that are still in the outbox also belong to the trail, such as the
+            // event of its stop.
             outbox::empty(self.kms, &self.kms.audit, &self.kms.outbox).await?;
         }
         let batch = match self.collect(None).await? {
@@ -328,11 +335,11 @@ impl At<'_> {
             return self.begin_digests(Duration::ZERO).await;
         }
         self.plan(&batch).await?;
-        if self.course.copy.is_none() {
+        if self.context.copy.is_none() {
             // Another node can then write the same file if this one is lost.
             copies::flush(self.kms).await;
         }
-        // Read again as planned: the version is another now.
+        // Storing the plan changed the record's version, so read it again.
         let name = TrailName::of(&self.trail.record);
         let region = self.delivery.record.region.clone();
         match self.kms.records.trail_delivery(&name, &region)? {
@@ -342,8 +349,8 @@ impl At<'_> {
         let (trail, delivery) = (&self.trail.record, &mut self.delivery.record);
         logs::select(
             self.kms,
-            self.course.log_id(self.kms),
-            self.course.log,
+            self.context.log_id(self.kms),
+            self.context.log,
             trail,
             delivery,
         )
@@ -378,15 +385,16 @@ impl At<'_> {
         self.write(Changes::default(), &delivery).await
     }
 
-    /// Begins the Regions in which something happened before anything is planned: whether one has files of its own
-    /// decides what belongs into those of the home Region.
+    /// Creates the progress records of Regions with their first events. This must precede planning,
+    /// because whether a Region has files of its own determines the content of the home Region's
+    /// files.
     async fn begin_others(self, batch: &Batch) -> Result<Next, Failure> {
         let changes = self.with_new_regions(batch)?;
         self.write(changes, &self.delivery.record).await?;
         Ok(Next::Again)
     }
 
-    /// The log has nothing more that is wanted: now a stopped trail may end.
+    /// Handles a batch without selected events. A stopped trail can finish at this point.
     async fn nothing_more(self, batch: &Batch) -> Result<Next, Failure> {
         let is_far = self.is_far(batch.to);
         if self.has_new_regions(batch)? {
@@ -408,7 +416,7 @@ impl At<'_> {
         }
     }
 
-    /// Whether reading from the old position again would cost more than noting the new one.
+    /// Returns whether reading again from the stored position would cost more than storing `to`.
     fn is_far(&self, to: Position) -> bool {
         let from = self.delivery.record.position;
         to.segment != from.segment || to.offset.saturating_sub(from.offset) > UNNOTED_BYTES_MAX
@@ -447,12 +455,12 @@ impl At<'_> {
         {
             Ok(Signed { object, record }) => {
                 let is_last = digests::is_last(trail, end);
-                let then = Then::Digest {
+                let after_put = AfterPut::Digest {
                     end,
                     record,
                     is_last,
                 };
-                Ok(Next::Put(self.put(object, then)))
+                Ok(Next::Put(self.put(object, after_put)))
             }
             Err(error) => {
                 let mut delivery = delivery.clone();
@@ -466,37 +474,38 @@ impl At<'_> {
     }
 
     fn put_log(self, object: Object, file: DeliveredFileRecord, to: Position) -> Box<Put> {
-        self.put(object, Then::Log { to, file })
+        self.put(object, AfterPut::Log { to, file })
     }
 
-    fn put(self, object: Object, then: Then) -> Box<Put> {
+    fn put(self, object: Object, after_put: AfterPut) -> Box<Put> {
         Box::new(Put {
             object,
             trail: self.trail.record,
             ends_turn: false,
             delivery: self.delivery,
-            then,
+            after_put,
         })
     }
 
     async fn collect(&self, to: Option<Position>) -> Result<Result<Batch, Unread>, Failure> {
-        let (trail, log) = (self.trail.record.clone(), self.course.log.to_owned());
+        let (trail, log) = (self.trail.record.clone(), self.context.log.to_owned());
         let region = self.delivery.record.region.clone();
         let from = self.delivery.record.position;
         let apart = self.regions_apart()?;
-        let sink_access_key = self.course.sink_access_key.map(str::to_owned);
+        let sink_access_key = self.context.sink_access_key.map(str::to_owned);
         let batch = blocking(move || {
             let wanted = Wanted::new(&trail, &region, apart.as_ref(), sink_access_key.as_deref());
             steps::collect(&log, &wanted, from, to)
         })
         .await?;
-        if let (Ok(batch), None) = (&batch, self.course.copy) {
+        if let (Ok(batch), None) = (&batch, self.context.copy) {
             reverts::make_durable(self.kms, batch.to.into()).await?;
         }
         Ok(batch)
     }
 
-    /// Of the home Region of a trail that can begin no more Regions, those that it began.
+    /// Returns the Regions with files of their own, if this is the home Region of a trail that has
+    /// reached [`REGIONS_MAX`].
     fn regions_apart(&self) -> Result<Option<BTreeSet<Region>>, Failure> {
         let trail = &self.trail.record;
         if self.delivery.record.region != trail.home || !trail.is_multi_region {
@@ -514,8 +523,8 @@ impl At<'_> {
         Ok(known.map(|one| one.record.region).collect())
     }
 
-    /// The Regions in which events of a trail of all Regions were found for the first time. They begin where the home
-    /// Region was, so that these events are not lost.
+    /// Returns the Regions in which a multi-Region trail has found its first events. They begin at
+    /// the home Region's stored position, so that these events are not lost.
     fn new_regions(&self, batch: &Batch) -> Result<Vec<Region>, Failure> {
         if batch.elsewhere.is_empty() || self.delivery.record.region != self.trail.record.home {
             return Ok(Vec::new());
@@ -542,7 +551,7 @@ impl At<'_> {
         }
         let new = regions
             .iter()
-            .map(|region| beginning(self.kms, self.course, trail, region, from));
+            .map(|region| beginning(self.kms, self.context, trail, region, from));
         Ok(
             new.fold(changes.relying_on_trail(&self.trail), |changes, record| {
                 changes.put_trail_delivery(Expect::Absent, &record)
@@ -571,10 +580,10 @@ impl At<'_> {
     }
 }
 
-/// Writes what came of a put.
+/// Stores the outcome of a put.
 ///
 /// # Errors
-/// Those of the store; [`Failure::Conflict`] when the trail was deleted meanwhile.
+/// Those of the store; [`Failure::Conflict`] if the trail was deleted meanwhile.
 pub(super) async fn finish(
     kms: &Kms,
     put: Put,
@@ -582,15 +591,15 @@ pub(super) async fn finish(
 ) -> Result<(), Failure> {
     let now = kms.env.clock.now();
     let Stored { version, record } = put.delivery;
-    let record = match (put.then, outcome) {
-        (Then::Log { to, file }, Ok(())) => with_file(record, to, file, now),
-        (Then::Log { .. }, Err(error)) => TrailDeliveryRecord {
+    let record = match (put.after_put, outcome) {
+        (AfterPut::Log { to, file }, Ok(())) => with_file(record, to, file, now),
+        (AfterPut::Log { .. }, Err(error)) => TrailDeliveryRecord {
             attempted: Some(now.into()),
             error: Some(error.code),
             ..record
         },
         (
-            Then::Digest {
+            AfterPut::Digest {
                 end,
                 record: previous,
                 is_last,
@@ -606,7 +615,7 @@ pub(super) async fn finish(
             digest_error: None,
             ..record
         },
-        (Then::Digest { .. }, Err(error)) => TrailDeliveryRecord {
+        (AfterPut::Digest { .. }, Err(error)) => TrailDeliveryRecord {
             digest_error: Some(error.code),
             ..record
         },
@@ -634,7 +643,7 @@ fn with_file(
     }
 }
 
-/// Runs what waits for the disk.
+/// Runs disk I/O on a blocking thread.
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Failure> {

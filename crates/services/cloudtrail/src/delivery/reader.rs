@@ -1,4 +1,5 @@
-//! Reads the hot log from a place on. It changes nothing, and tells damage from the end that is still being written.
+//! Reads the hot audit log from a position, without modifying it. It distinguishes damage from an
+//! incomplete last frame that is still being written.
 
 use std::fmt;
 use std::io;
@@ -13,19 +14,19 @@ use strongroom_core::audit::log::{content, segments};
 
 use crate::records::LogPositionRecord as Position;
 
-/// Payloads whose first byte has this bit say something of the log, not of a call (docs/reference/formats.md,
-/// "Audit log segment").
+/// This bit in a payload's first byte marks data about the log itself, instead of the record of a
+/// call (docs/reference/formats.md, "Audit log segment").
 const NO_RECORD: u8 = 0x80;
 
-/// How much earlier than what it tells of a segment may seem to have been written.
+/// How much earlier than its events a segment's modification time may be.
 const WRITTEN_BEFORE_MAX: Duration = Duration::from_secs(60);
 
-/// Why the log is not read on.
+/// The reason that reading cannot continue.
 #[derive(Debug)]
 pub(super) enum Unread {
-    /// A frame is damaged: nothing behind it is delivered until somebody has looked at it.
+    /// A frame is damaged. Nothing after it is delivered until an operator intervenes.
     Damaged(Position),
-    /// The disk.
+    /// An I/O error.
     Failed(io::Error),
 }
 
@@ -52,14 +53,14 @@ impl From<io::Error> for Unread {
 /// Where reading stopped.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stop {
-    /// Where the rest begins.
+    /// The position of the first unread record.
     pub(super) at: Position,
-    /// Whether the rest begins with a damaged frame.
+    /// Whether a damaged frame follows.
     pub(super) is_damaged: bool,
 }
 
-/// Gives the records behind `from` to `take` in turn, until it breaks or `to` or the end is reached; returns where
-/// the rest begins. A record that made `take` break belongs to the rest.
+/// Passes the records from `from` on to `take`, until it breaks, or `to` or the end of the log is
+/// reached. Returns where reading stopped. The record at which `take` breaks counts as unread.
 pub(super) fn read(
     log: &Path,
     from: Position,
@@ -69,7 +70,7 @@ pub(super) fn read(
     let stop = |at, is_damaged| Ok(Stop { at, is_damaged });
     let mut at = from;
     let is_past = |at: Position| to.is_some_and(|to| at >= to);
-    // Listed before it is read: only the last of these can still grow.
+    // The segments are listed before any is read, so only the last one can still grow.
     let ahead = segments(log)?.into_iter();
     for (number, path) in ahead.filter(|(number, _)| *number >= from.segment) {
         if number > at.segment {
@@ -87,7 +88,8 @@ pub(super) fn read(
             let frame = match reader.next() {
                 None | Some(Err(LogError::Torn { .. })) => break,
                 Some(Err(LogError::Read(error))) => return Err(error.into()),
-                // What is intact before it goes first; the next time begins here.
+                // Return the intact records first. The next read begins here, and reports the
+                // damage.
                 Some(Err(LogError::Damaged { .. })) if at > from => return stop(at, true),
                 Some(Err(LogError::Damaged { offset, .. })) => {
                     let segment = number;
@@ -107,15 +109,16 @@ pub(super) fn read(
             {
                 return stop(at, false);
             }
-            // Behind its first byte is behind it: no other frame begins before the next one.
+            // One byte past the frame's start is enough, because the next read skips every frame
+            // that starts before its position.
             at.offset = frame.offset.saturating_add(1);
         }
     }
     stop(at, false)
 }
 
-/// A place before everything that happened since `time`: the first segment that was written to since a little before
-/// then, or the last one.
+/// Returns a position before all events since `time`: the start of the first segment that was
+/// modified since shortly before then, or else of the last segment.
 pub(super) fn place_of(log: &Path, time: UnixMillis) -> io::Result<Position> {
     let segments = segments(log)?;
     let last = segments.last().map_or(0, |(number, _)| *number);
@@ -131,7 +134,7 @@ pub(super) fn place_of(log: &Path, time: UnixMillis) -> io::Result<Position> {
     Ok(begin(last))
 }
 
-/// The beginning of the log, as far as it is kept.
+/// Returns the start of the oldest retained segment.
 pub(super) fn beginning(log: &Path) -> io::Result<Position> {
     let first = segments(log)?.into_iter().next();
     Ok(begin(first.map_or(0, |(number, _)| number)))
@@ -141,7 +144,8 @@ fn begin(segment: u64) -> Position {
     Position { segment, offset: 0 }
 }
 
-/// The record in a payload; what is none is passed over, and what cannot be read is told.
+/// Decodes the record in `payload`. Skips payloads of other kinds, and logs and skips a record that
+/// cannot be decoded.
 fn record(payload: &[u8]) -> Option<Record> {
     if payload.first().is_none_or(|kind| kind & NO_RECORD != 0) {
         return None;

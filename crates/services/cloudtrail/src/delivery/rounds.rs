@@ -1,5 +1,5 @@
-//! The rounds of delivery: every trail in its turn, each at its own pace. A trail whose bucket fails waits longer each
-//! time and keeps no other from being delivered.
+//! The delivery loop, which gives each trail a turn on its own schedule. A trail whose bucket fails
+//! backs off, and does not block the other trails.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -15,16 +15,16 @@ use strongroom_health::{Condition, Finding};
 use strongroom_store::Table;
 use tokio::sync::Mutex;
 
-use super::progress::{self, Course, Next};
+use super::progress::{self, DeliveryContext, Next};
 use super::sink::Sink;
 use super::steps::REGIONS_MAX;
 use super::{Delivery, Pause, encryption};
 use crate::queries::DeliveryQueries;
 use crate::records::TrailDeliveryRecord;
 
-/// How often it is looked whose turn it is.
+/// The interval between checks for trails that are due.
 const TICK: Duration = Duration::from_secs(1);
-/// The most objects of one Region before others have their turn.
+/// The maximum number of steps for one Region before others have their turn.
 const PUTS_MAX: usize = 64;
 const PAGE: usize = 500;
 
@@ -53,7 +53,7 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
 #[derive(Default)]
 struct Delivering(Mutex<()>);
 
-/// When each trail has its turn.
+/// The delivery schedule of all trails.
 #[derive(Default)]
 pub(super) struct Rounds {
     turns: HashMap<TrailName, Turn>,
@@ -61,7 +61,7 @@ pub(super) struct Rounds {
 
 #[derive(Default)]
 struct Turn {
-    /// The version of the trail that was looked at last: whoever changes a trail need not wait.
+    /// The version of the trail at its last turn. A trail that has changed since is due at once.
     version: u64,
     due: Option<Instant>,
     pause: Pause,
@@ -69,26 +69,26 @@ struct Turn {
     is_blocked: bool,
 }
 
-/// What came of a trail's turn.
+/// The outcome of a trail's turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Delivered {
-    /// Everything there was.
+    /// All available events were delivered.
     All,
-    /// There will soon be more.
+    /// Delivery must wait, and should be retried soon.
     NotYet,
-    /// Everything up to where the log is damaged or cannot be read.
+    /// Delivery stopped where the log is damaged or cannot be read.
     Unreadable,
-    /// There is more than one turn delivers.
+    /// The turn reached its limit, and more may remain.
     Partly,
     /// The sink failed.
     Failed,
 }
 
 impl Rounds {
-    /// Delivers what trails whose turn it is have.
+    /// Delivers the trails that are due.
     ///
     /// # Errors
-    /// When the trails cannot be listed.
+    /// If the trails cannot be listed.
     pub(super) async fn round(
         &mut self,
         kms: &Weak<Kms>,
@@ -97,14 +97,14 @@ impl Rounds {
         log: &Path,
     ) -> Result<(), Failure> {
         let digest_interval = delivery.digest_interval;
-        let course = Course {
+        let context = DeliveryContext {
             log,
             copy: None,
             digest_interval,
             sink_access_key: sink.access_key_id(),
         };
-        for (name, version) in self.whose_turn(kms)? {
-            let delivered = deliver(kms, &course, sink, &name).await;
+        for (name, version) in self.due_trails(kms)? {
+            let delivered = deliver(kms, &context, sink, &name).await;
             let Some(now) = kms.upgrade().map(|kms| kms.env.clock.monotonic()) else {
                 return Ok(());
             };
@@ -120,7 +120,7 @@ impl Rounds {
         failing.map(|(name, _)| finding(kms, name)).collect()
     }
 
-    fn whose_turn(&mut self, kms: &Weak<Kms>) -> Result<Vec<(TrailName, u64)>, Failure> {
+    fn due_trails(&mut self, kms: &Weak<Kms>) -> Result<Vec<(TrailName, u64)>, Failure> {
         // Progress cannot be recorded without etcd, so delivery waits for it.
         let has_store = |kms: &Kms| kms.nodes().is_none_or(|nodes| !nodes.is_without_store());
         let Some(kms) = kms
@@ -159,7 +159,7 @@ impl Rounds {
                 turn.pause.reset();
                 interval
             }
-            // Changed meanwhile: what it is now is looked at next.
+            // After a conflict, the next tick reads the changed trail.
             Ok(Delivered::NotYet | Delivered::Partly) | Err(Failure::Conflict) => TICK,
             Ok(Delivered::Failed) => turn.pause.after_failure(),
             Err(failure) => {
@@ -187,7 +187,8 @@ fn finding(kms: &Kms, name: &TrailName) -> Finding {
     finding.in_account(name.account)
 }
 
-/// As [`trails`], but skips damaged records. It must not decide that nothing awaits delivery.
+/// As [`trails`], but skips damaged records. Do not use it to conclude that nothing awaits
+/// delivery.
 pub(super) fn readable_trails(kms: &Kms) -> Result<HashMap<TrailName, u64>, Failure> {
     let found = kms.records.all_readable(Table::Trails)?.records.into_iter();
     Ok(found
@@ -221,10 +222,10 @@ pub(super) fn trails(kms: &Kms) -> Result<HashMap<TrailName, u64>, Failure> {
     }
 }
 
-/// Delivers what there is of a trail, Region after Region.
+/// Delivers the available events of a trail, one Region after another.
 pub(super) async fn deliver(
     kms: &Weak<Kms>,
-    course: &Course<'_>,
+    context: &DeliveryContext<'_>,
     sink: &dyn Sink,
     name: &TrailName,
 ) -> Result<Delivered, Failure> {
@@ -232,13 +233,13 @@ pub(super) async fn deliver(
         return Ok(Delivered::All);
     };
     let _turn = delivering.0.lock().await;
-    let mut delivered = deliver_region(kms, course, sink, name, &name.home).await?;
-    // Listed now: the home Region may have found others.
+    let mut delivered = deliver_region(kms, context, sink, name, &name.home).await?;
+    // List the Regions only now, because delivering the home Region may have added some.
     for region in other_regions(kms, name)? {
         if delivered == Delivered::Failed {
             break;
         }
-        let one = deliver_region(kms, course, sink, name, &region).await?;
+        let one = deliver_region(kms, context, sink, name, &region).await?;
         delivered = delivered.max(one);
     }
     Ok(delivered)
@@ -262,14 +263,14 @@ fn other_regions(kms: &Weak<Kms>, name: &TrailName) -> Result<Vec<Region>, Failu
 
 async fn deliver_region(
     kms: &Weak<Kms>,
-    course: &Course<'_>,
+    context: &DeliveryContext<'_>,
     sink: &dyn Sink,
     name: &TrailName,
     region: &Region,
 ) -> Result<Delivered, Failure> {
     for _ in 0..PUTS_MAX {
         let next = match kms.upgrade() {
-            Some(kms) => progress::next(&kms, course, name, region).await?,
+            Some(kms) => progress::next(&kms, context, name, region).await?,
             None => return Ok(Delivered::All),
         };
         let put = match next {

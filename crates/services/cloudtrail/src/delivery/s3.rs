@@ -1,5 +1,5 @@
-//! Delivers to an S3 endpoint: one signed PUT an object, path style, over a connection of its own. It follows no
-//! redirects, and tells nobody its secret access key.
+//! A sink for an S3 endpoint. Each object is one signed, path-style PUT on a connection of its own.
+//! The sink follows no redirects, and never reveals its secret access key.
 
 use std::io;
 use std::time::Duration;
@@ -22,9 +22,9 @@ use crate::encryption::TRAIL_ARN;
 
 pub use strongroom_client::S3Options;
 
-/// How long the whole of a put may take.
+/// The timeout for a whole put, including the connection.
 const PUT_TIME_MAX: Duration = Duration::from_secs(60);
-/// The longest answer: that of an error.
+/// The maximum size of a response body. Only errors have one.
 const ERROR_BYTES_MAX: usize = 16 * 1024;
 /// Amazon S3 API, PutObject: needed for buckets with Object Lock.
 const CHECKSUM: HeaderName = HeaderName::from_static("x-amz-checksum-sha256");
@@ -34,16 +34,16 @@ const SSE_KEY: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 const SSE_CONTEXT: &str = "x-amz-server-side-encryption-context";
 const SSE_KMS: &str = "aws:kms";
 
-/// An S3 endpoint that objects are put to.
+/// A sink that stores objects at an S3 endpoint.
 pub struct S3Sink {
     client: S3Client,
 }
 
 impl S3Sink {
-    /// The sink at an endpoint; nothing is sent yet.
+    /// Returns a sink for an endpoint, without connecting to it.
     ///
     /// # Errors
-    /// When the endpoint is no http or https URL, or there are no certificates to trust.
+    /// If the endpoint is not an http or https URL, or there are no certificates to trust.
     pub fn new(options: S3Options) -> io::Result<Self> {
         Ok(Self {
             client: S3Client::new(options)?,
@@ -133,8 +133,8 @@ fn unreachable(error: Unreachable) -> SinkError {
     }
 }
 
-/// `PATH/BUCKET/KEY`, every byte encoded but those that need not be; what a server might take for another path is
-/// refused.
+/// Returns `PATH/BUCKET/KEY`, percent-encoded. Refuses empty, `.` and `..` segments, which a server
+/// could resolve to another path.
 fn path(endpoint: &Uri, object: &Object) -> Result<Uri, SinkError> {
     let Object { bucket, key, .. } = object;
     let parts = std::iter::once(bucket.as_str()).chain(key.split('/'));

@@ -1,5 +1,5 @@
-//! What delivered files are handed to. A sink never decides what is delivered, and the same object put twice is
-//! the same object once.
+//! The interface to the destinations of delivered files. A sink never decides what is delivered,
+//! and putting an object is idempotent.
 
 use std::fmt;
 use std::future::Future;
@@ -36,10 +36,11 @@ pub const CONTENT_TYPE: &str = "application/json";
 /// Content-Encoding of every object (CloudTrail's own).
 pub const CONTENT_ENCODING: &str = "gzip";
 
-/// Why an object was not taken, or is not known to be: in one word, as GetTrailStatus tells it.
+/// The reason that a put failed or has an unknown outcome, as the code that GetTrailStatus reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SinkError {
-    /// A code of S3's such as `NoSuchBucket`, or one of ours; at most [`SinkError::CODE_BYTES_MAX`].
+    /// An S3 error code such as `NoSuchBucket`, or one of ours; at most
+    /// [`SinkError::CODE_BYTES_MAX`].
     pub code: String,
 }
 
@@ -47,7 +48,8 @@ impl SinkError {
     /// The longest code, in bytes.
     pub const CODE_BYTES_MAX: usize = 64;
 
-    /// An error with this code; one that is no word of letters is told as `Refused`.
+    /// Returns an error with this code. A code that is empty or too long, or has characters other
+    /// than ASCII letters, digits and `.`, becomes `Refused`.
     pub fn new(code: &str) -> Self {
         let is_word = !code.is_empty()
             && code.len() <= Self::CODE_BYTES_MAX
@@ -65,12 +67,12 @@ impl SinkError {
         Self::new("RequestTimeout")
     }
 
-    /// The sink is not there, or the connection ended.
+    /// The sink is unreachable, or the connection ended.
     pub fn unreachable() -> Self {
         Self::new("ServiceUnavailable")
     }
 
-    /// The object's bucket or key is none that the sink can have.
+    /// The object's bucket or key is invalid for this sink.
     pub fn invalid_name() -> Self {
         Self::new("InvalidObjectName")
     }
@@ -84,15 +86,15 @@ impl fmt::Display for SinkError {
 
 impl std::error::Error for SinkError {}
 
-/// The outcome of a put, while it is awaited.
+/// The future of a put.
 pub type Putting<'a> = Pin<Box<dyn Future<Output = Result<(), SinkError>> + Send + 'a>>;
 
-/// Takes objects.
+/// A destination for objects.
 pub trait Sink: Send + Sync {
-    /// Puts `object`, in place of one of its name if there is one; once this succeeds it is there to stay.
+    /// Stores `object`, and replaces any with the same name. On success, the object is durable.
     ///
     /// # Errors
-    /// [`SinkError`]; the object may be there all the same.
+    /// [`SinkError`]. The object may have been stored nevertheless.
     fn put<'a>(&'a self, object: &'a Object) -> Putting<'a>;
 
     /// Returns whether the sink applies [`Object::sse_kms`].

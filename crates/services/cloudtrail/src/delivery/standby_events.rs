@@ -1,5 +1,5 @@
-//! Shows the records of standbys to the subscriptions of webhooks. A standby can store no
-//! notification, so the main site does that when its log arrives.
+//! Passes the audit records of standbys to webhook subscriptions. A standby cannot store
+//! notifications, so the main site does that when the standby's log arrives.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ impl Notifier {
     }
 }
 
-/// Returns the number of records that it has shown.
+/// Passes the next records of `copy` to `watcher`, and returns their number.
 async fn notify(
     kms: &Kms,
     watcher: &Arc<dyn AuditWatcher>,

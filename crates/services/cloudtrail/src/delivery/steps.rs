@@ -1,5 +1,6 @@
-//! One step of delivering a trail's events of one Region: planned in the store, put, marked as done. A crash between
-//! any two of these puts the same object again, and neither loses an event nor delivers one twice.
+//! Builds the log file for one step of a trail's delivery in one Region. A step is planned in the
+//! store, sent to the sink, and then marked as done. After a crash at any point the same object is
+//! sent again, so no event is lost or delivered twice.
 
 use std::collections::{BTreeSet, HashSet};
 use std::ops::ControlFlow;
@@ -24,18 +25,19 @@ use crate::records::{DeliveredFileRecord, LogPositionRecord as Position, TrailDe
 pub(super) const FILE_EVENTS_MAX: usize = 20_000;
 /// A file is closed when its content has grown to this many bytes before compression.
 const FILE_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// The most Regions that one trail delivers from in files of their own. Every name that can be one of a Region is served:
-/// events of further ones go with those of the home Region, so that nobody hides in many.
+/// The maximum number of Regions for which a trail has separate files. The server accepts every
+/// well-formed Region name, so events of further Regions go into the home Region's files. Otherwise
+/// a caller could hide events by using many Regions.
 pub(super) const REGIONS_MAX: usize = 64;
 
 const OPENING: &str = "{\"Records\":[";
 const CLOSING: &str = "]}";
 
-/// What was found to deliver.
+/// The events for one log file.
 pub(super) struct Batch {
-    /// Where the rest begins.
+    /// The position at which the next batch begins.
     pub(super) to: Position,
-    /// The file's content; nothing of a batch without events.
+    /// The file's content, or `None` if the batch has no events.
     pub(super) content: Option<String>,
     /// Whether the file reached its size limit, so that more events may be waiting.
     pub(super) is_full: bool,
@@ -47,12 +49,13 @@ pub(super) struct Batch {
     pub(super) elsewhere: BTreeSet<Region>,
 }
 
-/// Which events are collected.
+/// The filter that selects the events for one Region of a trail.
 pub(super) struct Wanted<'a> {
     trail: &'a TrailRecord,
     trail_id: Value,
     region: &'a Region,
-    /// The Regions with files of their own, when events of others belong here.
+    /// The Regions with files of their own. If it is set, the events of all other Regions are also
+    /// selected.
     apart: Option<&'a BTreeSet<Region>>,
     sink_access_key: Option<&'a str>,
 }
@@ -73,10 +76,10 @@ impl<'a> Wanted<'a> {
         }
     }
 
-    /// Returns whether an event of `record` belongs into these files.
+    /// Returns whether the filter selects an event of `record`.
     pub(super) fn includes(&self, record: &Record) -> bool {
         let is_wanted =
-            |event: &Event<'_>| self.is_of_trail(event) && self.is_told_here(event.region());
+            |event: &Event<'_>| self.is_of_trail(event) && self.includes_region(event.region());
         !self.omits(record) && cloudtrail::events(record).iter().any(is_wanted)
     }
 
@@ -84,12 +87,12 @@ impl<'a> Wanted<'a> {
         self.trail.recursive_logging == Some(false) && self.is_own_delivery(record)
     }
 
-    /// Whether what happened in `region` belongs into these files.
-    fn is_told_here(&self, region: &Region) -> bool {
+    /// Returns whether the events of `region` belong in this Region's files.
+    fn includes_region(&self, region: &Region) -> bool {
         region == self.region || self.apart.is_some_and(|apart| !apart.contains(region))
     }
 
-    /// Whether the trail wants `event`, of whichever Region.
+    /// Returns whether the trail selects `event`, for the files of any Region.
     fn is_of_trail(&self, event: &Event<'_>) -> bool {
         event.recipient == self.trail.account
             && self.trail.covers(event.region(), is_global(event))
@@ -121,7 +124,8 @@ impl<'a> Wanted<'a> {
         }
     }
 
-    /// Whether the trail was started when something happened. While it is stopped its position goes on.
+    /// Returns whether the trail was logging at `time`. Its position also advances while it is
+    /// stopped.
     fn was_logging(&self, time: UnixMillis) -> bool {
         let started = self.trail.started.map(UnixMillis::from);
         let stopped = self.trail.stopped.map(UnixMillis::from);
@@ -129,7 +133,8 @@ impl<'a> Wanted<'a> {
         match (started, stopped) {
             (None, _) => false,
             (Some(started), None) => started <= time,
-            // Stopped and started again: what happened before the stop may still be on its way.
+            // The trail was stopped and restarted. Events from before the stop may still await
+            // delivery.
             (Some(started), Some(stopped)) if stopped <= started => {
                 started <= time || created <= time && time <= stopped
             }
@@ -138,14 +143,16 @@ impl<'a> Wanted<'a> {
     }
 }
 
-/// Services that are in no Region: their events stand in one that the partition chose for them.
+/// Returns whether `event` is from a global service. Such events are recorded in one fixed Region
+/// of the partition.
 fn is_global(event: &Event<'_>) -> bool {
     let source = event.source();
     source == "iam.amazonaws.com"
         || source == "sts.amazonaws.com" && event.region().as_str() == "us-east-1"
 }
 
-/// Reads the log behind `from`: up to `to` when a plan says so, else as much as fits one file.
+/// Collects the events from `from` on: up to `to` if the step is planned, and otherwise as many as
+/// fit in one file.
 pub(super) fn collect(
     log: &Path,
     wanted: &Wanted<'_>,
@@ -179,7 +186,7 @@ impl Collecting {
         }
         let events = cloudtrail::events(record).into_iter();
         for event in events.filter(|event| wanted.is_of_trail(event)) {
-            if wanted.is_told_here(event.region()) {
+            if wanted.includes_region(event.region()) {
                 self.add(&event);
             } else if self.elsewhere.len() < REGIONS_MAX {
                 self.elsewhere.insert(event.region().clone());
@@ -189,7 +196,7 @@ impl Collecting {
     }
 
     fn add(&mut self, event: &Event<'_>) {
-        // A record may stand in the log twice after a crash.
+        // After a crash, the log may contain a record twice.
         if !self.seen.insert(event.id.clone()) {
             return;
         }
@@ -223,7 +230,8 @@ impl Collecting {
     }
 }
 
-/// The object of a planned step, and what a digest says of it; nothing when the batch has no events.
+/// Returns the log file of the planned step, and its entry for the digest. Returns `None` if there
+/// is no plan or the batch has no events.
 pub(super) fn object(
     trail: &TrailRecord,
     delivery: &TrailDeliveryRecord,
@@ -256,7 +264,7 @@ pub(super) fn object(
     Some((object, file))
 }
 
-/// What makes the names of a step's files unique.
+/// Returns the random suffix that makes a step's file name unique.
 pub(super) fn suffix(random: [u8; UNIQUE_LENGTH]) -> String {
     objects::unique(random)
 }

@@ -1,5 +1,5 @@
-//! The stream of all accounts' events to the syslog receiver, whatever trails want. Its position is noted after the
-//! receiver took what comes before it: after a failure events may come again, and none is left out.
+//! Streams the events of all accounts to the syslog receiver, independently of trails. The position
+//! is stored after the events are sent, so a failure can repeat events, but never skips any.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -31,22 +31,22 @@ use crate::queries::{DeliveryQueries, DeliveryWrites, stream_records};
 use crate::records::{LogPositionRecord as Position, StreamRecord};
 use crate::reverts;
 
-/// How often it is looked for new events.
+/// The interval between checks for new events.
 const TICK: Duration = Duration::from_secs(1);
-/// The most events sent before the position is noted, and the most bytes of them that are held.
+/// The limits of one batch, in events and in bytes. The position is stored after each batch.
 const BATCH_EVENTS_MAX: usize = 1_000;
 const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// How much of the log without events is read again rather than noted, in bytes.
+/// The number of bytes without events that are read again instead of storing a new position.
 const UNNOTED_BYTES_MAX: u64 = 1 << 20;
 
-/// Why the stream stands still.
+/// The reason that the stream is stalled.
 #[derive(Debug)]
 pub(super) enum Stopped {
-    /// The receiver.
+    /// The receiver failed.
     Receiver(SinkError),
-    /// The audit log.
+    /// The audit log cannot be read.
     Log(Unread),
-    /// The store.
+    /// The store failed.
     Store(Failure),
 }
 
@@ -119,7 +119,7 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     }
 }
 
-/// The receiver, and the connection to it while it holds.
+/// The receiver, and the open connection to it, if any.
 pub(super) struct Stream<'a> {
     sink: &'a SyslogSink,
     connection: Option<Connection>,
@@ -134,11 +134,11 @@ struct Progress {
     from: Position,
 }
 
-/// Events with their times, and where the rest begins.
+/// Events with their times, and the position at which the next batch begins.
 struct Batch {
     events: Vec<(UnixMillis, String)>,
     to: Position,
-    /// Whether the rest begins with damage. Only a read from `to` reports it.
+    /// Whether the log is damaged at `to`. Only a read from there reports the damage as an error.
     ends_at_damage: bool,
 }
 
@@ -151,10 +151,10 @@ impl<'a> Stream<'a> {
         }
     }
 
-    /// Sends everything that is new, and notes how far it came.
+    /// Sends all new events, and stores the position after each batch.
     ///
     /// # Errors
-    /// [`Stopped`]; what was noted before stays noted.
+    /// [`Stopped`]. The progress of earlier batches is kept.
     pub(super) async fn send_new(&mut self, kms: &Weak<Kms>, log: &Path) -> Result<(), Stopped> {
         loop {
             let Some(Progress {
@@ -186,7 +186,7 @@ impl<'a> Stream<'a> {
         }
     }
 
-    /// Sends what is new in the logs of standbys, and what a lost server had not sent.
+    /// Sends the new events in the logs of standbys, and those that a lost server had not sent.
     async fn send_copies(&mut self, kms: &Weak<Kms>) -> Result<(), Stopped> {
         let grown = match kms.upgrade() {
             Some(kms) => self.followed.grown(&kms, position_of_copy).await?,
@@ -224,14 +224,14 @@ impl<'a> Stream<'a> {
             None => self.sink.connect().await?,
         };
         self.sink.send(&mut connection, events).await?;
-        // One that failed is not used again.
+        // Keep the connection only after a success.
         self.connection = Some(connection);
         Ok(())
     }
 }
 
-/// Where the stream is, with the version of its record; nothing when the service is closed. It begins where the log
-/// does.
+/// Returns the stream's position and the version of its record, or `None` if the service is closed.
+/// A new stream begins at the start of the log.
 async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<Progress>, Stopped> {
     let Some(kms) = kms.upgrade() else {
         return Ok(None);

@@ -1,6 +1,7 @@
-//! Delivers events as syslog messages: one event a message, octet-counted (RFC 5424, RFC 6587 §3.4.1) over TCP or a stream on a
-//! Unix socket, or as datagrams to a Unix socket such as /dev/log, whose readers expect the older form (RFC 3164). The receiver
-//! confirms nothing; what a connection that breaks had not yet taken is sent again.
+//! Sends events as syslog messages, one event per message. TCP and Unix stream sockets use octet
+//! counting (RFC 5424, RFC 6587 §3.4.1). Unix datagram sockets such as /dev/log use the older
+//! format that their readers expect (RFC 3164). Syslog has no acknowledgements, so a batch is sent
+//! again if its connection breaks.
 
 use std::io;
 use std::path::PathBuf;
@@ -38,9 +39,9 @@ const MESSAGE_ID: &str = "CloudTrail";
 /// RFC 5424 §6.4: MSG is UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// What connecting a stream to a socket of datagrams fails with (connect(2)).
+/// The error from connecting a stream socket to a datagram socket (connect(2)).
 const WRONG_KIND: Errno = Errno::PROTOTYPE;
-/// What sending a message that no datagram holds fails with (send(2)).
+/// The error from sending a message that is too long for a datagram (send(2)).
 const TOO_LONG: Errno = Errno::MSGSIZE;
 
 /// Where messages are sent.
@@ -48,7 +49,7 @@ const TOO_LONG: Errno = Errno::MSGSIZE;
 pub enum SyslogAddress {
     /// `host:port`, over TCP.
     Tcp(String),
-    /// The path of a Unix socket, a stream or of datagrams.
+    /// The path of a Unix stream or datagram socket.
     Unix(PathBuf),
 }
 
@@ -64,13 +65,13 @@ pub(super) enum Connection {
     Datagrams(UnixDatagram),
 }
 
-/// What octet-counted messages are sent over.
+/// A byte stream that carries octet-counted messages.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 impl SyslogSink {
-    /// Messages to `address`, in the name of the host `host_name`.
+    /// Returns a sink that sends to `address`, with `host_name` as the HOSTNAME of its messages.
     pub fn new(address: SyslogAddress, host_name: &str) -> Self {
         let is_printable = |letter: &char| letter.is_ascii_graphic();
         let host_name = host_name.chars().filter(is_printable);
@@ -87,8 +88,8 @@ impl SyslogSink {
         connected.map_err(|error| failed(&error))
     }
 
-    /// Sends events in turn, each with its time, and returns once the operating system has taken all of them and
-    /// the receiver has not closed the connection.
+    /// Sends `events` in order. Succeeds once the operating system has accepted all of them, if the
+    /// receiver has not closed the connection.
     pub(super) async fn send(
         &self,
         connection: &mut Connection,
@@ -122,14 +123,14 @@ impl SyslogSink {
             bytes = message.len(),
             "an event does not fit in a datagram; sending it to syslog without its request parameters and response elements"
         );
-        // Nobody hides what they do by asking for much.
+        // A caller must not be able to hide a call by making it large.
         let short = without_contents(event).map(|event| written(&event));
         let sent = match &short {
             Some(message) => connection.send(message.as_bytes()).await,
             None => sent,
         };
         match sent {
-            // It will never fit, and must not keep back what comes after it.
+            // The event will never fit, and must not block later ones.
             Err(error) if is_too_long(&error) => {
                 tracing::error!("an event does not fit in a datagram and was not sent to syslog");
                 Ok(())
@@ -138,7 +139,7 @@ impl SyslogSink {
         }
     }
 
-    /// RFC 5424 §6: one event as a message.
+    /// Formats one event as a message (RFC 5424 §6).
     fn message(&self, time: UnixMillis, event: &str) -> String {
         let time = strongroom_aws::time::iso8601(time);
         let (time, host) = (or_nil(&time), or_nil(&self.host_name));
@@ -149,7 +150,8 @@ impl SyslogSink {
     }
 }
 
-/// RFC 3164 §4.1, as the C library writes it for a reader on the same machine: the local time, and no host.
+/// Formats one event as the C library does for a local reader (RFC 3164 §4.1): with the local time,
+/// and without a host name.
 fn local_message(time: UnixMillis, event: &str) -> String {
     let time = Timestamp::from_millisecond(time.0).unwrap_or_default();
     let time = time.to_zoned_datetime(TimeZone::system());
@@ -165,7 +167,7 @@ async fn connect(address: &SyslogAddress) -> io::Result<Connection> {
         }
         SyslogAddress::Unix(path) => match UnixStream::connect(path).await {
             Ok(stream) => Ok(Connection::Stream(Box::new(stream))),
-            // The socket is there, but of datagrams, as /dev/log is.
+            // It is a datagram socket, such as /dev/log.
             Err(error) if error.raw_os_error() == Some(WRONG_KIND.raw_os_error()) => {
                 let socket = UnixDatagram::unbound()?;
                 socket.connect(path)?;
@@ -191,7 +193,8 @@ impl Connection {
         }
     }
 
-    /// Fails when the receiver has closed the connection. A receiver never sends, so anything to read is its end.
+    /// Fails if the receiver has closed the connection. A receiver never sends data, so a read only
+    /// serves to detect that.
     async fn check(&mut self) -> io::Result<()> {
         let Self::Stream(stream) = self else {
             return Ok(());
@@ -209,7 +212,8 @@ fn is_too_long(error: &io::Error) -> bool {
     error.raw_os_error() == Some(TOO_LONG.raw_os_error())
 }
 
-/// The event without the members whose length clients choose; CloudTrail leaves out those that are too long, too.
+/// Returns the event with null for the members whose length clients choose. CloudTrail also omits
+/// members that are too long.
 fn without_contents(event: &str) -> Option<String> {
     let mut members: serde_json::Map<String, serde_json::Value> =
         serde_json::from_str(event).ok()?;

@@ -9,7 +9,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use tokio::time::Instant;
 
-use super::progress::Course;
+use super::progress::DeliveryContext;
 use super::rounds::{self, Delivered};
 use super::sink::Sink;
 use super::{Delivery, Pause};
@@ -74,7 +74,7 @@ pub(super) async fn undelivered(kms: &Weak<Kms>) -> Vec<Source> {
     }
     let mut sources = sources::locate(&kms, logs).await;
     sources.retain(|source| {
-        // Delivery would pass missing segments for good.
+        // Delivery would permanently skip the segments that a rejected copy lacks.
         let extent = source.extent.filter(|extent| !source.log.rejects(*extent));
         source.holder.is_none() && extent.map(|extent| extent.end) > source.log.delivered
     });
@@ -93,7 +93,7 @@ pub(super) async fn deliver(
     let trails = rounds::readable_trails(&kms)?;
     // A damaged trail does not hold up the others, but the log stays undelivered.
     let mut failure = rounds::trails(&kms).err();
-    let course = Course {
+    let context = DeliveryContext {
         log: &copy_folder(kms.audit.folder(), &source.log.id),
         copy: Some(source),
         digest_interval: delivery.digest_interval,
@@ -102,7 +102,7 @@ pub(super) async fn deliver(
     drop(kms);
     let mut worst = Delivered::All;
     for name in trails.keys() {
-        match rounds::deliver(weak, &course, sink, name).await {
+        match rounds::deliver(weak, &context, sink, name).await {
             // An operator has accepted the damage.
             Ok(Delivered::Unreadable) if source.extent.is_some_and(|extent| extent.is_damaged) => {}
             Ok(delivered) => worst = worst.max(delivered),

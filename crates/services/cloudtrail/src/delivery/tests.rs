@@ -20,7 +20,7 @@ use strongroom_core::storage::records::{Millis, ReadWrite, SelectorRecord, Trail
 use strongroom_core::storage::repository::{Changes, TrailName};
 use strongroom_store::Expect;
 
-use super::progress::{self, Course, Next, SETTLING};
+use super::progress::{self, DeliveryContext, Next, SETTLING};
 use super::reader;
 use super::rounds::{Delivered, Rounds, deliver};
 use super::sink::{Object, Putting, Sink, SinkError};
@@ -180,14 +180,14 @@ fn delivery_of(bench: &Bench, record: &TrailRecord) -> TrailDeliveryRecord {
 /// Delivers everything there is of one trail.
 async fn drain(bench: &Bench, bucket: &Bucket, record: &TrailRecord) -> Delivered {
     let log = bench.log();
-    let course = Course {
+    let context = DeliveryContext {
         log: &log,
         copy: None,
         sink_access_key: None,
         digest_interval: HOUR,
     };
     let kms = Arc::downgrade(&bench.kms);
-    deliver(&kms, &course, bucket, &TrailName::of(record))
+    deliver(&kms, &context, bucket, &TrailName::of(record))
         .await
         .unwrap()
 }
@@ -219,7 +219,7 @@ async fn drain_with_crash(
     crash: Crash,
 ) {
     let log = bench.log();
-    let course = Course {
+    let context = DeliveryContext {
         log: &log,
         copy: None,
         sink_access_key: None,
@@ -227,7 +227,7 @@ async fn drain_with_crash(
     };
     let name = TrailName::of(record);
     loop {
-        let next = progress::next(&bench.kms, &course, &name, &record.home);
+        let next = progress::next(&bench.kms, &context, &name, &record.home);
         let put = match next.await.unwrap() {
             Next::Nothing | Next::Soon => return,
             Next::Unreadable => panic!("the log cannot be read"),
@@ -664,14 +664,14 @@ async fn a_deleted_trail_delivers_no_more() {
     put(&bench, &record).await;
     call(&bench, "us-east-1", "ListKeys").await;
     let log = bench.log();
-    let course = Course {
+    let context = DeliveryContext {
         log: &log,
         copy: None,
         sink_access_key: None,
         digest_interval: HOUR,
     };
     let name = TrailName::of(&record);
-    let next = || progress::next(&bench.kms, &course, &name, &record.home);
+    let next = || progress::next(&bench.kms, &context, &name, &record.home);
     let put = loop {
         if let Next::Put(put) = next().await.unwrap() {
             break put;

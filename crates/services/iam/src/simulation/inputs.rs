@@ -1,4 +1,4 @@
-//! What both simulations are asked: who would call, for what, under which condition keys.
+//! The inputs that both simulations share: the caller, actions, resources and condition keys.
 
 use std::collections::BTreeSet;
 
@@ -60,11 +60,11 @@ fn check_scenario(
     }
 }
 
-/// What a simulation is asked.
+/// The parameters of a simulation.
 pub(super) struct Simulation<'i> {
-    /// The account that would call.
+    /// The account of the simulated caller.
     pub(super) account: AccountId,
-    /// The ARN of the user who would call; "" when nothing asks for one.
+    /// The ARN of the simulated user, or empty if the request names none.
     pub(super) caller_arn: String,
     /// The account that owns the resources.
     pub(super) owner: AccountId,
@@ -72,7 +72,7 @@ pub(super) struct Simulation<'i> {
     pub(super) resource_policy: Option<&'i PolicyDocumentType>,
     /// The condition keys.
     pub(super) context: MapContext,
-    /// Their names as they are compared.
+    /// The case-folded names of the condition keys.
     pub(super) stated: BTreeSet<String>,
     context_bytes: usize,
     actions: &'i ActionNameListType,
@@ -81,16 +81,15 @@ pub(super) struct Simulation<'i> {
 
 /// One pair of an action and a resource.
 pub(super) struct Question<'i> {
-    /// Its place in the order of results, from 0.
+    /// Its index in the results.
     pub(super) number: usize,
-    /// The action.
     pub(super) action: &'i str,
-    /// The resource; `None` where none is named, or all are.
+    /// The resource, or `None` if the request names none or `*`.
     pub(super) resource: Option<&'i str>,
 }
 
 impl<'i> Simulation<'i> {
-    /// What SimulateCustomPolicy is asked. Errors: InvalidInput.
+    /// Reads the parameters of SimulateCustomPolicy. Errors: InvalidInput.
     pub(super) fn of_custom(
         input: &'i SimulateCustomPolicyRequest,
         caller: &Caller,
@@ -110,7 +109,7 @@ impl<'i> Simulation<'i> {
         asked.simulation(caller)
     }
 
-    /// What SimulatePrincipalPolicy is asked. Errors: InvalidInput.
+    /// Reads the parameters of SimulatePrincipalPolicy. Errors: InvalidInput.
     pub(super) fn of_principal(
         input: &'i SimulatePrincipalPolicyRequest,
         caller: &Caller,
@@ -132,7 +131,8 @@ impl<'i> Simulation<'i> {
         asked.simulation(caller)
     }
 
-    /// The bytes that the patterns of policies may meet in one question: condition keys, a resource and an action.
+    /// Returns the maximum number of bytes that one evaluation matches against policies: the values
+    /// of all condition keys, the longest resource and the longest action.
     pub(super) fn text_bytes(&self) -> usize {
         let resources = self.resources.iter().flat_map(|list| &list.0);
         let resource = resources.map(|resource| resource.as_str().len()).max();
@@ -147,7 +147,8 @@ impl<'i> Simulation<'i> {
         .fold(0, usize::saturating_add)
     }
 
-    /// Every pair of an action and a resource, in the order of results. Errors: InvalidInput.
+    /// Returns every pair of an action and a resource, in the order of results. Errors:
+    /// InvalidInput.
     pub(super) fn questions(&self) -> Result<Vec<Question<'i>>, Failure> {
         let resources = self.resources.map_or(&[][..], |list| &list.0);
         let actions = &self.actions.0;
@@ -202,7 +203,7 @@ impl<'i> SimulationInput<'i> {
             Some(arn) => {
                 account_of_user(arn).ok_or_else(|| invalid(text::caller_is_no_user(arn)))?
             }
-            // IAM API, CallerArn: a resource policy speaks of somebody.
+            // IAM API, CallerArn: a resource policy names principals, so it needs a caller.
             None if self.resource_policy.is_some() => {
                 return Err(invalid(text::CALLER_ARN_REQUIRED.to_owned()));
             }

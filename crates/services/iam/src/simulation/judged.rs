@@ -1,4 +1,5 @@
-//! The result for one action and resource: the decision of `policy::decide`, and what AWS tells beside it.
+//! Computes the result for one action and resource: the decision of `policy::decide`, and the
+//! details that AWS reports with it.
 
 use std::collections::BTreeMap;
 
@@ -17,22 +18,22 @@ use super::policies::{Set, Simulated};
 use super::{keys_asked_for, named};
 use strongroom_policy::folded;
 
-/// MEM: the keys of EvalDecisionDetails.
+/// The keys of EvalDecisionDetails, from memory of AWS's responses (MEM).
 const IDENTITY_SIDE: &str = "IAM Policy";
 const RESOURCE_SIDE: &str = "Resource Policy";
 
-/// What decides, again and again.
+/// The policies and the caller, prepared once for all evaluations of a simulation.
 pub(super) struct Judge<'s> {
     simulation: &'s Simulation<'s>,
     set: &'s Set,
     caller: Caller<'s>,
     identity: Vec<&'s CompiledPolicy>,
-    /// Condition keys that the policies ask for and the input does not state.
+    /// The condition keys that the policies use, but the input does not provide.
     missing: Vec<String>,
 }
 
 impl<'s> Judge<'s> {
-    /// What decides on the questions of `simulation` by `set`.
+    /// Prepares to evaluate `simulation` against the policies in `set`.
     pub(super) fn new(simulation: &'s Simulation<'s>, set: &'s Set) -> Self {
         let mut missing = keys_asked_for(set.all());
         missing.retain(|key| !simulation.stated.contains(&folded(key)));
@@ -42,7 +43,8 @@ impl<'s> Judge<'s> {
             caller: Caller {
                 account: simulation.account,
                 arn: &simulation.caller_arn,
-                // Resource policies name the user by ARN here: they are not stored, and so not bound.
+                // A simulated resource policy is not stored, so it names users by ARN, not by
+                // unique ID.
                 kind: CallerKind::User { id: "" },
             },
             identity: set.identity.iter().map(|one| &one.policy).collect(),
@@ -50,7 +52,7 @@ impl<'s> Judge<'s> {
         }
     }
 
-    /// The result for `question`.
+    /// Evaluates `question`.
     pub(super) fn result(&self, question: &Question<'_>) -> EvaluationResult {
         let case = self.case(question);
         let decision = policy::decide(&case);
@@ -103,7 +105,8 @@ impl<'s> Judge<'s> {
         }
     }
 
-    /// The answer, and what the guardrails have to do with it: each level has to allow.
+    /// Applies the guardrails to `decision`, and returns the answer with their detail. Every level
+    /// must allow the request.
     fn under_guardrails(
         &self,
         case: &Case<'_>,
@@ -140,8 +143,9 @@ impl<'s> Judge<'s> {
         })
     }
 
-    /// IAM API, EvalDecisionDetails: of two accounts each has its say; within one there is nothing to tell, and without
-    /// a resource not even that.
+    /// Returns EvalDecisionDetails (IAM API). Across accounts, it has the separate decisions of the
+    /// identity policies and the resource policy. It is empty within one account, and absent
+    /// without a resource.
     fn details(&self, question: &Question<'_>, case: &Case<'_>) -> Option<EvalDecisionDetailsType> {
         question.resource?;
         let mut details = BTreeMap::new();
@@ -152,7 +156,8 @@ impl<'s> Judge<'s> {
         Some(EvalDecisionDetailsType(details))
     }
 
-    /// IAM API, MatchedStatements: the statements that made the decision; of a Deny nothing else.
+    /// Returns the statements that determined the answer (IAM API, MatchedStatements). For an
+    /// explicit denial, these are only the Deny statements.
     fn statements(
         &self,
         case: &Case<'_>,
@@ -196,7 +201,7 @@ fn has(one: &Simulated, effect: Effect, case: &Case<'_>) -> bool {
     matches!(one.policy.first_match(effect, case), Ok(Some(_)))
 }
 
-/// What these policies decide by themselves.
+/// Returns the decision of these policies alone.
 fn side<'p>(policies: impl IntoIterator<Item = &'p Simulated> + Clone, case: &Case<'_>) -> Answer {
     let any = |effect| {
         policies
@@ -221,7 +226,7 @@ fn answer(decision: &Decision) -> Answer {
     }
 }
 
-/// Whether nobody has access to the resource but through its policy.
+/// Returns whether `resource` is a KMS resource, which only its own policy can give access to.
 fn is_key(resource: Option<&str>) -> bool {
     let mut parts = resource.unwrap_or_default().split(':');
     parts.nth(2) == Some("kms")

@@ -1,4 +1,5 @@
-//! The policies of a simulation, each with its document, so that results can say where a statement stands.
+//! The policies of a simulation. Each keeps its document, so that results can give the position of
+//! a statement.
 
 use strongroom_aws::error::QueryException;
 use strongroom_aws::iam::{
@@ -24,7 +25,7 @@ const DOCUMENT_BYTES_MAX: usize = 131_072;
 /// A policy of a simulation.
 pub(super) struct Simulated {
     pub(super) policy: CompiledPolicy,
-    /// The condition keys and variables it asks for, as written.
+    /// The condition keys and variables that it uses, as written.
     pub(super) keys: Vec<String>,
     id: String,
     source: PolicySourceType,
@@ -32,7 +33,7 @@ pub(super) struct Simulated {
 }
 
 impl Simulated {
-    /// The one that the input brings as item `number` of the list `parameter`. Errors: InvalidInput.
+    /// Parses item `number` of the request's list `parameter`. Errors: InvalidInput.
     fn listed(parameter: &str, number: usize, document: &str) -> Result<Self, Failure> {
         let policy = Policy::parse(document, Grammar::Identity)
             .map_err(|_| invalid(text::unreadable_input(number)))?;
@@ -40,7 +41,7 @@ impl Simulated {
         Ok(Self::new(id, source, document.to_owned(), &policy))
     }
 
-    /// The policy of the resources. Errors: InvalidInput.
+    /// Parses the resource policy. Errors: InvalidInput.
     fn of_resources(document: &str) -> Result<Self, Failure> {
         let id = "ResourcePolicy".to_owned();
         let policy = Policy::parse(document, Grammar::Key)
@@ -66,8 +67,8 @@ impl Simulated {
         }
     }
 
-    /// The statement at `index`, as results refer to it. AWS CLI Reference, simulate-principal-policy, example: one of
-    /// a list begins where what comes before it ends.
+    /// Returns the reference to the statement at `index` for a result. A statement in a list starts
+    /// where the preceding text ends (AWS CLI Reference, simulate-principal-policy, example).
     pub(super) fn statement(&self, index: usize) -> Statement {
         let places = statement_places(&self.document).unwrap_or_default();
         let place = places.get(index);
@@ -94,22 +95,23 @@ impl Simulated {
 pub(super) struct Set {
     pub(super) identity: Vec<Simulated>,
     pub(super) boundary: Option<Simulated>,
-    /// Levels, in each of which some policy must allow.
+    /// The levels of guardrail policies. At each level, some policy must allow the request.
     pub(super) guardrails: Vec<Vec<Simulated>>,
     pub(super) resource: Option<Simulated>,
     given_bytes: usize,
 }
 
 impl Set {
-    /// The policies of a PolicyInputList. Errors: InvalidInput.
+    /// Parses the policies of a PolicyInputList. Errors: InvalidInput.
     pub(super) fn given(documents: &SimulationPolicyListType) -> Result<Self, Failure> {
         let mut set = Self::default();
         set.add_given(Some(documents))?;
         Ok(set)
     }
 
-    /// The policies of a user, group or role of the caller's account, but for those excluded. Errors: ValidationError for
-    /// what is no ARN, InvalidInput for one of something else, NoSuchEntity.
+    /// Loads the policies of a user, group or role in the caller's account, except the excluded
+    /// ones. Errors: ValidationError if `arn` is malformed, InvalidInput if it names another kind
+    /// of resource, and NoSuchEntity.
     pub(super) fn of_principal(
         call: &Call<'_>,
         arn: &ArnType,
@@ -170,7 +172,7 @@ impl Set {
         Ok(())
     }
 
-    /// Takes the levels of an OrderedOrganizationPolicyInputList. Errors: InvalidInput.
+    /// Adds the levels of an OrderedOrganizationPolicyInputList. Errors: InvalidInput.
     pub(super) fn guardrails_given(
         &mut self,
         levels: Option<&OrganizationPolicyListType>,
@@ -184,7 +186,7 @@ impl Set {
         Ok(())
     }
 
-    /// Takes the policy of the resources. Errors: InvalidInput.
+    /// Sets the resource policy. Errors: InvalidInput.
     pub(super) fn resource_given(
         &mut self,
         document: Option<&PolicyDocumentType>,
@@ -213,12 +215,12 @@ impl Set {
         Ok(read)
     }
 
-    /// The bytes of all their documents.
+    /// Returns the total size of all documents, in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.all().map(|one| one.document.len()).sum()
     }
 
-    /// All of them.
+    /// Iterates over all policies.
     pub(super) fn all(&self) -> impl Iterator<Item = &Simulated> {
         let guardrails = self.guardrails.iter().flatten();
         let one = self.boundary.iter().chain(&self.resource);
@@ -259,7 +261,8 @@ fn documents_at(call: &Call<'_>, arn: &str) -> Result<Policies<Document>, Failur
     }
 }
 
-/// OBS: an inline policy is told with its holder.
+/// Returns a policy's SourcePolicyId and SourcePolicyType. As observed of AWS (OBS), the ID of an
+/// inline policy includes the identity that holds it.
 fn name_and_source(document: &Document) -> (String, PolicySourceType) {
     let (kind, holder) = holder_of(document);
     let of_holder = |name| format!("{kind}_{holder}_{name}");
@@ -286,7 +289,8 @@ fn is_aws_managed(arn: &str) -> bool {
     arn.split(':').nth(4) == Some("aws")
 }
 
-/// IAM API, PolicyExclusionList: by kind, by ARN, or an inline policy by name and holder.
+/// Returns whether `excluded` matches `document`: by kind, by ARN or, for an inline policy, by name
+/// and identity (IAM API, PolicyExclusionList).
 fn excludes(excluded: &PolicyIdentifier, document: &Document) -> bool {
     match &document.name {
         PolicyName::Managed(arn) => {

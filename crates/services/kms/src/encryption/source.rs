@@ -1,4 +1,5 @@
-//! The ciphertext that Decrypt and ReEncrypt open, and what the client says of it. Looks nothing up.
+//! The source ciphertext of Decrypt and ReEncrypt, with its request parameters. This module reads
+//! no records.
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::{
@@ -11,7 +12,7 @@ use strongroom_core::access::authorize::Target;
 use super::SYMMETRIC;
 use crate::cryptography::check_context_of;
 
-/// A ciphertext, and what the client says of it.
+/// A ciphertext, with the request parameters that describe it.
 pub(super) struct Source<'i> {
     ciphertext: &'i [u8],
     key_id: Option<&'i KeyIdType>,
@@ -49,14 +50,14 @@ impl<'i> From<&'i ReEncryptRequest> for Source<'i> {
 }
 
 impl<'i> Source<'i> {
-    /// Refuses what no key could open.
+    /// Refuses parameters that are invalid for every key.
     pub(super) fn check(&self) -> Result<(), Refusal> {
         let invalid = |text: &str| Err(Refusal::new(KmsException::Validation, text));
         let is_dry = self.dry_run.is_some_and(|dry_run| dry_run.0);
         if self.modifiers.is_some() && !is_dry {
             return invalid(text::DRY_RUN_MODIFIERS_WITHOUT_DRY_RUN);
         }
-        // The shape allows no empty one.
+        // The API model rejects an empty ciphertext, so empty means absent.
         if self.ciphertext.is_empty() && !self.is_ignored() {
             return invalid(&text::required_member("ciphertextBlob"));
         }
@@ -66,17 +67,19 @@ impl<'i> Source<'i> {
         check_context_of(self.ciphertext, self.context)
     }
 
-    /// The ciphertext; nothing if there is none.
+    /// Returns the ciphertext, which is empty if the request has none.
     pub(super) fn ciphertext(&self) -> &'i [u8] {
         self.ciphertext
     }
 
-    /// KMS API, DryRunModifiers: IGNORE_CIPHERTEXT is the only one there is.
+    /// Returns whether a dry run ignores the ciphertext. KMS API, DryRunModifiers:
+    /// IGNORE_CIPHERTEXT is the only modifier.
     pub(super) fn is_ignored(&self) -> bool {
         (self.modifiers).is_some_and(|modifiers| !modifiers.0.is_empty())
     }
 
-    /// The key that ReEncrypt decrypts with: the one that is named, or else the one that encrypted.
+    /// Returns ReEncrypt's source key: the one that the request names, or else the one in the
+    /// ciphertext.
     pub(super) fn key(&self) -> Target<'i> {
         let reference = self.key_id.map(KeyIdType::as_str);
         Target::Ciphertext {
@@ -88,7 +91,8 @@ impl<'i> Source<'i> {
         }
     }
 
-    /// The key that Decrypt decrypts with. Here the ciphertext has its say besides the name, if it says anything.
+    /// Returns Decrypt's key, which is resolved from both the KeyId and the ciphertext, if that
+    /// identifies a key.
     pub(super) fn key_of_both(&self) -> Target<'i> {
         Target::Ciphertext {
             ciphertext: match self.names_its_key() {
@@ -99,7 +103,7 @@ impl<'i> Source<'i> {
         }
     }
 
-    /// Whether the ciphertext says which key made it: only symmetric ones do.
+    /// Returns whether the ciphertext identifies its key. Only symmetric ciphertexts do.
     fn names_its_key(&self) -> bool {
         let is_symmetric = (self.algorithm).is_none_or(|algorithm| algorithm == SYMMETRIC);
         is_symmetric && !self.is_ignored()

@@ -64,7 +64,8 @@ pub(super) async fn adopt(
     })
 }
 
-/// A slot can use any key of the token, and only the server knows its slots.
+/// Refuses to adopt the key of an unseal slot. A slot can use any key of the token, and only the
+/// server knows its slots.
 async fn refuse_sealing_key(kms: &Kms, token: &Token, offer: &str) -> Result<(), Failure> {
     for slot in kms.key_process.call(&GetStatus {}).await?.slots.0 {
         if slot.info.kind != SealKind::Pkcs11 {

@@ -33,7 +33,7 @@ use super::formats::{ClusterCiphertext, ProxyCiphertext, TokenCiphertext, hashed
 use super::proxy::{ExternalKey, ProxyError};
 use super::rules::{find, require_available_in, require_state, store_of};
 use super::token::{Token, TokenError};
-use crate::cryptography::{carried_out, refusal};
+use crate::cryptography::{await_reply, refusal};
 
 /// A plaintext, or its encryption for a recipient.
 type Plaintext = Secret<Vec<u8>>;
@@ -48,13 +48,13 @@ pub(crate) struct StoreKey<'k> {
     store: Arc<KeyStore>,
 }
 
-/// What performs the operations of a key.
+/// The backend that performs the operations of a key.
 enum Engine<'e> {
-    /// With the handle of the HSM key.
+    /// A CloudHSM cluster, with the handle of the HSM key.
     Cluster(Cluster<'e>, u64),
-    /// With the token for the inner encryption.
+    /// An XKS proxy, with the key token for the inner encryption.
     Proxy(ExternalKey<'e>, &'e [u8]),
-    /// With the name of the key in the PKCS#11 token.
+    /// A PKCS#11 token, with the name of the key in it.
     Token(Arc<Token>, KeyName),
 }
 
@@ -102,7 +102,7 @@ impl<'k> StoreKey<'k> {
                         context,
                         plaintext,
                     };
-                    let inner = carried_out(self.call.kms.key_process.call(&command)).await?;
+                    let inner = await_reply(self.call.kms.key_process.call(&command)).await?;
                     self.wrap(&external, Maker::Encrypt, context, &inner.ciphertext)
                         .await
                 }
@@ -184,7 +184,7 @@ impl<'k> StoreKey<'k> {
                         length,
                         recipient,
                     };
-                    let inner = carried_out(self.call.kms.key_process.call(&command)).await?;
+                    let inner = await_reply(self.call.kms.key_process.call(&command)).await?;
                     let blob = self
                         .wrap(&external, Maker::DataKey, context, &inner.ciphertext)
                         .await?;
@@ -202,7 +202,8 @@ impl<'k> StoreKey<'k> {
         })
     }
 
-    /// Also audits the store, under the name `side` if the call has two keys.
+    /// Returns the key's backend, and adds the store's ID to the audit record. For ReEncrypt, which
+    /// has two keys, the entry is named `side`.
     fn engine(&self, side: &str) -> Result<Engine<'_>, Failure> {
         let (call, store) = (self.call, &*self.store);
         let name = match call.op.name {
@@ -266,7 +267,7 @@ impl<'k> StoreKey<'k> {
         plaintext.map_err(|error| self.cluster_failure(error))
     }
 
-    /// Has the proxy encrypt a ciphertext of the key process.
+    /// Encrypts a ciphertext of the key process again, through the proxy.
     async fn wrap(
         &self,
         external: &ExternalKey<'_>,

@@ -184,7 +184,8 @@ fn user(store: &KeyStore, settings: &ClusterSettings, password: &SecretText) -> 
         name: USER.to_owned(),
         password: password.clone(),
         attempts_max: match settings.password_state {
-            // It can only have become right by a reset, which clears the failed attempts.
+            // A rejected password can become valid only by a reset, which clears the failed
+            // attempts.
             PasswordState::Rejected => 1,
             PasswordState::Supplied | PasswordState::Generated => ATTEMPTS_MAX,
         },

@@ -1,4 +1,5 @@
-//! DescribeCustomKeyStores, and what DescribeKey shows of a key's store. Neither shows a secret.
+//! DescribeCustomKeyStores, and the members of DescribeKey that describe a key's store. Neither
+//! returns a secret.
 //!
 //! Clients poll both to learn that a store has connected, so they report a state only once every
 //! node has it.
@@ -25,7 +26,7 @@ use strongroom_core::usage::quotas::KEY_STORES_MAX;
 use super::rules::{is_unavailable, not_found, store_of, wire_state};
 use crate::paging::{self, List};
 
-/// Marks the markers of this list.
+/// The list ID that ties a paging marker to this list.
 const KEY_STORES_LIST: u8 = 12;
 
 /// KMS API, DescribeCustomKeyStores.

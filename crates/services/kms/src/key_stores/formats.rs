@@ -11,7 +11,8 @@ const CLUSTER_FORMAT: u8 = 2;
 const PROXY_FORMAT: u8 = 3;
 const TOKEN_FORMAT: u8 = 4;
 
-/// One HSM key encrypts all messages. With 96-bit random IVs that would be safe for only 2^32.
+/// The length of the random IV. One HSM key encrypts all messages, and with 96-bit IVs that would
+/// be safe for only 2^32 messages.
 pub(super) const CLUSTER_IV_BYTES: usize = 16;
 
 /// The parts of a ciphertext that an HSM made.
@@ -114,8 +115,8 @@ impl<'c> TokenCiphertext<'c> {
     }
 }
 
-/// Returns the additional authenticated data for a proxy or a token. It has a hash of the context,
-/// which can be longer than they must accept.
+/// Returns the additional authenticated data for a proxy or a token. It contains a hash of the
+/// context, because the context itself can be longer than they are required to accept.
 pub(super) fn hashed_aad(header: &[u8], context: &[u8]) -> Vec<u8> {
     [header, &sha256(&[context])].concat()
 }

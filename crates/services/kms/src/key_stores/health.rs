@@ -1,4 +1,4 @@
-//! The health conditions of custom key stores. A store stays connected while its backend is away,
+//! The health conditions of custom key stores. A store stays connected while its backend is down,
 //! so each node probes proxies and tokens, and the leader's monitor reports on clusters.
 
 use std::sync::{Arc, Mutex, Weak};

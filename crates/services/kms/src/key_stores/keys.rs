@@ -26,7 +26,7 @@ use super::rules::{lookup, require_absent, require_state, required};
 use super::token::{Token, TokenError};
 use super::{adoption, signer};
 
-/// A key that its store is ready for, but that is not yet committed.
+/// A key that has been prepared in its store, but is not yet committed.
 pub(crate) struct NewKey(Arc<KeyStore>);
 
 /// Checks that the members of a request fit its origin.
@@ -46,7 +46,7 @@ pub(crate) fn check_create_key(
         return Ok(());
     }
     required(input.custom_key_store_id.as_ref(), "customKeyStoreId")?;
-    // Only the store tells whether it has a token.
+    // Only a token holds signing keys. `NewKey::prepare` checks that, once it has read the store.
     if origin != OriginType::AwsCloudHsm || !signer::is_supported(spec, usage) {
         require_symmetric(spec, origin)?;
     }
@@ -84,7 +84,7 @@ impl NewKey {
             &[("Chosen key material", has_chosen_material)],
             "a custom key store",
         )?;
-        // Spares the store a key that would be destroyed again.
+        // Check this first, so that the store does not generate a key that must be destroyed again.
         call.kms.records.check(Activity::AddMaterial)?;
         let backing_key = match (&store.record.backend, record.origin, &input.xks_key_id) {
             (Backend::Cluster(settings), KeyOrigin::CloudHsm, _) => {
@@ -220,7 +220,7 @@ async fn generate(
         ..MaterialRecord::new(id, Vec::new())
     });
     if handle.is_err() {
-        // An HSM does not learn why its change was refused.
+        // The HSM does not learn why the server refused its change, so look for that cause here.
         kms.records.check(Activity::AddMaterial)?;
     }
     handle.map_err(failure)

@@ -118,7 +118,8 @@ impl Operation for DeleteCustomKeyStore {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let kms = request.kms();
         let store = find(request.call(), &request.input().custom_key_store_id)?;
-        // No key can be added meanwhile: CreateKey relies on a version that is connected.
+        // No key can be added meanwhile, because CreateKey's commit requires a version of the store
+        // that is connected.
         if kms.records.key_store_has_keys(&store.name)? {
             let text = text::custom_key_store_has_keys(&store.name.id);
             return Err(refuse_with(KmsException::CustomKeyStoreHasCmks, text));
@@ -132,7 +133,8 @@ impl Operation for DeleteCustomKeyStore {
     }
 }
 
-/// Gives up the HSM keys that the store could not destroy. They stay in the cluster.
+/// Deletes the records of the HSM keys that the store could not destroy. The keys stay in the
+/// cluster.
 async fn abandon_discarded_keys(kms: &Kms, store: &KeyStore) -> Result<(), Failure> {
     loop {
         let page = kms.records.discarded_hsm_keys(&store.name)?;

@@ -74,7 +74,8 @@ impl Routine for Watch {
     }
 }
 
-/// The service is not kept open while a token is asked, because sealing would wait for it.
+/// Checks one page of each store. It holds no strong reference to `service` while it waits for a
+/// token, because sealing would wait for that.
 async fn round(
     service: &Weak<Kms>,
     inventories: &mut BTreeMap<KeyStoreName, Inventory>,

@@ -44,7 +44,7 @@ struct Progress {
     busy: BTreeSet<KeyStoreName>,
 }
 
-/// Has the next tick look at all stores.
+/// Makes the next tick begin a round over all stores.
 pub(super) fn wake(kms: &Kms) {
     locked(&kms.extensions.get::<Monitor>().0).last_round = None;
 }
@@ -79,7 +79,7 @@ pub(crate) fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
 
 async fn run(kms: Arc<Kms>, name: KeyStoreName) {
     match step(&kms, &name).await {
-        // The next round looks again.
+        // After a conflict, the next round tries again.
         Ok(()) | Err(Failure::Conflict) => {}
         Err(failure) => {
             tracing::warn!(store = name.id, %failure, "cannot update a custom key store")
@@ -166,7 +166,8 @@ async fn save(kms: &Kms, version: u64, record: &KeyStoreRecord) -> Result<(), Fa
     .await
 }
 
-/// Only the version protects a change, because a wait for an HSM must not delay an election.
+/// Commits `changes` if this node leads. The lead is not held while waiting for an HSM, because
+/// that would delay an election, so only the record's version protects the change.
 async fn commit(kms: &Kms, changes: Changes) -> Result<(), Failure> {
     let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
     kms.records.commit(changes).await

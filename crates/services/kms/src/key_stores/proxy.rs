@@ -46,7 +46,7 @@ pub(super) struct ExternalKey<'k> {
     pub id: &'k str,
 }
 
-/// What the calls to one store's proxy share.
+/// The state that all calls to one store's proxy share.
 #[derive(Default)]
 struct ClientState {
     stalls: Stalls,
@@ -132,11 +132,11 @@ impl ExternalKey<'_> {
                     (error, is_transient)
                 }
                 Err(_) if state.stalls.note_timeout(self.id) => {
-                    // The network may have dropped them all without notice.
+                    // The network may have silently dropped all idle connections.
                     endpoint.close_idle();
                     (ProxyError::Timeout, true)
                 }
-                // A key that already hangs gets no further request.
+                // The key was already stalled, so do not retry.
                 Err(_) => (ProxyError::Timeout, false),
             };
             if !is_transient || attempts == ATTEMPTS_MAX {

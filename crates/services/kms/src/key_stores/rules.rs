@@ -61,7 +61,8 @@ pub(super) fn store_of(
         .ok_or(Cause::Inconsistent("a key's custom key store is missing"))?)
 }
 
-/// Errors: CustomKeyStoreInvalidStateException.
+/// Requires the store's connection state to be in `allowed`. Errors:
+/// CustomKeyStoreInvalidStateException.
 pub(super) fn require_state(store: &KeyStore, allowed: &[ConnectionState]) -> Result<(), Failure> {
     if allowed.contains(&store.record.state) {
         return Ok(());

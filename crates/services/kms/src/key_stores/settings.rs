@@ -133,8 +133,9 @@ pub(super) async fn update(
     })
 }
 
-/// Clients written for AWS always send a password and a trust anchor. Neither has a meaning for a
-/// token, so the password is dropped, and the certificate is kept only to be described.
+/// Returns the settings of a new store in a token. Clients written for AWS always send a password
+/// and a trust anchor. Neither has a meaning for a token, so the password is dropped, and the
+/// certificate is kept only for DescribeCustomKeyStores.
 fn create_for_token(
     id: &str,
     input: &CreateCustomKeyStoreRequest,
@@ -186,7 +187,8 @@ async fn create_for_cluster(
     })
 }
 
-/// No other store can use the new cluster, because it must be related to this store's.
+/// Applies an update to a cluster's settings. No other store can be using the new cluster, because
+/// it must be related to this store's current one.
 async fn update_for_cluster(
     call: &Call<'_>,
     input: &UpdateCustomKeyStoreRequest,

@@ -45,7 +45,7 @@ impl<'k> TokenSigner<'k> {
         }))
     }
 
-    /// Has the token sign. Errors: KeyUnavailableException, KMSInvalidStateException.
+    /// Signs `message` in the token. Errors: KeyUnavailableException, KMSInvalidStateException.
     pub fn sign<'f>(
         &'f self,
         scheme: SignatureScheme,
@@ -65,7 +65,7 @@ impl<'k> TokenSigner<'k> {
             let token = Token::of(self.kms, &self.store, settings).map_err(TokenError::in_use)?;
             let signature = token.sign(self.object.name, scheme, &digest).await;
             let signature = signature.map_err(TokenError::in_use)?;
-            // The owner of an adopted key can replace it at any moment.
+            // The owner of an adopted key can replace it at any moment, so verify the signature.
             if self.object.offer.is_some() {
                 self.verify(scheme, SignatureInput::Digest, &digest, &signature)
                     .map_err(|_| TokenError::Refused(Code::KeyReplaced.into()).in_use())?;
@@ -74,7 +74,7 @@ impl<'k> TokenSigner<'k> {
         })
     }
 
-    /// Errors: KMSInvalidSignatureException.
+    /// Verifies a signature with the stored public key. Errors: KMSInvalidSignatureException.
     pub(crate) fn verify(
         &self,
         scheme: SignatureScheme,

@@ -1,6 +1,7 @@
 //! KMS as a client of `strongroom-token`, which serves a PKCS#11 token. Each node uses its own.
 //!
-//! A store stays connected while its token is away: each call fails, and the next one tries again.
+//! A store stays connected while its token is unavailable: each call fails, and the next one tries
+//! again.
 
 mod errors;
 mod link;
@@ -49,7 +50,7 @@ type Reply<'t, R> = BoxFuture<'t, Result<R, TokenError>>;
 pub(super) struct Token {
     cluster: String,
     socket: Arc<Path>,
-    /// By the number of the worker, so that a request stays on its thread.
+    /// The queues, indexed by worker number so that a request stays on its thread.
     queues: Box<[Queues]>,
     cipher_turns: Turns,
     ecdsa_turns: Turns,
@@ -290,7 +291,8 @@ fn in_turn<'t, R: 't>(turns: &'t Turns, call: Reply<'t, R>) -> Reply<'t, R> {
     Box::pin(async move { turns.run(call).await? })
 }
 
-/// A plaintext is the last field of its command, so the growing buffer leaves no copy of it behind.
+/// Encodes a request frame. A plaintext is the last field of its command, so no reallocation of the
+/// buffer leaves a copy of it behind.
 fn encode<'a>(command: &impl Command<'a>) -> Secret<Vec<u8>> {
     let mut frame = Secret::new(Vec::with_capacity(192));
     append_request(frame.expose_mut(), command);

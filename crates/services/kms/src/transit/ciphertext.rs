@@ -1,10 +1,10 @@
-//! The bytes after `vault:vN:`. They are a KMS ciphertext of the plaintext, or for a plaintext that
-//! KMS does not take, an envelope:
+//! The bytes after `vault:vN:`. They are a KMS ciphertext of the plaintext or, if KMS does not
+//! accept the plaintext's length, an envelope:
 //!
 //! `02 ‖ length of W (2 bytes) ‖ W ‖ AES-256-GCM(plaintext)`, where W is the encrypted data key.
 //!
-//! A label follows the encryption context. It keeps the two forms apart, and keeps KMS's own
-//! Decrypt from opening either.
+//! A label is appended to the encryption context. It separates the two forms, and prevents the KMS
+//! API's Decrypt from opening either.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::EncryptionContextType;
@@ -16,29 +16,30 @@ use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::scheme::EncryptionScheme;
 
 use crate::cipher::Cipher;
-use crate::cryptography::{canonical_context, carried_out};
+use crate::cryptography::{await_reply, canonical_context};
 
 /// The longest plaintext. Its ciphertext fits in a request in base64.
 pub const PLAINTEXT_BYTES_MAX: usize = 512 << 10;
 
-/// A KMS ciphertext begins with 1.
+/// The first byte of an envelope. A KMS ciphertext begins with 1.
 const ENVELOPE: u8 = 2;
-/// No canonical context has a length like the first four bytes.
+/// The first four bytes of a label are not a valid length in a canonical context, so no context can
+/// imitate one.
 const DIRECT_LABEL: &[u8] = b"\xff\xff\xff\xffstrongroom transit v1";
 const ENVELOPE_LABEL: &[u8] = b"\xff\xff\xff\xffstrongroom transit envelope v1";
-/// Each data key encrypts once.
+/// A fixed nonce is safe, because each data key encrypts only once.
 const NONCE: [u8; aead::NONCE_BYTES] = [0; aead::NONCE_BYTES];
 
-/// A ciphertext in its parts.
+/// The parts of a ciphertext.
 pub struct Parts<'c> {
-    /// What KMS encrypted.
+    /// The KMS ciphertext: the encrypted plaintext, or an envelope's encrypted data key.
     pub wrapped: &'c [u8],
-    /// What the data key encrypted, in an envelope.
+    /// The encrypted content of an envelope.
     pub content: Option<&'c [u8]>,
 }
 
 impl<'c> Parts<'c> {
-    /// Splits a ciphertext, unless it is an envelope that ends too early.
+    /// Splits a ciphertext. Returns `None` for a truncated envelope.
     pub fn of(ciphertext: &'c [u8]) -> Option<Self> {
         let Some(rest) = ciphertext.strip_prefix(&[ENVELOPE]) else {
             return Some(Self {
@@ -77,7 +78,7 @@ impl<'c> Parts<'c> {
                     ciphertext: self.wrapped,
                     recipient: &[],
                 };
-                carried_out(kms.key_process.call(&command)).await?.plaintext
+                await_reply(kms.key_process.call(&command)).await?.plaintext
             }
         };
         let Some(content) = self.content else {
@@ -117,7 +118,7 @@ pub(super) async fn seal(
                 context,
                 plaintext,
             };
-            Ok(carried_out(kms.key_process.call(&command))
+            Ok(await_reply(kms.key_process.call(&command))
                 .await?
                 .ciphertext)
         }
@@ -149,7 +150,7 @@ async fn new_data_key(
                 length,
                 recipient: &[],
             };
-            let made = carried_out(kms.key_process.call(&command)).await?;
+            let made = await_reply(kms.key_process.call(&command)).await?;
             Ok((made.plaintext, made.ciphertext))
         }
     }

@@ -14,7 +14,7 @@ use strongroom_hsm_api::command as hsm;
 use super::ciphertext::{self, Parts};
 use super::{Bytes, Number, SecretBytes, Settings, invalid, material, require_material};
 use crate::cipher::{cipher_in_use, require_usable};
-use crate::cryptography::{carried_out, encryption_keys, note_material};
+use crate::cryptography::{await_reply, encryption_keys, note_material};
 use crate::encryption::named_material;
 use crate::turns;
 
@@ -105,7 +105,7 @@ impl Operation for Rewrap {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CipherResponse, Failure> {
-        // The alias has moved between the two decisions.
+        // The alias was changed between the authorizations of the source and the destination.
         if request.key_at(0)?.name != request.key_at(1)?.name {
             return Err(Failure::Conflict);
         }
@@ -209,7 +209,7 @@ async fn decrypt_imported<O: Operation<Input = CipherRequest>>(
         ));
     }
     note_material(request, key, &material.id);
-    Ok(carried_out(request.kms().key_process.call(&command))
+    Ok(await_reply(request.kms().key_process.call(&command))
         .await?
         .plaintext)
 }
@@ -224,7 +224,8 @@ fn symmetric_key<'r, O: Operation>(request: &'r Authorized<'_, O>) -> Result<&'r
     }
 }
 
-/// The audit record of every transit call has a version, which distinguishes it from one of the KMS API.
+/// Returns the current version, and adds it to the audit record. Every transit call records a
+/// version, which distinguishes it from a call of the KMS API.
 fn note_current_version<O: Operation>(request: &Authorized<'_, O>, key: &Key) -> u32 {
     let version = Settings::of(key).current_version;
     let value = strongroom_audit::Value::Integer(version.into());

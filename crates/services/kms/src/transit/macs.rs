@@ -12,7 +12,7 @@ use strongroom_core::storage::records::KeySpec;
 use strongroom_hsm_api::command as hsm;
 
 use super::{Bytes, Number, SecretBytes, invalid, material};
-use crate::cryptography::{carried_out, material_in_use, note_material};
+use crate::cryptography::{await_reply, material_in_use, note_material};
 use crate::turns;
 
 structure! {
@@ -60,7 +60,7 @@ impl Operation for Mac {
                 let (_, token) = material_in_use(&request, key)?;
                 let message = message(input, hsm::MESSAGE_LENGTH_MAX)?;
                 let command = hsm::GenerateMac { token, message };
-                carried_out(request.kms().key_process.call(&command))
+                await_reply(request.kms().key_process.call(&command))
                     .await?
                     .mac
             }
@@ -94,7 +94,7 @@ async fn with_symmetric_key(request: &Authorized<'_, Mac>, key: &Key) -> Result<
         spec: spec.token(),
         message: message(input, hsm::TRANSIT_INPUT_LENGTH_MAX)?,
     };
-    Ok(carried_out(request.kms().key_process.call(&command))
+    Ok(await_reply(request.kms().key_process.call(&command))
         .await?
         .mac)
 }

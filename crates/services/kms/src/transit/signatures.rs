@@ -12,7 +12,7 @@ use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa;
 use strongroom_hsm_api::command as hsm;
 
-use crate::cryptography::{carried_out, material_in_use, usable_key};
+use crate::cryptography::{await_reply, material_in_use, usable_key};
 use crate::key_stores::token_public_key;
 use crate::signing::Verify;
 
@@ -48,7 +48,7 @@ impl Operation for VerifyPss {
             None => {
                 let (_, token) = material_in_use(&request, key)?;
                 let command = hsm::GetPublicKey { token };
-                carried_out(request.kms().key_process.call(&command))
+                await_reply(request.kms().key_process.call(&command))
                     .await?
                     .der
             }
@@ -77,8 +77,8 @@ impl Operation for VerifyPss {
     }
 }
 
-/// Reads the length of the salt from a signature (RFC 8017 §9.1.2, steps 5 to 10). It proves nothing.
-/// The modulus of a KMS key has whole bytes.
+/// Reads the length of the salt from a signature (RFC 8017 §9.1.2, steps 5 to 10), without
+/// verifying it. It assumes a modulus of whole bytes, as every KMS key has.
 fn salt_length(public: &rsa::PublicKey, hash: Hash, signature: &[u8]) -> Option<u16> {
     let encoded = public.encrypt(rsa::Encryption::Raw, signature).ok()?;
     let (_trailer, encoded) = encoded.split_last()?;

@@ -20,7 +20,7 @@ use strongroom_hsm_api::key::MaterialId;
 
 use super::{governor, number_of};
 
-/// Errors: KMSInvalidStateException if `material` is a retired version of `key`.
+/// Refuses `material` if it is a retired version of `key`. Errors: KMSInvalidStateException.
 pub(crate) fn require_unretired(
     records: &Repository,
     key: &Key,
@@ -35,7 +35,7 @@ pub(crate) fn require_unretired(
     if version >= minimum {
         return Ok(());
     }
-    // Vault's clients know this error by its first words.
+    // Vault's clients recognize this error by its first words.
     let message = format!(
         "version {version} is disallowed by policy (too old), because min_decryption_version is \
          {minimum}; use a later version through the Vault port or the `strongroom` commands, \
@@ -118,7 +118,7 @@ pub(crate) fn own_minimum(key: &Key) -> u32 {
     minimum_in(&key.record.tags)
 }
 
-/// A minimum that is no number allows no version.
+/// Returns the minimum version that `tags` set. A value that is not a number allows no version.
 fn minimum_in(tags: &[TagRecord]) -> u32 {
     let tag = tags
         .iter()

@@ -13,7 +13,7 @@ use super::{Bucket, HOUR, bench, call, delivery_to, drain, put, trail};
 use crate::copies::files::Extent;
 use crate::copies::registry::Log;
 use crate::copies::{accept_gaps, sources};
-use crate::delivery::progress::{self, Course, Next};
+use crate::delivery::progress::{self, DeliveryContext, Next};
 use crate::delivery::rounds::{Delivered, deliver};
 use crate::delivery::sink::Sink;
 use crate::delivery::takeover;
@@ -113,14 +113,14 @@ async fn a_file_that_was_planned_before_the_revert_is_not_overwritten() {
     call(&server.bench, REGION, LOST).await;
     server.bench.kms.audit.begin_segment();
     server.bench.kms.audit.begin_segment();
-    let course = Course {
+    let context = DeliveryContext {
         log: &server.bench.log(),
         copy: None,
         sink_access_key: None,
         digest_interval: HOUR,
     };
     let name = TrailName::of(&server.trail);
-    let next = progress::next(&server.bench.kms, &course, &name, &name.home);
+    let next = progress::next(&server.bench.kms, &context, &name, &name.home);
     let Next::Put(put) = next.await.unwrap() else {
         panic!("no file was planned");
     };
@@ -167,14 +167,14 @@ async fn a_copy_that_bypasses_the_position_waits_for_its_node() {
             holder: None,
             local: None,
         };
-        let course = Course {
+        let context = DeliveryContext {
             log: &bench.log(),
             copy: Some(&source),
             sink_access_key: None,
             digest_interval: HOUR,
         };
         let (kms, name) = (Arc::downgrade(&bench.kms), TrailName::of(&trail));
-        deliver(&kms, &course, &*bucket, &name).await.unwrap()
+        deliver(&kms, &context, &*bucket, &name).await.unwrap()
     };
     call(&bench, REGION, LOST).await;
     assert_eq!(deliver_as_copy().await, Delivered::All);

@@ -25,7 +25,7 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 /// When this node first tried to connect a version of a store.
 struct FirstAttempt(Instant);
 
-/// Logs in, and replaces a password that anybody else may know.
+/// Logs in as `kmsuser`, and replaces a password that the user supplied with a generated one.
 pub(super) async fn connect_cluster(
     kms: &Kms,
     store: &KeyStore,

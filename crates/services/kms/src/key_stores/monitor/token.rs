@@ -22,7 +22,8 @@ pub(super) async fn connect_token(
     }
 }
 
-/// The next round repeats what fails. The client has logged the cause.
+/// Destroys the token's keys of deleted KMS keys. The next round retries failures, whose causes the
+/// token's client has logged.
 pub(super) async fn destroy_token_keys(
     kms: &Kms,
     store: &KeyStore,

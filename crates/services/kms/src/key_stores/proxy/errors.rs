@@ -28,11 +28,11 @@ pub(in crate::key_stores) enum ProxyError {
     KeyManagersUnavailable,
     /// The external key is not AES-256.
     KeySpec,
-    /// The proxy decrypted to something other than what it was given to encrypt.
+    /// The proxy returned a plaintext that differs from the one that it encrypted.
     Altered,
 }
 
-/// The message; the exception of the store operations; the error code of a connection attempt.
+/// The error message, the exception for the store operations, and the connection error code.
 type Row = (&'static str, KmsException, Code);
 
 impl ProxyError {
@@ -56,13 +56,13 @@ impl ProxyError {
         }
     }
 
-    /// Converts it for CreateCustomKeyStore and UpdateCustomKeyStore.
+    /// Converts this error for CreateCustomKeyStore and UpdateCustomKeyStore.
     pub(in crate::key_stores) fn in_settings(self) -> Failure {
         let (text, exception, _) = self.row();
         refuse_with(exception, text)
     }
 
-    /// Converts it for CreateKey.
+    /// Converts this error for CreateKey.
     pub(in crate::key_stores) fn in_create_key(self) -> Failure {
         let name = match &self {
             Self::Refused(error) => Some(error.name),
@@ -80,7 +80,7 @@ impl ProxyError {
         refuse_with(exception, self.row().0)
     }
 
-    /// Converts it for a cryptographic operation.
+    /// Converts this error for a cryptographic operation.
     pub(in crate::key_stores) fn in_use(self) -> Failure {
         refuse_with(KmsException::KmsInvalidState, self.row().0)
     }

@@ -1,5 +1,5 @@
-//! Limits what a proxy that hangs costs. Each timeout closes a connection, so without a limit every
-//! request would begin with a TLS handshake on a thread that other keys need.
+//! Limits the cost of an unresponsive proxy. Each timeout closes a connection, so without a limit
+//! every request would begin with a TLS handshake on a thread that other keys need.
 //!
 //! After a timeout, one request for that external key is sent at a time. The others wait within
 //! their own timeout until it gets a response.

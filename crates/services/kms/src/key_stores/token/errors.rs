@@ -1,4 +1,4 @@
-//! Why a token cannot be used, and the exception for it. Details such as paths go only to the log.
+//! The errors of a token, and their KMS exceptions. Details such as paths go only to the log.
 
 use std::{fmt, io};
 
@@ -90,7 +90,7 @@ impl TokenError {
         }
     }
 
-    /// Returns whether the cause may pass without an operator.
+    /// Returns whether the error can clear without an operator's action.
     fn is_transient(&self) -> bool {
         match self {
             Self::Unreachable(_) | Self::Closed | Self::TimedOut | Self::QueueFull => true,

@@ -1,4 +1,4 @@
-//! One connection to `strongroom-token`. Its callers limit the time.
+//! One connection to `strongroom-token`. Its callers apply the timeouts.
 
 use std::path::Path;
 

@@ -18,7 +18,7 @@ use super::{CALL_TIME_MAX, TokenError};
 
 /// The most requests that wait for a connection.
 const WAITING_MAX: usize = 1024;
-/// How long the token should need for one batch.
+/// The target duration of one batch in the token.
 const BATCH_TIME: Duration = Duration::from_millis(2);
 const BATCH_REQUESTS_MAX: usize = 32;
 
@@ -81,7 +81,8 @@ impl Queue {
         receiver.await.unwrap_or(Err(TokenError::Closed))
     }
 
-    /// Returns a new sender if those that run have more than a batch each.
+    /// Queues `request`. Returns a new sender to start if the running ones have more than a batch
+    /// each.
     fn push(self: &Arc<Self>, request: Request) -> Result<Option<Sender>, TokenError> {
         let mut state = locked(&self.state);
         if state.waiting.len() >= WAITING_MAX {
@@ -140,8 +141,8 @@ impl Sender {
         }
     }
 
-    /// Returns false if no request waits. The sender then ends, under the same lock, so that `push`
-    /// never relies on one that will not look again.
+    /// Fills `batch`, or returns false if no request waits. The sender is then deregistered under
+    /// the same lock, so that `push` never relies on a sender that is about to exit.
     fn take_batch(&mut self, batch: &mut VecDeque<Request>) -> bool {
         let mut state = locked(&self.queue.state);
         let (size, mut bytes) = (state.batch_size(), 0);
