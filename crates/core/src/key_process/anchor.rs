@@ -1,5 +1,6 @@
-//! The rollback anchor as the service keeps it: it brings together what lies in the store and in the anchor file, and
-//! has the key process say whether they fit. It never opens a store that does not, unless an operator accepts it.
+//! The service's side of the rollback anchor. It reads the store and the anchor file, and asks the
+//! key process whether they match. A store that does not match is never opened, unless an operator
+//! accepts it.
 
 mod file;
 mod link;
@@ -22,7 +23,7 @@ use link::Link;
 
 use crate::key_process::{CallError, Client, KeyProcess};
 
-/// The anchor file, in the data folder unless the configuration names another place.
+/// The name of the anchor file, which is in the data folder unless another path is configured.
 pub const ANCHOR_FILE: &str = "anchor";
 
 /// Returns the domain that the anchor `file` names, without authenticating it.
@@ -31,27 +32,27 @@ pub fn stated_domain(file: &Path) -> Option<[u8; 16]> {
     slots.find_map(|slot| Some(decode::<Stated>(&cut_to_statement(&slot)).ok()?.domain))
 }
 
-/// A store and its anchor that do not go together.
+/// The result of comparing a store with its anchor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mismatch {
-    /// In which way.
+    /// The kind of mismatch.
     pub fit: Fit,
-    /// The last position that was answered, as the anchor file says, genuine or not.
+    /// The last acknowledged position according to the anchor file. It is not authenticated.
     pub anchor: Option<Position>,
-    /// The position of the store, as it says itself.
+    /// The position that the store's own statement claims.
     pub store: Option<Position>,
-    /// Whether its rows are those that this position is about.
+    /// Whether the store's rows have the root hash of that position.
     pub is_store_as_stated: bool,
 }
 
 impl Mismatch {
-    /// Its name, in status and audit.
+    /// Returns the name of the mismatch in status output and audit records.
     pub fn name(&self) -> &'static str {
         name(self.fit)
     }
 }
 
-/// The name of `fit`.
+/// Returns the name of `fit` in status output and audit records.
 pub(crate) fn name(fit: Fit) -> &'static str {
     match fit {
         Fit::Fits => "fits",
@@ -87,16 +88,16 @@ impl std::fmt::Display for Mismatch {
 /// Why the store is not anchored.
 #[derive(Debug)]
 pub enum AnchorError {
-    /// They do not go together.
+    /// The store does not match its anchor.
     Mismatch(Box<Mismatch>),
-    /// They do: there is nothing to accept.
+    /// The store matches its anchor, so there is nothing to accept.
     Fits,
-    /// The store is at another sequence than the operator said.
+    /// The store's sequence differs from the one that the operator gave.
     Elsewhere {
-        /// Where it is.
+        /// The actual sequence of the store.
         store: u64,
     },
-    /// The anchor file is that of another domain.
+    /// The anchor file belongs to another domain.
     OfAnother,
     /// The key process refused or is gone.
     KeyProcess(CallError),
@@ -104,7 +105,7 @@ pub enum AnchorError {
     File(io::Error),
     /// The store could not be read or written.
     Store(StoreError),
-    /// That it is accepted could not be told to the audit log.
+    /// The acceptance could not be written to the audit log.
     NotAudited,
     /// The marker that puts the server on hold could not be written.
     NotHeld(io::Error),
@@ -162,7 +163,7 @@ impl From<StoreError> for AnchorError {
     }
 }
 
-/// A store and where it is anchored.
+/// A store together with its anchor file.
 pub struct StoreAnchor {
     pub engine: Arc<dyn Engine>,
     pub file: PathBuf,
@@ -170,7 +171,7 @@ pub struct StoreAnchor {
     pub clock: Arc<dyn Clock>,
 }
 
-/// What lies in the store and in the anchor file.
+/// The measured state of the store, and the slots of the anchor file.
 pub(crate) struct Findings {
     measured: Measured,
     slots: [Vec<u8>; 2],
@@ -187,7 +188,7 @@ impl Findings {
         }
     }
 
-    /// As what it is taken if it is not what `fit` calls fitting.
+    /// Describes these findings, with `fit` as the result of the comparison.
     pub(crate) fn mismatch(&self, fit: Fit) -> Mismatch {
         let slots = self.slots.iter().filter_map(|slot| position(slot));
         let store = self.measured.statement.as_deref().and_then(position);
@@ -200,27 +201,27 @@ impl Findings {
         }
     }
 
-    /// Whether the anchor is that of another domain than the store.
-    fn has_anchor_of_another(&self) -> bool {
+    /// Returns whether the anchor and the store belong to different domains.
+    fn has_foreign_anchor(&self) -> bool {
         let store = self.measured.statement.as_deref().and_then(domain);
         let mut anchored = self.slots.iter().filter_map(|slot| domain(slot)).peekable();
         store.is_some() && anchored.peek().is_some() && anchored.all(|one| Some(one) != store)
     }
 }
 
-/// What `statement` says, genuine or not.
+/// Returns the position in `statement`, without authenticating it.
 fn position(statement: &[u8]) -> Option<Position> {
     let stated: Stated = decode(statement).ok()?;
     Some(stated.position)
 }
 
-/// Whose store `statement` is about, genuine or not.
+/// Returns the domain in `statement`, without authenticating it.
 fn domain(statement: &[u8]) -> Option<[u8; 16]> {
     let stated: Stated = decode(statement).ok()?;
     Some(stated.domain)
 }
 
-/// The statement that the key process made.
+/// Parses a statement that the key process has returned.
 fn read_statement(bytes: Vec<u8>) -> Result<Statement, CallError> {
     let stated = position(&bytes).ok_or(CallError::Lost)?;
     Ok(Statement {
@@ -229,7 +230,7 @@ fn read_statement(bytes: Vec<u8>) -> Result<Statement, CallError> {
     })
 }
 
-/// The statement in a slot without the zeros that follow it; nothing when there is none.
+/// Returns the statement in a slot without its zero padding, or no bytes if the slot has none.
 pub fn cut_to_statement(slot: &[u8]) -> Vec<u8> {
     match Stated::read_padded(slot) {
         Ok(_) => slot.iter().take(STATEMENT_LENGTH).copied().collect(),
@@ -238,10 +239,11 @@ pub fn cut_to_statement(slot: &[u8]) -> Vec<u8> {
 }
 
 impl StoreAnchor {
-    /// Anchors the store if it fits; else nothing is changed.
+    /// Attaches the store to its anchor if they match. Otherwise nothing is changed.
     pub async fn attach(&self, client: &Client) -> Result<(), AnchorError> {
         match self.compare_and_attach(client).await {
-            // It turned out to be another store than was compared. That happens once: it was read for it.
+            // The store turned out to differ from the one that was compared. One retry is enough,
+            // because the store was read in finding that out.
             Err(AnchorError::Store(StoreError::Unanchored)) => {
                 self.compare_and_attach(client).await
             }
@@ -274,7 +276,7 @@ impl StoreAnchor {
         }
     }
 
-    /// What is there, and how it goes together.
+    /// Compares the store with its anchor, without changing either.
     pub async fn show(&self, client: &Client) -> Result<Mismatch, AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
         let findings = self.look(anchor).await?;
@@ -283,13 +285,16 @@ impl StoreAnchor {
         Ok(findings.mismatch(checked.fit))
     }
 
-    /// What is there of a store that is in use: to compare it while it changes would find that it does not fit.
+    /// Returns the positions of a store that is in use and of its anchor. They are not compared,
+    /// because concurrent commits would cause a false mismatch.
     pub async fn tell(&self, client: &Client) -> Result<Mismatch, AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
         Ok(self.look(anchor).await?.mismatch(Fit::Fits))
     }
 
-    /// A statement that goes on with the store as it is, if it does not fit and is at `sequence`; nothing has it yet.
+    /// Returns the mismatch, and a statement that accepts the store in its current state. Fails
+    /// unless the store mismatches its anchor and is at `sequence`. The statement is not stored
+    /// yet.
     pub async fn accept(
         &self,
         client: &Client,
@@ -297,8 +302,8 @@ impl StoreAnchor {
     ) -> Result<(Mismatch, Vec<u8>), AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
         let findings = self.look(anchor).await?;
-        // Going on would take the anchor away from the other store.
-        if findings.has_anchor_of_another() {
+        // Accepting would overwrite the other store's anchor.
+        if findings.has_foreign_anchor() {
             return Err(AnchorError::OfAnother);
         }
         let found = findings.found();
@@ -317,18 +322,19 @@ impl StoreAnchor {
         }
     }
 
-    /// Checks that the anchor file can be written and is not that of another store, and creates an empty
-    /// one if there is none. The key process compares nothing, so it goes on with a replayed store.
+    /// Checks that the anchor file is writable and does not belong to another store, and creates an
+    /// empty one if there is none. The key process compares nothing, so it keeps working with a
+    /// replayed store.
     pub async fn prepare(&self, client: &Client) -> Result<(), AnchorError> {
         AnchorFile::open(&self.file).map_err(AnchorError::File)?;
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
-        match self.look(anchor).await?.has_anchor_of_another() {
+        match self.look(anchor).await?.has_foreign_anchor() {
             true => Err(AnchorError::OfAnother),
             false => Ok(()),
         }
     }
 
-    /// Makes `statement` the last one of store and anchor, durably.
+    /// Durably writes `statement` to the store and to the anchor file, as their latest one.
     pub async fn fasten(&self, statement: Vec<u8>) -> Result<(), AnchorError> {
         let statement = read_statement(statement)?;
         let file = AnchorFile::open(&self.file).map_err(AnchorError::File)?;

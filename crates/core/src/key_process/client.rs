@@ -1,5 +1,5 @@
-//! Calls to the key process over one of its sockets. Calls made in the same turn of the runtime leave
-//! in one message, and a message of replies wakes the service once.
+//! The client for one socket of the key process. Calls that are made in the same turn of the
+//! runtime are sent in one message, and a message of replies wakes the service once.
 
 use std::fmt;
 use std::io;
@@ -26,8 +26,8 @@ use super::waiting::{Refused, Reply, Waiting};
 use crate::metrics::Metrics;
 use crate::threads::scope::{self, Wait};
 
-/// A key process that answers none of the calls that wait for so long is given up; the slowest
-/// command takes seconds.
+/// The connection is closed if calls are waiting and the key process answers none for this long.
+/// The slowest command takes seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// Session 0 is the KMS service.
@@ -73,7 +73,7 @@ pub struct Client {
     shared: Arc<Shared>,
 }
 
-/// Ends every call when it is dropped: also if the runtime ends first.
+/// Fails all calls when it is dropped, which also covers a shutdown of the runtime.
 struct Serving(Arc<Shared>);
 
 impl Drop for Serving {
@@ -98,19 +98,19 @@ struct State {
     answered: u64,
 }
 
-/// What is to be sent: messages, each within the limit of one.
+/// The messages to be sent, each within the maximum message length.
 #[derive(Default)]
 struct Outgoing {
     messages: Vec<Vec<u8>>,
-    /// A message that was sent, for the next one to be written into.
+    /// The buffer of a sent message, which is reused for the next one.
     spare: Vec<u8>,
 }
 
-/// A frame would be longer than frames may be.
+/// A frame exceeds the maximum frame length.
 struct TooLong;
 
 impl Outgoing {
-    /// Appends the frame that `write` appends. Tells whether it is the first: nothing was to be sent before.
+    /// Appends the frame that `write` produces. Returns whether the queue was empty before.
     fn append(&mut self, write: impl FnOnce(&mut Vec<u8>)) -> Result<bool, TooLong> {
         let is_first = self.messages.is_empty();
         if is_first {
@@ -138,7 +138,7 @@ impl Outgoing {
         Ok(is_first)
     }
 
-    /// Takes a message back that was sent.
+    /// Wipes a sent message, and keeps its buffer for reuse.
     fn reuse(&mut self, mut message: Vec<u8>) {
         message.as_mut_slice().wipe();
         message.clear();
@@ -147,9 +147,11 @@ impl Outgoing {
 }
 
 impl Client {
-    /// Takes over `socket` and serves it until either side ends. The returned future completes when
-    /// the key process is gone; every call then waiting, and every later one, fails with
-    /// [`Client::end_cause`]. How long replies take is counted in `metrics`.
+    /// Creates a client on `socket`, and a future that serves the connection until either side
+    /// closes it.
+    ///
+    /// The future completes when the key process is gone. All waiting and later calls then fail
+    /// with [`Client::end_cause`]. Reply latencies are recorded in `metrics`.
     pub fn connect(
         socket: OwnedFd,
         metrics: Arc<Metrics>,
@@ -157,7 +159,7 @@ impl Client {
         Self::connect_with(socket, metrics, Some(SILENCE_MAX))
     }
 
-    /// The same for calls whose replies may take any time.
+    /// As [`Client::connect`], but without a time limit for replies.
     pub fn connect_patiently(
         socket: OwnedFd,
         metrics: Arc<Metrics>,
@@ -170,7 +172,8 @@ impl Client {
         metrics: Arc<Metrics>,
         silence_max: Option<Duration>,
     ) -> io::Result<(Self, impl Future<Output = ()> + Send + use<>)> {
-        // A SOCK_SEQPACKET socket keeps messages apart as datagram sockets do, and tells of its end too.
+        // A SOCK_SEQPACKET socket preserves message boundaries like a datagram socket, and also
+        // reports when the peer closes it.
         let socket = std::os::unix::net::UnixDatagram::from(socket);
         socket.set_nonblocking(true)?;
         let socket = UnixDatagram::from_std(socket)?;
@@ -196,12 +199,12 @@ impl Client {
         self.shared.end_cause()
     }
 
-    /// How many calls wait for their reply.
+    /// Returns the number of calls that are waiting for a reply.
     pub fn calls_in_flight(&self) -> usize {
         self.shared.state().waiting.count()
     }
 
-    /// Sends `command`; the answer is its reply.
+    /// Sends `command`, and returns a future for its reply.
     pub fn call<'a, C: Command<'a>>(&self, command: &C) -> Answer<C::Reply> {
         Answer::new(
             match self.shared.post(C::NUMBER, |out| command.write(out)) {
@@ -215,13 +218,13 @@ impl Client {
     }
 }
 
-/// The reply to a call, once it has come. Borrows nothing from the call.
+/// A future for the reply to a call. It borrows nothing from the command.
 pub struct Answer<R> {
     sent: Sent,
     reply: PhantomData<fn() -> R>,
 }
 
-/// What became of a call.
+/// A call that was queued for sending, or the reason why it was not.
 enum Sent {
     Posted { shared: Arc<Shared>, id: u64 },
     Not(CallError),
@@ -259,7 +262,7 @@ impl<R> Answer<R> {
         }
     }
 
-    /// The answer of no process.
+    /// Returns a future that fails with [`CallError::Lost`].
     pub(super) fn lost() -> Self {
         Self::new(Sent::Not(CallError::Lost))
     }
@@ -298,7 +301,7 @@ impl Shared {
             .map_or(CallError::Lost, CallError::Ended)
     }
 
-    /// The id of the call that is to be sent now.
+    /// Queues a call for sending, and returns its id.
     fn post(&self, command: u8, write_body: impl FnOnce(&mut Vec<u8>)) -> Result<u64, CallError> {
         let since = Instant::now();
         let mut state = self.state();
@@ -323,8 +326,8 @@ impl Shared {
         Ok(id)
     }
 
-    /// Sends and receives side by side: a key process that waits for room to reply must always find it,
-    /// however much there is to send.
+    /// Sends and receives concurrently, so that a key process that is blocked on a reply is always
+    /// unblocked, however much there is to send.
     async fn serve(&self, socket: &UnixDatagram, silence_max: Option<Duration>) {
         tokio::select! {
             // A random order would make the simulator's runs differ.
@@ -367,7 +370,8 @@ impl Shared {
         }
     }
 
-    /// Completes when a call has waited for `silence_max` and nothing was answered all that time; never without a limit.
+    /// Completes when a call has waited for `silence_max` and no reply has arrived in that time.
+    /// Without a limit, it never completes.
     async fn watch(&self, silence_max: Option<Duration>) {
         let Some(silence_max) = silence_max else {
             return std::future::pending().await;
@@ -378,7 +382,7 @@ impl Shared {
             let state = self.state();
             let (answered, begun) = seen;
             let silent = state.answered == answered;
-            // A call that came since the last look may be on its way.
+            // Calls that began since the last check have not waited long enough.
             if silent && state.waiting.any_of_first(begun) {
                 return;
             }
@@ -395,7 +399,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Gives the replies of a message to their calls. `wakers` is empty before and after.
+    /// Hands the replies in a message to their calls. `wakers` is empty before and after.
     fn deliver(
         &self,
         received: io::Result<usize>,
@@ -409,7 +413,8 @@ impl Shared {
         let message = message.ok_or(io::ErrorKind::UnexpectedEof)?;
         let read = self.read(message, wakers);
         message.wipe();
-        // Nobody is woken while the state is held: who wakes may run what it ends.
+        // Wake only after the state is unlocked, because waking may drop a task and run its
+        // destructors.
         wakers.drain(..).for_each(Waker::wake);
         read
     }
@@ -424,7 +429,7 @@ impl Shared {
                 status: frame.status,
                 body: frame.body.to_vec(),
             };
-            // A caller that gave up does not want its reply; dropping it wipes it.
+            // The reply to a cancelled call is dropped, which wipes it.
             if let Some((since, waker)) = state.waiting.answer(frame.id, reply) {
                 let took = now.saturating_duration_since(since);
                 self.metrics.note_key_process_reply(took);

@@ -1,4 +1,4 @@
-//! Starts the key process and holds the connections to the one that runs now.
+//! Starts the key process, and holds the connections to the current one.
 
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
@@ -28,39 +28,40 @@ use crate::threads::workers;
 /// Room for several messages of the largest size in each direction.
 const SOCKET_BUFFER_BYTES: usize = 1 << 20;
 
-/// What a process of its own may be for: the keys of the KMS, or an HSM for applications.
+/// The roles of a child process: the key process of KMS, or an HSM for applications.
 const KEYS: &str = "keys";
 const PARTITION: &str = "partition";
 
-/// The file that is executed as key process, and for what else needs a process of its own.
+/// The executable of the key process and of other child processes.
 #[derive(Clone, Debug)]
 pub struct Program {
     path: PathBuf,
     secret_memory: SecretMemory,
 }
 
-/// Why there is no key process.
+/// The error when a key process cannot be started.
 pub type StartError = io::Error;
 
-/// The key process that runs now, if one does.
+/// A handle to the current key process, if one is running.
 #[derive(Clone, Default)]
 pub struct KeyProcess {
     current: Arc<ArcSwapOption<Connections>>,
 }
 
-/// The connections to one key process: one for everybody, and one more for each worker.
+/// The connections to one key process: a shared one, and one for each worker.
 pub struct Connections {
     first: Client,
     of_workers: Vec<Client>,
 }
 
 impl Connections {
-    /// `first` for everybody but those workers that have one of their own, the first worker first.
+    /// Creates the set. `of_workers` is in the order of the workers, and every thread without its
+    /// own connection uses `first`.
     pub fn new(first: Client, of_workers: Vec<Client>) -> Self {
         Self { first, of_workers }
     }
 
-    /// The one that serves this thread.
+    /// Returns the connection for the current thread.
     fn of_this_thread(&self) -> &Client {
         let own = workers::number().checked_sub(1);
         let own = own.and_then(|index| self.of_workers.get(index));
@@ -69,7 +70,8 @@ impl Connections {
 }
 
 impl KeyProcess {
-    /// Sends `command` to the process that runs now; [`CallError::Lost`](super::CallError::Lost) when none does.
+    /// Sends `command` to the current key process. Fails with
+    /// [`CallError::Lost`](super::CallError::Lost) if none is running.
     pub fn call<'a, C: HsmCommand<'a>>(&self, command: &C) -> Answer<C::Reply> {
         match &*self.current.load() {
             Some(connections) => connections.of_this_thread().call(command),
@@ -77,13 +79,13 @@ impl KeyProcess {
         }
     }
 
-    /// A connection to the process that runs now.
+    /// Returns the shared connection to the current key process.
     pub fn current(&self) -> Option<Client> {
         let connections = self.current.load();
         Some(connections.as_ref()?.first.clone())
     }
 
-    /// How many calls wait for a reply of the process that runs now.
+    /// Returns the number of calls that are waiting for a reply from the current key process.
     pub fn calls_in_flight(&self) -> usize {
         let connections = self.current.load();
         connections.as_ref().map_or(0, |connections| {
@@ -92,22 +94,22 @@ impl KeyProcess {
         })
     }
 
-    /// Makes `client` the one connection that calls use.
+    /// Sends all further calls through `client`.
     pub fn connect(&self, client: Client) {
         self.connect_all(Connections::new(client, Vec::new()));
     }
 
-    /// Makes `connections` those that calls use.
+    /// Sends all further calls through `connections`.
     pub fn connect_all(&self, connections: Connections) {
         self.current.store(Some(Arc::new(connections)));
     }
 
-    /// Whether a process runs.
+    /// Returns whether a key process is connected.
     pub fn is_connected(&self) -> bool {
         self.current.load().is_some()
     }
 
-    /// Says that no process runs.
+    /// Records that no key process is running.
     pub fn disconnect(&self) {
         self.current.store(None);
     }
@@ -115,28 +117,28 @@ impl KeyProcess {
 
 /// A started process: its handle, and our ends of its sockets.
 pub struct Started {
-    /// Ends with the process; dropping it kills the process.
+    /// The handle of the process. Dropping it kills the process.
     pub child: Child,
-    /// Our end of the first.
+    /// Our end of the first socket.
     pub socket: OwnedFd,
-    /// Our ends of the others.
+    /// Our ends of the other sockets.
     pub more: Vec<OwnedFd>,
 }
 
-/// Where key processes come from.
+/// A launcher of key processes and HSMs.
 pub trait KeyProcesses: Send + Sync {
-    /// Starts a key process whose whole world are the other ends of at most `sockets` sockets, at least one, and which
-    /// ends when ours close.
+    /// Starts a key process that communicates only through its sockets, of which it has between one
+    /// and `sockets`. It exits when our ends close.
     fn launch(&self, sockets: usize) -> Result<Launched, StartError>;
 
-    /// Starts an HSM for applications, which connect to `listener`. It has two more sockets: it answers on the first, and tells on
-    /// the second what it wants to keep.
+    /// Starts an HSM, to which applications connect through `listener`. It has two further sockets:
+    /// it answers commands on the first, and sends the data that it needs stored on the second.
     fn launch_hsm(&self, _listener: BorrowedFd<'_>) -> Result<Launched, StartError> {
         Err(io::ErrorKind::Unsupported.into())
     }
 }
 
-/// A key process that was started, whatever it is.
+/// A started key process, independent of how it was launched.
 pub struct Launched {
     /// Dropping it ends the process.
     pub process: Box<dyn Send + Sync>,
@@ -144,8 +146,8 @@ pub struct Launched {
     pub exit: ExitWatch,
     /// Our end of the first of its sockets.
     pub socket: OwnedFd,
-    /// Our ends of the others. Some may turn out to be closed once the first command is answered: there was no room
-    /// for them.
+    /// Our ends of the other sockets. If the process lacks room for some, they are closed by the
+    /// time it answers its first command.
     pub more: Vec<OwnedFd>,
 }
 
@@ -176,13 +178,13 @@ impl From<Started> for Launched {
 }
 
 impl Program {
-    /// The file that runs now, even if another has taken its name since: both processes must speak the
-    /// same commands.
+    /// Returns the running executable, even if its file has been replaced since. Both processes
+    /// must use the same protocol.
     pub fn itself() -> Self {
         Self::at("/proc/self/exe".into())
     }
 
-    /// The file at `path`, for tests that are not the binary themselves.
+    /// Returns the executable at `path`, for tests that run in another binary.
     pub fn at(path: PathBuf) -> Self {
         Self {
             path,
@@ -211,9 +213,9 @@ impl Program {
         affinity::unpinned(|| command.spawn())
     }
 
-    /// Starts a key process whose whole world are `sockets` sockets, at most [`CHANNELS_MAX`]: one on its standard
-    /// input, and those that are sent through it. It inherits standard error and nothing else, and ends when our end of
-    /// a socket closes.
+    /// Starts a key process that communicates only through `sockets` sockets, at most
+    /// [`CHANNELS_MAX`]. The first is its standard input, and the others are passed over that one.
+    /// It inherits only standard error, and exits when our end of a socket closes.
     pub fn start(&self, sockets: usize) -> Result<Started, StartError> {
         let others = (1..sockets.min(CHANNELS_MAX)).map(|_| pair());
         let others = others.collect::<io::Result<Vec<_>>>()?;
@@ -223,7 +225,8 @@ impl Program {
         Ok(Started { more, ..started })
     }
 
-    /// Starts a process with this role, which has a new socket on its standard input, and those of `brought` that come through it.
+    /// Starts a process in this role with a new socket as its standard input, and passes the
+    /// descriptors in `brought` over that socket.
     fn start_as(&self, role: &str, brought: &[BorrowedFd<'_>]) -> Result<Started, StartError> {
         let (ours, theirs) = pair()?;
         let child = self.spawn("hsm", |command| {
@@ -235,10 +238,11 @@ impl Program {
                 )
                 .env_clear()
                 .current_dir("/")
-                // What a terminal sends to the service's group is not meant for it: requests under way end first.
+                // A separate process group keeps terminal signals from reaching the child, so that
+                // requests in progress can finish first.
                 .process_group(0)
                 .stdin(Stdio::from(theirs))
-                // It closes this and says nothing there. There may be no /dev/null.
+                // The child closes its standard output unused. /dev/null may not exist.
                 .stdout(Stdio::from(io::stderr()))
                 .stderr(Stdio::inherit())
         })?;
@@ -264,7 +268,7 @@ pub fn warn_without_secret_memory(process: &str, status: &Status) {
     }
 }
 
-/// Our end of a socket, and theirs.
+/// Creates a socket pair, and returns our end and the child's.
 fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
     let (ours, theirs) = socketpair(
         AddressFamily::UNIX,
@@ -279,14 +283,14 @@ fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
     Ok((ours, theirs))
 }
 
-/// Sends `sockets` to whoever is behind `socket`.
+/// Passes the descriptors `sockets` to the peer of `socket`.
 fn bring(socket: &OwnedFd, sockets: &[BorrowedFd<'_>]) -> io::Result<()> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(CHANNELS_MAX))];
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
     if !ancillary.push(SendAncillaryMessage::ScmRights(sockets)) {
         return Err(io::ErrorKind::InvalidInput.into());
     }
-    // A message without a byte would look like the end.
+    // An empty message would look like end of file.
     let word = [IoSlice::new(&[0])];
     match sendmsg(socket, &word, &mut ancillary, SendFlags::NOSIGNAL) {
         // If the process has already ended, the first call reports its exit.
@@ -295,7 +299,7 @@ fn bring(socket: &OwnedFd, sockets: &[BorrowedFd<'_>]) -> io::Result<()> {
     }
 }
 
-/// Whether the other end of `socket`, which nobody reads, is open.
+/// Returns whether the peer of `socket` is still open. Nothing else may be reading `socket`.
 pub fn is_open(socket: &OwnedFd) -> bool {
     let mut byte = [0];
     let looked = recv(socket, &mut byte, RecvFlags::DONTWAIT | RecvFlags::PEEK);

@@ -1,4 +1,5 @@
-//! The calls of one connection that have no reply yet, each in a place of its own: no call makes memory for itself.
+//! The pending calls of one connection. Each occupies a reusable slot, so that a call allocates no
+//! memory of its own.
 
 use std::task::{Context, Poll, Waker};
 
@@ -6,10 +7,12 @@ use tokio::time::Instant;
 
 /// The most calls that may wait for their reply at one time.
 pub const CALLS_WAITING_MAX: usize = 1 << PLACE_BITS;
-/// An id has the place of its call in these bits, and its number above them.
+/// The number of low bits of a call's id that hold its slot index. The higher bits hold its
+/// sequence number.
 const PLACE_BITS: u32 = 12;
 
-/// Calls by their ids. No two calls have the same: the reply to a call that nobody waits for any more reaches nobody.
+/// The pending calls, by id. Ids are never reused, so the reply to a cancelled call cannot reach
+/// another call.
 #[derive(Default)]
 pub(super) struct Waiting {
     places: Vec<Place>,
@@ -30,24 +33,24 @@ enum State {
     Answered(Reply),
 }
 
-/// What the key process answered.
+/// The raw reply of the key process.
 #[derive(Default)]
 pub struct Reply {
     pub(super) status: u16,
     pub(super) body: Vec<u8>,
 }
 
-/// No call can begin.
+/// The reason why a call cannot begin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Refused {
-    /// Too many wait.
+    /// Too many calls are waiting.
     Full,
-    /// No reply will come any more.
+    /// The connection has ended.
     Ended,
 }
 
 impl Waiting {
-    /// A call begins to wait: its id.
+    /// Registers a call, and returns its id.
     pub(super) fn begin(&mut self, since: Instant) -> Result<u64, Refused> {
         if self.ended {
             return Err(Refused::Ended);
@@ -78,7 +81,7 @@ impl Waiting {
         Ok(index)
     }
 
-    /// The reply to call `id`; `None` when none will come.
+    /// Polls for the reply to call `id`. `None` means that no reply will arrive.
     pub(super) fn poll(&mut self, id: u64, context: &Context<'_>) -> Poll<Option<Reply>> {
         let Some(place) = self.place(id) else {
             return Poll::Ready(None);
@@ -97,7 +100,8 @@ impl Waiting {
         }
     }
 
-    /// Call `id` is answered. Tells since when it has waited, and whom to wake; `None` when nobody waits for it.
+    /// Stores the reply to call `id`, and returns the call's start time and waker. Returns `None`
+    /// if the call is no longer waiting.
     pub(super) fn answer(&mut self, id: u64, reply: Reply) -> Option<(Instant, Option<Waker>)> {
         let place = self.place(id)?;
         let State::Waiting(waker) = &mut place.state else {
@@ -108,7 +112,7 @@ impl Waiting {
         Some((place.since, waker))
     }
 
-    /// Nobody waits for call `id` any more.
+    /// Frees the slot of call `id`, and returns its reply if that has arrived.
     pub(super) fn leave(&mut self, id: u64) -> Option<Reply> {
         let place = self.place(id)?;
         let state = std::mem::replace(&mut place.state, State::Free);
@@ -120,7 +124,7 @@ impl Waiting {
         }
     }
 
-    /// No reply will come any more. Tells whom to wake.
+    /// Marks the connection as ended, and returns the wakers of all waiting calls.
     pub(super) fn end(&mut self) -> Vec<Waker> {
         self.ended = true;
         let places = std::mem::take(&mut self.places);
@@ -132,17 +136,17 @@ impl Waiting {
         wakers.collect()
     }
 
-    /// How many calls have no reply.
+    /// Returns the number of calls without a reply.
     pub(super) fn count(&self) -> usize {
         self.unanswered().count()
     }
 
-    /// How many have begun so far.
+    /// Returns the number of calls that have begun so far.
     pub(super) fn begun(&self) -> u64 {
         self.begun
     }
 
-    /// Whether one of the first `begun` calls has no reply.
+    /// Returns whether any of the first `begun` calls has no reply.
     pub(super) fn any_of_first(&self, begun: u64) -> bool {
         self.unanswered()
             .any(|place| place.id >> PLACE_BITS <= begun)
@@ -159,7 +163,7 @@ impl Waiting {
     }
 }
 
-/// The place of call `id`.
+/// Returns the slot index of call `id`.
 fn index(id: u64) -> usize {
     let index = id & ((1 << PLACE_BITS) - 1);
     usize::try_from(index).unwrap_or(CALLS_WAITING_MAX)

@@ -1,5 +1,8 @@
-//! What callers of a development server may choose where every other server draws it: id and material of a new key, id and
-//! secret of a new access key. In production the tags that choose are ordinary ones, and only a key's replacement chooses an id.
+//! Lets callers of a development server choose values that are otherwise random: the id and
+//! material of a new key, and the id and secret of a new access key.
+//!
+//! In production, the tags that choose them are ordinary tags, and an id is chosen only when a key
+//! is replaced.
 
 mod derived;
 mod private_keys;
@@ -35,32 +38,34 @@ use taken::Taken;
 const ID_TAG: &str = "_custom_id_";
 const MATERIAL_TAG: &str = "_custom_key_material_";
 
-/// The most materials: the first, and one for each rotation on demand that a key may have.
+/// The maximum number of materials: the first one, and one for each permitted on-demand rotation.
 const MATERIALS_MAX: usize = 26;
 
-/// What is chosen of something new.
+/// The values that a caller has chosen for a new key or access key.
 pub enum Chosen {
     Key(Arc<ChosenKey>),
     AccessKey(Arc<ChosenAccessKey>),
 }
 
-/// What is chosen of a new key; the rest is drawn.
+/// The values chosen for a new key. All others are generated randomly.
 #[derive(Default)]
 pub struct ChosenKey {
     /// Its id.
     pub id: Option<KeyId>,
-    /// Its materials, oldest first: as if it had been rotated from each to the next.
+    /// Its materials, oldest first, as if the key had been rotated from each to the next.
     pub materials: Vec<Material>,
-    /// Whether it is rotated automatically.
+    /// Its automatic rotation, if any.
     pub rotation: Option<Rotation>,
     taken: Taken,
 }
 
 /// Material for a key.
 pub enum Material {
-    /// These bytes: raw of symmetric and HMAC keys, the seed of ML-DSA keys, else a private key in DER.
+    /// Explicit material: the raw bytes of a symmetric or HMAC key, the seed of an ML-DSA key, or
+    /// otherwise a private key in DER.
     Given(Secret<Vec<u8>>),
-    /// The same for the same text, account, Region, key id and spec. Not of RSA.
+    /// Material that is derived deterministically from this text and the key's account, Region, id
+    /// and spec. RSA is not supported.
     Derived(Secret<String>),
 }
 
@@ -69,11 +74,11 @@ pub enum Material {
 pub struct Rotation {
     /// 90 to 2560 days.
     pub period_days: u32,
-    /// The first; a period from the key's creation if none is named.
+    /// The date of the first rotation. The default is one period after the key's creation.
     pub next: Option<UnixMillis>,
 }
 
-/// An access key as it shall be.
+/// The id and secret chosen for a new access key.
 pub struct ChosenAccessKey {
     /// Its id.
     pub id: String,
@@ -89,7 +94,7 @@ impl ChosenAccessKey {
         Self { id, secret, taken }
     }
 
-    /// The secret as the key process wraps it. The caller holds [`State::making_token`].
+    /// Returns the secret, wrapped by the key process. The caller holds [`State::making_token`].
     pub(crate) async fn wrapped(
         &self,
         state: &State,
@@ -104,8 +109,11 @@ impl ChosenAccessKey {
     }
 }
 
-/// Takes the tags that choose out of the input of CreateKey: what is left of it, and what they choose. The key does not get
-/// them. Errors: TagException, ValidationException.
+/// Removes the tags that choose an id or material from the input of CreateKey, so that the key does
+/// not get them. Returns the remaining input and the chosen values.
+///
+/// # Errors
+/// TagException, ValidationException.
 pub fn of_tags<'i>(input: &Json<'i>) -> Result<(Json<'i>, ChosenKey), Refusal> {
     let (mut input, mut chosen) = (input.clone(), ChosenKey::default());
     let Json::Object(members) = &mut input else {
@@ -130,8 +138,8 @@ pub fn of_tags<'i>(input: &Json<'i>) -> Result<(Json<'i>, ChosenKey), Refusal> {
     Ok((input, chosen))
 }
 
-/// Takes the tag with this key out of `tags`: its value, unless it is not there. Errors: TagException, of one that is there
-/// twice.
+/// Removes the tag with this key from `tags`, and returns its value. Fails with TagException if the
+/// tag occurs twice.
 fn take_tag<'i>(tags: &mut Json<'i>, key: &str) -> Result<Option<Cow<'i, str>>, Refusal> {
     let Json::Array(tags) = tags else {
         return Ok(None);
@@ -141,7 +149,7 @@ fn take_tag<'i>(tags: &mut Json<'i>, key: &str) -> Result<Option<Cow<'i, str>>, 
     let mut found = tags.iter().filter(|tag| is_it(tag));
     let value = match found.next().and_then(|tag| tag.get("TagValue")) {
         Some(Json::String(value)) => value.clone(),
-        // Without a value it is refused with the rest of the input.
+        // A tag without a value stays, and the validation of the input rejects it.
         _ => return Ok(None),
     };
     if found.next().is_some() {
@@ -162,7 +170,10 @@ impl ChosenKey {
         }
     }
 
-    /// Gives the new key that `record` describes its id and rotation. Errors: AlreadyExistsException, ValidationException.
+    /// Sets the chosen id and rotation in the `record` of a new key.
+    ///
+    /// # Errors
+    /// AlreadyExistsException, ValidationException.
     pub fn describe(&self, state: &State, record: &mut KeyRecord) -> Result<(), Failure> {
         if let Some(id) = &self.id {
             if id.is_multi_region() != record.multi_region.is_some() {
@@ -185,8 +196,13 @@ impl ChosenKey {
         Ok(())
     }
 
-    /// Gives the new key that `record` describes its materials, in use at once. The tokens say truthfully that they were
-    /// imported; the record says what the caller asked for. The caller holds [`State::making_token`]. Errors: ValidationException.
+    /// Imports the chosen materials into the `record` of a new key, ready for use.
+    ///
+    /// The tokens state that the material was imported, while the record keeps the origin that the
+    /// caller requested. The caller holds [`State::making_token`].
+    ///
+    /// # Errors
+    /// ValidationException.
     pub async fn provide(&self, state: &State, record: &mut KeyRecord) -> Result<(), Failure> {
         let is_symmetric = record.spec == KeySpec::SymmetricDefault;
         let most = if is_symmetric { MATERIALS_MAX } else { 1 };
@@ -234,7 +250,7 @@ async fn take_in(state: &State, record: &KeyRecord, chosen: &Material) -> Result
     }
 }
 
-/// The form that material of `spec` must have.
+/// Describes the format that material of `spec` must have, for error messages.
 fn form(spec: KeySpec) -> &'static str {
     match spec {
         KeySpec::SymmetricDefault => "32 bytes",

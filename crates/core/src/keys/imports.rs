@@ -1,5 +1,6 @@
-//! Imported key material: which may be a key's, and what becomes of the key when material comes and goes.
-//! The key process unwraps it; here it has an id and a token, and is nothing else.
+//! The rules for imported key material: which material a key accepts, and how imports, deletions
+//! and expiries change the key. The key process unwraps the material, so this module sees only ids
+//! and tokens.
 
 use std::sync::Arc;
 
@@ -21,13 +22,14 @@ use crate::storage::records::{
 };
 use crate::storage::repository::Changes;
 
-/// Material that the key process took in for a key, as the client describes it.
+/// Material that the key process has imported for a key, with the client's parameters.
 pub struct Incoming {
     /// Its id.
     pub id: MaterialId,
-    /// Its token, in the state of the key.
+    /// Its token, which has the same state as the key.
     pub token: Vec<u8>,
-    /// Whether the client means it to be new; without a word, the first is and no other.
+    /// Whether the client declares it new or existing. By default, only a key's first material is
+    /// new.
     pub import_type: Option<ImportType>,
     /// The KeyMaterialId that the client expects, in hexadecimal.
     pub expected: Option<String>,
@@ -37,8 +39,10 @@ pub struct Incoming {
     pub description: Option<String>,
 }
 
-/// Everything that changes when `incoming` becomes material of `key`. The caller holds
-/// [`State::making_token`]. Errors: IncorrectKeyMaterialException, KMSInvalidStateException.
+/// Returns the changes that import `incoming` into `key`. The caller holds [`State::making_token`].
+///
+/// # Errors
+/// IncorrectKeyMaterialException, KMSInvalidStateException.
 pub async fn take_in(
     state: &State,
     key: &Arc<Key>,
@@ -49,7 +53,7 @@ pub async fn take_in(
             require_known(key, &incoming)?;
             known.role
         }
-        None => role_of_new(key, &incoming)?,
+        None => new_material_role(key, &incoming)?,
     };
     let imported = MaterialRecord {
         role,
@@ -68,7 +72,7 @@ pub async fn take_in(
     }
 }
 
-/// Refuses material that the key has already where the client means other material.
+/// Checks a reimport. Fails if the client expected another id, or declared the material new.
 fn require_known(key: &Key, incoming: &Incoming) -> Result<(), Refusal> {
     let id = hex::encode(&incoming.id);
     let incorrect = |text| Err(Refusal::new(KmsException::IncorrectKeyMaterial, text));
@@ -81,9 +85,10 @@ fn require_known(key: &Key, incoming: &Incoming) -> Result<(), Refusal> {
     }
 }
 
-/// What material becomes that the key never had, unless it may have none: the first is in use at once, and
-/// of symmetric keys others wait for a rotation, one at a time.
-fn role_of_new(key: &Key, incoming: &Incoming) -> Result<MaterialRole, Refusal> {
+/// Returns the role of material that is new to the key, or fails if the key cannot accept it. The
+/// first material is used immediately. A symmetric key accepts further materials, one at a time,
+/// which stay pending until a rotation.
+fn new_material_role(key: &Key, incoming: &Incoming) -> Result<MaterialRole, Refusal> {
     let id = hex::encode(&incoming.id);
     let refused = |exception, text| Err(Refusal::new(exception, text));
     let incorrect = |text| refused(KmsException::IncorrectKeyMaterial, text);
@@ -94,7 +99,7 @@ fn role_of_new(key: &Key, incoming: &Incoming) -> Result<MaterialRole, Refusal> 
             text::key_material_unexpected(expected)
         });
     }
-    // Only symmetric keys ever have other material than the first.
+    // Only symmetric keys can import more than one material.
     let may_be_new = key.record.spec == KeySpec::SymmetricDefault
         && incoming.import_type == Some(ImportType::NewKeyMaterial);
     match key.record.materials.as_slice() {
@@ -111,7 +116,7 @@ fn role_of_new(key: &Key, incoming: &Incoming) -> Result<MaterialRole, Refusal> 
     }
 }
 
-/// Material in use comes, or comes back, to this key alone.
+/// Imports or reimports material that is in use. Related keys are not affected.
 async fn permanent(
     state: &State,
     key: &Arc<Key>,
@@ -126,7 +131,8 @@ async fn permanent(
     Ok(owned(changes, key, &record, &id))
 }
 
-/// Pending material comes to this key, and all related keys learn of it.
+/// Imports pending material into this key, and lists it without a token in the related keys that do
+/// not know it yet.
 async fn pending(
     state: &State,
     key: &Arc<Key>,
@@ -150,7 +156,7 @@ async fn pending(
     })
 }
 
-/// Everything that changes when the client deletes `id`, a material of `key`; nothing when it is gone already.
+/// Returns the changes that delete the material `id` of `key`, or `None` if it is already deleted.
 /// The caller holds [`State::making_token`].
 pub async fn delete(
     state: &State,
@@ -182,7 +188,7 @@ pub async fn delete(
     }
 }
 
-/// Gives up the material in use whose time is over, the first since `due`.
+/// Deletes the expired materials of `key`, except pending ones. `due` is the earliest expiry.
 pub(crate) async fn expire(state: &State, key: &Arc<Key>, due: Millis) -> Result<(), Failure> {
     let _making = state.making_token();
     let now = state.deletion_time();
@@ -202,7 +208,8 @@ pub(crate) async fn expire(state: &State, key: &Arc<Key>, due: Millis) -> Result
     Ok(())
 }
 
-/// The key's record without the tokens of some material in use.
+/// Returns the key's record without the tokens of the materials that `is_gone` selects, and with
+/// the resulting state.
 async fn without(
     state: &State,
     key: &Key,
@@ -236,8 +243,8 @@ fn change_pending(
     }))
 }
 
-/// Lets pending material be rotated to as soon as all related keys have it, and not before: KMS developer
-/// guide, on-demand rotation of multi-Region keys with imported material.
+/// Marks pending material as ready for rotation if and only if all related keys have it. See KMS
+/// Developer Guide, on-demand rotation of multi-Region keys with imported material.
 pub(crate) fn settle_pending(related: &mut [KeyRecord]) {
     let is_here = |material: &MaterialRecord| !material.is_pending() || material.token.is_some();
     let is_everywhere = related.iter().all(|key| key.materials.iter().all(is_here));
@@ -252,7 +259,7 @@ pub(crate) fn settle_pending(related: &mut [KeyRecord]) {
         .for_each(|material| material.role = role);
 }
 
-/// Brings the index up to date with whether `id` is a material of the key.
+/// Updates the index of material owners if `record` adds or removes the material `id`.
 fn owned(changes: Changes, key: &Key, record: &KeyRecord, id: &MaterialId) -> Changes {
     let was = key.material(id).is_some();
     let is = record.materials.iter().any(|one| one.id == *id);
@@ -273,11 +280,11 @@ impl MaterialRecord {
 }
 
 impl KeyRecord {
-    /// Takes material in, in the place of what it had of this id.
+    /// Adds a material, or replaces the one with the same id.
     fn take(&mut self, imported: MaterialRecord) {
         match (self.materials.iter_mut()).find(|one| one.id == imported.id) {
             Some(known) => {
-                // KMS API, ImportKeyMaterial: without a description the last one stays.
+                // KMS API, ImportKeyMaterial: without a new description, the previous one is kept.
                 let description = imported.description.or_else(|| known.description.take());
                 *known = MaterialRecord {
                     rotated: known.rotated,
@@ -289,7 +296,7 @@ impl KeyRecord {
         }
     }
 
-    /// Forgets the tokens of some material, but not that it was there.
+    /// Removes the tokens of the materials that `is_gone` selects, but keeps their entries.
     fn give_up(&mut self, is_gone: impl Fn(&MaterialRecord) -> bool) {
         for gone in self.materials.iter_mut().filter(|one| is_gone(one)) {
             gone.token = None;
@@ -297,8 +304,8 @@ impl KeyRecord {
         }
     }
 
-    /// The state after imported material has come or gone. CAP: also a disabled key is Enabled once it has
-    /// all of its material.
+    /// Returns the key's state after an import or a deletion of material. CAP: even a disabled key
+    /// becomes Enabled once it has all of its material.
     fn state_of_material(&self) -> KeyState {
         match self.state {
             KeyState::PendingDeletion | KeyState::PendingReplicaDeletion => self.state,

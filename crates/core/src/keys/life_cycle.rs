@@ -1,4 +1,4 @@
-//! What comes into being with a key, and what its state means to the key process.
+//! The records that are created with a key, and the mapping from key states to token states.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::storage::repository::Changes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Everything that comes into being with a key.
+/// Returns the changes that create a key, with its index entries and its policy.
 pub fn creation(record: &KeyRecord, policy: Option<String>) -> Changes {
     let owner = MaterialOwnerRecord {
         account: record.account,
@@ -29,7 +29,7 @@ pub fn creation(record: &KeyRecord, policy: Option<String>) -> Changes {
     changes
 }
 
-/// What a key's tokens say of its state: the key process need not know why a key is refused.
+/// Returns the token state for a key state. The key process need not know why a key is unusable.
 pub(crate) fn token_state(state: KeyState) -> TokenState {
     match state {
         KeyState::Enabled => TokenState::Enabled,

@@ -1,4 +1,4 @@
-//! Key material as the service handles it: made or taken in by the key process, seen here as tokens only.
+//! Generates and imports key material through the key process. The service keeps it only as tokens.
 
 use std::time::Duration;
 
@@ -17,10 +17,11 @@ use crate::storage::records::{KeyRecord, KeySpec, KeyState, MaterialRecord};
 use crate::threads::queue::Throttled;
 use crate::threads::unbroken::is_abandoned;
 
-/// How long a wrapping key is good that is used at once.
+/// The validity of a wrapping key that is used immediately.
 const WRAPPING_TIME: Duration = Duration::from_secs(60);
 
-/// What a new token of the key is bound to. `identity` is [`KeyName::identity`].
+/// Returns the attributes that a new token of the key is bound to. `identity` is
+/// [`KeyName::identity`].
 pub fn attributes<'a>(record: &'a KeyRecord, identity: &'a [u8], origin: Origin) -> Attributes<'a> {
     Attributes {
         identity,
@@ -74,8 +75,8 @@ fn generation_cost(spec: KeySpec) -> Option<Duration> {
     }))
 }
 
-/// Refuses to keep a key that took long to make when nobody waits for it any more: whoever asked for it asks again. Errors:
-/// ThrottlingException.
+/// Fails with ThrottlingException if the key was slow to generate and its client has disconnected.
+/// The client will retry, so the key is not stored.
 pub fn require_wanted(spec: KeySpec) -> Result<(), Failure> {
     match generation_cost(spec).is_some() && is_abandoned() {
         true => Err(Throttled.into()),
@@ -83,7 +84,7 @@ pub fn require_wanted(spec: KeySpec) -> Result<(), Failure> {
     }
 }
 
-/// Has the key process make material for the key that `record` describes. The caller holds
+/// Generates material in the key process for the key that `record` describes. The caller holds
 /// [`State::making_token`].
 pub async fn generate(state: &State, record: &KeyRecord) -> Result<MaterialRecord, Failure> {
     let identity = KeyName::of(record).identity();
@@ -94,7 +95,8 @@ pub async fn generate(state: &State, record: &KeyRecord) -> Result<MaterialRecor
     Ok(MaterialRecord::new(made.material_id, made.token))
 }
 
-/// Has the key process take in `material` for the key that `record` describes. The caller holds [`State::making_token`].
+/// Imports `material` into the key process for the key that `record` describes. The caller holds
+/// [`State::making_token`].
 pub(crate) async fn import(
     state: &State,
     record: &KeyRecord,
@@ -105,8 +107,9 @@ pub(crate) async fn import(
     take_in(state, attributes, material).await
 }
 
-/// Has the key process take in `material` that this process has in clear, as any material comes in: wrapped to a key that is
-/// made for this one alone. On the curve of SM2 that takes a few milliseconds, where RSA takes a hundred.
+/// Imports plaintext `material` into the key process. Like all imported material, it is encrypted
+/// to a wrapping key, here one generated for this import alone. That key uses SM2, which takes a
+/// few milliseconds where RSA takes a hundred.
 pub(crate) async fn take_in(
     state: &State,
     attributes: Attributes<'_>,
@@ -131,14 +134,14 @@ pub(crate) async fn take_in(
     let wrapped = public.encrypt(material);
     let import = ImportKey {
         wrapping: &wrapping.token,
-        // Too long for any key, or empty.
+        // Encryption fails only if the material is empty or too long for any key.
         wrapped: &wrapped.map_err(|_| CallError::Refused(Code::MaterialRefused))?,
         attributes,
     };
     state.key_process.call(&import).await
 }
 
-/// `record` in the state `next`, and its tokens too.
+/// Returns `record` with the state `next`, and updates the state in its tokens.
 pub async fn in_state(
     state: &State,
     mut record: KeyRecord,

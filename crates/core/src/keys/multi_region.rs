@@ -1,4 +1,4 @@
-//! Multi-Region keys: which keys are related, and how material gets from one Region to another.
+//! Multi-Region keys: finds related keys, and replicates material between Regions.
 
 use std::sync::Arc;
 
@@ -18,20 +18,20 @@ impl MultiRegionRecord {
         self.primary == *region || self.replicas.iter().any(|replica| replica.0 == *region)
     }
 
-    /// With a replica in `region`, too.
+    /// Adds a replica in `region`.
     pub fn with_replica(mut self, region: &Region) -> Self {
         self.replicas.push(RegionName(region.clone()));
         self.replicas.sort();
         self
     }
 
-    /// Without the replica in `region`.
+    /// Removes the replica in `region`.
     pub(crate) fn without_replica(mut self, region: &Region) -> Self {
         self.replicas.retain(|replica| replica.0 != *region);
         self
     }
 
-    /// With the primary in `region`, where a replica was, and a replica where the primary was.
+    /// Makes the replica in `region` the primary, and the former primary a replica.
     pub fn with_primary(self, region: &Region) -> Self {
         let old = self.primary.clone();
         Self {
@@ -41,8 +41,9 @@ impl MultiRegionRecord {
     }
 }
 
-/// All keys that share material with `key`: the primary first, then the replicas, and `key` among them.
-/// Of a single-Region key, itself. A change that concerns all of them relies on the versions of all.
+/// Returns all keys that share material with `key`, including itself: the primary first, then the
+/// replicas. A single-Region key returns only itself. A change to all of them must expect the
+/// versions of all.
 pub fn related(records: &Repository, key: &Arc<Key>) -> Result<Vec<Arc<Key>>, Failure> {
     let Some(regions) = &key.record.multi_region else {
         return Ok(vec![Arc::clone(key)]);
@@ -62,7 +63,7 @@ pub fn related(records: &Repository, key: &Arc<Key>) -> Result<Vec<Arc<Key>>, Fa
         .collect()
 }
 
-/// The key in `region` that is related to `key`, or is `key`, unless there is none.
+/// Returns the related key in `region`, which may be `key` itself, if there is one.
 pub(crate) fn related_in(
     records: &Repository,
     key: &Arc<Key>,
@@ -84,8 +85,8 @@ pub fn change_each(
     put_related(records, changes, keys.iter().zip(&changed))
 }
 
-/// Writes the records of related keys, each in place of its key's. All of them are written, also those that
-/// stay as they were: so the commit relies on all.
+/// Writes the new records of related keys. Unchanged records are written too, so that the commit
+/// conflicts with a concurrent change to any of the keys.
 pub(crate) fn put_related<'k>(
     records: &Repository,
     changes: Changes,
@@ -98,7 +99,7 @@ pub(crate) fn put_related<'k>(
         })
 }
 
-/// `material` as the related key that `record` describes holds it. The caller holds
+/// Returns a copy of `material` for the related key that `record` describes. The caller holds
 /// [`State::making_token`].
 pub async fn replicate(
     state: &State,

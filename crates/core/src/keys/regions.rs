@@ -1,9 +1,9 @@
-//! The Regions that AWS has. This server answers under any Region's name; only a replica's Region must be
-//! one of these, as with AWS.
+//! The Regions of AWS. The server accepts any Region name, but as in AWS, a replica's Region must
+//! be one of these.
 
 use strongroom_base::id::Region;
 
-/// How many there are: no key has more related keys.
+/// The number of Regions, which also bounds the number of related keys.
 pub const COUNT: usize = 46;
 
 /// All Regions that have KMS, of every partition, sorted. Source: the endpoints and partitions of botocore.

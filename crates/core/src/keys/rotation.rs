@@ -1,5 +1,5 @@
-//! Rotation: a key gets new current material, in every Region it is in and in one commit. Material that it had
-//! is never given up: it goes on decrypting what it encrypted.
+//! Key rotation, which gives a key new current material in all of its Regions in one commit.
+//! Earlier material is kept, so that it still decrypts its ciphertexts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,9 +23,9 @@ use crate::storage::repository::Changes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Everything that goes with one rotation of `key`, which is no replica, and of all keys related to it: the
-/// new current material, the count or the next date, and the service's own audit records. The caller holds
-/// [`State::making_token`], and commits.
+/// Returns the changes for one rotation of `key`, which must not be a replica, and of its related
+/// keys. They contain the new current material, the rotation count or the next date, and the
+/// service's audit records. The caller holds [`State::making_token`], and commits the changes.
 pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result<Changes, Failure> {
     let keys = related(&state.records, key)?;
     let now = state.domain_time();
@@ -43,7 +43,8 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
     };
     let date: Millis = state.later_time().into();
     for record in &mut rotated {
-        // The dates order the versions of a transit key, so none may stay where a wrong clock put it.
+        // The dates order the versions of a transit key, so future dates from a wrong clock are
+        // moved back.
         let materials = record.materials.iter_mut();
         for mark in materials.filter_map(|material| material.rotated.as_mut()) {
             mark.date = mark.date.min(date);
@@ -53,7 +54,8 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
             .last_mut()
             .ok_or(Cause::Invariant("a rotated key has no material"))?;
         current.rotated = Some(RotationMark { date, kind });
-        // In KMS's own API such a key never changes, so its public key can be pinned.
+        // The KMS API keeps using the first material of such a key, so its public key can be
+        // pinned.
         if !is_symmetric {
             current.role = MaterialRole::TransitVersion;
         }
@@ -97,7 +99,7 @@ fn rotation_type(kind: RotationKind) -> &'static str {
     }
 }
 
-/// What the audit tells of a rotation (KMS Developer Guide, "RotateKey").
+/// Returns the details of a rotation's audit record (KMS Developer Guide, "RotateKey").
 fn details(key: &Key, kind: RotationKind, current: &MaterialId) -> Value {
     let previous = key.record.used_materials().next_back();
     let previous = previous.map(|previous| ("previousKeyMaterialId", hex::encode(&previous.id)));
@@ -116,7 +118,7 @@ fn details(key: &Key, kind: RotationKind, current: &MaterialId) -> Value {
     )
 }
 
-/// Rotates a key whose planned date has come.
+/// Rotates a key whose automatic rotation is due.
 pub(crate) async fn rotate_by_plan(state: &State, key: &Arc<Key>) -> Result<(), Failure> {
     let _making = state.making_token();
     let changes = rotate(state, key, RotationKind::Automatic).await?;
@@ -129,7 +131,7 @@ pub(crate) async fn rotate_by_plan(state: &State, key: &Arc<Key>) -> Result<(), 
 }
 
 impl RotationRecord {
-    /// Rotation that begins at `now`.
+    /// Returns a schedule whose first period begins at `now`.
     pub fn starting(now: UnixMillis, period_days: u32) -> Self {
         Self {
             period_days,
@@ -137,8 +139,8 @@ impl RotationRecord {
         }
     }
 
-    /// The plan after the rotation at `now`. Dates that were missed meanwhile are not made up for: one
-    /// rotation stands for all of them.
+    /// Returns the schedule after a rotation at `now`. One rotation covers all dates that were
+    /// missed.
     fn after(self, now: UnixMillis) -> Self {
         let period = DAY * self.period_days;
         let planned = UnixMillis::from(self.next);
@@ -154,7 +156,7 @@ impl RotationRecord {
 }
 
 impl MaterialOwnerRecord {
-    /// That a material is of the key that `record` describes.
+    /// Returns the index entry for a material of the key that `record` describes.
     pub(crate) fn of(record: &KeyRecord) -> Self {
         Self {
             account: record.account,
@@ -163,7 +165,7 @@ impl MaterialOwnerRecord {
     }
 }
 
-/// The records of `keys`, the primary first, with material that the key process makes now.
+/// Returns the records of `keys` with newly generated material. The primary must come first.
 async fn with_new_material(state: &State, keys: &[Arc<Key>]) -> Result<Vec<KeyRecord>, Failure> {
     let primary = keys
         .first()
@@ -182,9 +184,10 @@ async fn with_new_material(state: &State, keys: &[Arc<Key>]) -> Result<Vec<KeyRe
     Ok(rotated)
 }
 
-/// The records of `keys` with the material in use that waits for its rotation. Pending material comes last.
+/// Returns the records of `keys` with their pending material made current. Pending material is
+/// always the last in a record.
 fn with_pending_material(keys: &[Arc<Key>]) -> Result<Vec<KeyRecord>, Failure> {
-    let with_it = |key: &Arc<Key>| {
+    let promote_pending = |key: &Arc<Key>| {
         let mut record = key.record.clone();
         let pending = record.materials.last_mut().filter(|one| one.is_pending());
         pending
@@ -192,11 +195,11 @@ fn with_pending_material(keys: &[Arc<Key>]) -> Result<Vec<KeyRecord>, Failure> {
             .role = MaterialRole::Permanent;
         Ok(record)
     };
-    keys.iter().map(with_it).collect()
+    keys.iter().map(promote_pending).collect()
 }
 
 impl MaterialRecord {
-    /// Whether it waits for a rotation, and was never in use.
+    /// Returns whether the material is pending rotation, and has never been in use.
     pub fn is_pending(&self) -> bool {
         match self.role {
             MaterialRole::Permanent | MaterialRole::TransitVersion => false,
@@ -205,7 +208,7 @@ impl MaterialRecord {
     }
 }
 
-/// Adds the audit record of what the service does to `key` by itself.
+/// Adds to `changes` the audit record of an operation that the service performs on `key` by itself.
 pub(crate) fn noted(
     state: &State,
     changes: Changes,

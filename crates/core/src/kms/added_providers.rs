@@ -1,8 +1,9 @@
-//! The identity providers that `strongroom provider add` has stored. Each token's issuer is read from
-//! the store, so a change applies on every node when it is acknowledged.
+//! The identity providers that `strongroom provider add` has stored. Each token's issuer is read
+//! from the store, so a change applies on every node when it is acknowledged.
 //!
-//! INVARIANT: a stored provider comes before an `[[oidc]]` table with its issuer. The command refuses
-//! a configured issuer, so that table came later, and must not replace the trust in another cluster.
+//! INVARIANT: a stored provider takes precedence over an `[[oidc]]` table with the same issuer. The
+//! command refuses a configured issuer, so such a table was added later, and must not replace the
+//! trust in another cluster.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -41,15 +42,15 @@ struct Loaded {
     /// Where the tasks that fetch keys run. Absent until the server's jobs start.
     owner: OnceLock<(Weak<Kms>, Handle)>,
     by_issuer: Mutex<BTreeMap<String, (Origin, Arc<Providers>)>>,
-    /// Those of the standby whose promotion has opened these records, until their successors start.
+    /// After a promotion, the providers of the former standby, until their successors start.
     predecessors: Mutex<Vec<Arc<Discovery>>>,
 }
 
 /// The stored state from which a provider was loaded.
 struct Origin {
     record: AddedProviderRecord,
-    /// The last end of its sessions. After a later one, as by a removal that this node has not
-    /// noticed, the keys that it has fetched may have leaked.
+    /// When its sessions were last ended. If that has happened again, for example by a removal that
+    /// this node has not noticed, the fetched keys may have leaked.
     ended: Option<Millis>,
 }
 

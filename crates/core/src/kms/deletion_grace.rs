@@ -63,8 +63,8 @@ impl DeletionGrace {
             _ if is_full => Phase::Full,
             Phase::Full => Phase::Until(latest),
             Phase::Until(end) if end <= now => Phase::Normal,
-            // The end came from a wall clock that was far ahead. If it is this clock that is more than
-            // a day behind instead, its correction holds domain time for a day.
+            // The end was computed from a wall clock that was far ahead. If instead the current
+            // clock is more than a day behind, its correction holds domain time for a day.
             Phase::Until(end) if end > latest.plus(GRACE) => Phase::Until(latest),
             unchanged => unchanged,
         };

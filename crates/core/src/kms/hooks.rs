@@ -1,5 +1,5 @@
-//! What a development server does otherwise than one in production, as the rest of the server may ask for it. Production has
-//! nothing that answers.
+//! The hooks through which a development server deviates from production behaviour. A production
+//! server has no implementation of them.
 
 use std::any::Any;
 use std::pin::Pin;
@@ -17,46 +17,53 @@ use crate::storage::records::GrantId;
 use crate::storage::repository::AliasName;
 use crate::usage::quotas::Quotas;
 
-/// What a development server does otherwise.
+/// The behaviour that only a development server has.
 pub trait Hooks: Any + Send + Sync {
-    /// When domain time begins at the earliest, if it is ahead of the real clock.
+    /// Returns the earliest initial domain time, if that is ahead of the real clock.
     fn start(&self) -> Option<UnixMillis>;
 
-    /// The quotas in force.
+    /// Returns the quotas in force.
     fn quotas(&self) -> Option<Arc<Quotas>>;
 
-    /// Whether any call may fail because somebody wants it to.
+    /// Returns whether any fault rules are active.
     fn has_faults(&self) -> bool;
 
-    /// Has happen to a call what somebody wants to happen to it. Called once the call is known to be allowed. Errors: what the
-    /// call is to end with.
+    /// Applies the fault rules that match this call. It is called after the call is authorized.
+    ///
+    /// # Errors
+    /// The injected failure, with which the call must end.
     fn meet<'c>(
         &'c self,
         call: &'c FaultSubject<'c>,
     ) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send + 'c>>;
 
-    /// Notes a grant that is about to be made: for a while it lets nobody in who does not show its token.
+    /// Records a grant that is about to be created. To simulate eventual consistency, for a while
+    /// it authorizes only callers that present its grant token.
     fn note_grant(&self, now: UnixMillis, id: &GrantId);
 
-    /// Whether a grant is too new to let anybody in.
+    /// Returns whether a grant is too new to take effect without its grant token.
     fn is_unseen_grant(&self, now: UnixMillis, id: &GrantId) -> bool;
 
-    /// Notes an alias that is about to name another key than `before`: for a while it still names that one.
+    /// Records an alias that is about to change. To simulate eventual consistency, for a while it
+    /// still resolves to `before`.
     fn note_alias(&self, now: UnixMillis, name: &AliasName, before: Option<&KeyName>);
 
-    /// What an alias names for those who do not know yet what it names now.
+    /// Returns how an alias resolves under the simulated propagation delay.
     fn alias_as_seen(&self, now: UnixMillis, name: &AliasName) -> SeenAlias;
 
-    /// Makes what there shall be from the start, and is not yet. Errors: what could not be made, and why.
+    /// Creates the initial resources that do not exist yet.
+    ///
+    /// # Errors
+    /// A message that names the resource that could not be created, and the cause.
     fn prepare<'k>(
         &'k self,
         kms: &'k Arc<Kms>,
     ) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send + 'k>>;
 }
 
-/// A call that something may happen to.
+/// A call that fault rules are matched against.
 pub struct FaultSubject<'c> {
-    /// The open service.
+    /// The unsealed server.
     pub kms: &'c Kms,
     /// The operation.
     pub op: &'static Op,
@@ -64,18 +71,18 @@ pub struct FaultSubject<'c> {
     pub account: AccountId,
     /// The caller's ARN, and that of its role.
     pub callers: [&'c str; 2],
-    /// The keys it is about.
+    /// The keys that the call targets.
     pub keys: Vec<KeyName>,
-    /// Whether its answer is to be lost on its way.
+    /// Whether a fault rule has asked for the response to be dropped.
     pub is_answer_lost: AtomicBool,
 }
 
-/// What an alias names for those who do not know yet what it names now.
+/// The target of an alias under the simulated propagation delay.
 pub enum SeenAlias {
-    /// What it names.
+    /// Its current target.
     Itself,
-    /// The key that it named before.
+    /// Its previous target.
     Key(KeyName),
-    /// Nothing: it is too new.
+    /// No target, because the alias is too new.
     Nothing,
 }

@@ -27,7 +27,8 @@ use crate::storage::repository::Changes;
 pub const JOB: &str = "the stored keys of identity providers";
 /// While this file is in the data folder, the stored sets may have keys that the server saw withdrawn.
 const MARKER_FILE: &str = "provider-keys-outdated";
-/// Outlasts an outage over a weekend. Whoever can block the fetch can use a withdrawn key that long.
+/// Long enough for an outage over a weekend. An attacker who can block the fetch can use a
+/// withdrawn key for this long.
 const AGE_MAX: Duration = Duration::from_hours(72);
 /// How often the stored time of an unchanged set is renewed.
 const RENEWAL_INTERVAL: Duration = Duration::from_hours(6);
@@ -47,7 +48,8 @@ pub(super) struct Refresher {
     discovery: Arc<Discovery>,
     is_in_use: IsInUse,
     name: Name,
-    /// What the store had before the last successful fetch. It must not come back into use.
+    /// The version of the stored set before the last successful fetch. That set must not be used
+    /// again.
     superseded: Expect,
     /// When the present keys were last fetched, or else when a fetch first failed.
     confirmed: Option<UnixMillis>,
@@ -176,8 +178,9 @@ impl Refresher {
         }
     }
 
-    /// Fetches the keys. A node that has not caught up serves nobody, and its store may have missed a
-    /// withdrawal. So it tries again instead of failing, at the latest when it has caught up.
+    /// Fetches the keys. A node that has not caught up serves no requests, and its store may have
+    /// missed a withdrawal. It therefore retries instead of failing, at the latest when it has
+    /// caught up.
     async fn fetch(&self) -> Result<String, String> {
         let is_behind = || self.kms.upgrade().is_some_and(|kms| !kms.is_current());
         loop {

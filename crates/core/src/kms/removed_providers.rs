@@ -48,7 +48,7 @@ pub async fn end_sessions(kms: &Kms) -> Result<(), Failure> {
     if issuers != before {
         let mut ends = Vec::new();
         for issuer in before.difference(&issuers) {
-            // A stored provider comes before a table, and so still vouches for the sessions.
+            // A stored provider takes precedence over a table, so its sessions remain valid.
             if !matches!(kms.records.added_provider(issuer), Ok(Some(_))) {
                 ends.push(End::all(Source::Provider(host_of(issuer))));
             }

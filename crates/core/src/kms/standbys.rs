@@ -1,5 +1,5 @@
-//! What the main site knows of its serving standbys. Their last uses reach it in reports, so each
-//! answer that could lack one asks here.
+//! The main site's view of its serving standbys. Their last uses arrive in reports, so any response
+//! that could lack such a use checks here first.
 
 mod halt;
 
@@ -28,7 +28,7 @@ pub(crate) use halt::register;
 const STANDBYS_MAX: usize = 256;
 /// A key or credential that was used this recently does not look unused, whatever a standby adds.
 const RECENT_USE: Duration = Duration::from_secs(24 * 60 * 60);
-/// Repeats the list in the data folder, for searches of the audit log that run without the store.
+/// A copy of the list in the data folder, for searches of the audit log that run without the store.
 const LIST_FILE: &str = "serving-standbys";
 const LIST_BYTES_MAX: u64 = 1 << 20;
 
@@ -48,7 +48,8 @@ pub struct UseReport {
 }
 
 impl UseReport {
-    /// Returns the report of the standby `name`, which forgets the uses that its store has. Blocks.
+    /// Builds the report of the standby `name`, and forgets the uses that its store already has.
+    /// This function blocks.
     pub fn collect(kms: &Kms, name: &str) -> Self {
         Self {
             id: kms.standby_id(),
@@ -100,7 +101,8 @@ impl Kms {
         Ok(standbys)
     }
 
-    /// Returns a warning about those that may not learn of an end of sessions, if there are any.
+    /// Returns a warning that names the standbys that may not learn of ended sessions, if there are
+    /// any.
     pub fn sessions_on_standbys(&self) -> Option<String> {
         let names = match self.silent_standbys() {
             Ok(silent) if silent.is_empty() => return None,
@@ -122,10 +124,11 @@ impl Kms {
         Ok(!is_recent && !self.silent_standbys()?.is_empty())
     }
 
-    /// Takes the uses of `reports`, and lists their standbys. Returns whether one may begin to serve.
+    /// Records the uses in `reports`, and adds their standbys to the list. Returns whether any
+    /// standby may now begin to serve.
     pub async fn take_reports(&self, reports: &[(u64, UseReport)]) -> Result<bool, Failure> {
         let (now, own) = (Millis::from(self.env.clock.now()), self.standby_id());
-        // Until then, a program that ignores reports can take over.
+        // Before that version, a program that ignores reports can take over.
         let is_finalized = self.records.version()? >= StoreVersion::V4;
         let mut has_admitted = false;
         for (_, report) in reports {
@@ -182,7 +185,8 @@ impl Kms {
         standby_id(&self.audit, self.settings.machine.as_ref())
     }
 
-    /// Replaces a damaged record, because the reports in the target restore it.
+    /// Applies `change` to the list. A damaged record is replaced, because the reports in the
+    /// backup target rebuild it.
     async fn update_standbys(
         &self,
         change: impl FnOnce(&mut Vec<ServingStandby>),
@@ -202,8 +206,8 @@ impl Kms {
     }
 }
 
-/// Returns the ID under which the main site lists the standby that writes `audit`. A copy of its data
-/// folder has the same log, but was born at another time or is on another machine.
+/// Returns the ID under which the main site lists the standby that writes `audit`. A copy of its
+/// data folder has the same log, but another creation time or another machine.
 pub fn standby_id(audit: &AuditLog, machine: Option<&Machine>) -> [u8; 16] {
     let birth = folder_of(audit.folder()).metadata().map_or(0, |folder| {
         let time = folder.created().ok();

@@ -82,7 +82,7 @@ struct Webhook {
     format: WebhookFormat,
     template: Option<Box<dyn BodyTemplate>>,
     env: Env,
-    /// Alarms, conditions and events share it, because the receiver limits them together.
+    /// Shared by alarms, conditions and events, because the receiver rate-limits them together.
     pause: Mutex<Pause>,
 }
 
@@ -188,8 +188,8 @@ impl Webhooks {
         self.by_topic.get(topic).map(|webhook| webhook.account)
     }
 
-    /// Returns whether the receiver's pause has just begun. An attempt would then send nothing, and
-    /// count one failure twice. A pause that lasts is a failure of its own.
+    /// Returns whether the receiver's pause began recently. An attempt would then send nothing, and
+    /// count the same failure twice. A longer pause counts as a failure of its own.
     pub fn is_pausing(&self, topic: &str) -> bool {
         self.by_topic
             .get(topic)

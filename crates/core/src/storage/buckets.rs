@@ -1,4 +1,4 @@
-//! A bucket of S3 with its policy compiled, as it is kept in memory, and whether that policy makes it public.
+//! The in-memory form of an S3 bucket, with its compiled policy and its public status.
 
 use strongroom_base::id::Region;
 use strongroom_policy::bucket::is_public;
@@ -9,18 +9,18 @@ use crate::storage::records::{BucketRecord, Stored};
 
 /// A bucket.
 pub struct Bucket {
-    /// The version of its record, which a change must rely on.
+    /// The version of the record, which a commit must expect.
     pub version: u64,
     /// Its record.
     pub record: BucketRecord,
     /// Its policy, if it has one.
     pub policy: Option<CompiledPolicy>,
-    /// Whether its policy lets in everybody.
+    /// Whether its policy grants public access.
     pub is_public: bool,
 }
 
 impl Bucket {
-    /// The bucket that a record describes.
+    /// Builds a bucket from its record, and compiles its policy.
     pub(super) fn load(stored: Stored<BucketRecord>) -> Result<Self, Failure> {
         let document = stored.record.policy.as_deref();
         let policy = document.map(|document| Policy::parse_kept(document, Grammar::Key));
@@ -33,19 +33,20 @@ impl Bucket {
         })
     }
 
-    /// Its ARN.
+    /// Returns the ARN of the bucket.
     pub fn arn(&self) -> String {
         bucket_arn(&self.record.region, &self.record.name)
     }
 
-    /// Whether only its own account, and services, have access: it is public and may not be.
+    /// Returns whether access is limited to the owning account and to services, because the bucket
+    /// is public and has `RestrictPublicBuckets` set.
     pub fn is_restricted(&self) -> bool {
         let blocked = self.record.public_access;
         self.is_public && blocked.is_some_and(|blocked| blocked.restricts_bucket)
     }
 }
 
-/// The ARN of a bucket, which names neither Region nor account.
+/// Returns the ARN of a bucket, which contains neither a Region nor an account.
 pub fn bucket_arn(region: &Region, name: &str) -> String {
     format!("arn:{}:s3:::{name}", region.partition())
 }

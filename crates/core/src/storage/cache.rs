@@ -1,5 +1,7 @@
-//! A bounded cache of stored records that can never serve what a commit replaced: an invalidation
-//! comes before the commit answers, and a fill that began before it is dropped.
+//! A bounded cache of stored records that never serves a record that a commit has replaced.
+//!
+//! A commit invalidates its entries before it returns, and a fill that began before the
+//! invalidation is discarded.
 
 use std::borrow::Borrow;
 use std::hash::Hash;
@@ -12,7 +14,7 @@ use strongroom_base::memory;
 use crate::metrics::{CacheName, Metrics};
 use crate::threads::sharded::{SHARDS, Shards};
 
-/// Records by name.
+/// A cache of records, keyed by name.
 pub(crate) struct Cache<K, V> {
     name: CacheName,
     metrics: Arc<Metrics>,
@@ -29,7 +31,7 @@ struct Entry<V> {
     weight: usize,
 }
 
-/// The memory of an entry besides its record: its name, and its place in the tables.
+/// The memory overhead of an entry: its name and its slots in the hash tables.
 const ENTRY_BYTES: usize = 192;
 /// A record must fit its shard, so a smaller cache could not hold large policies.
 const CAPACITY_BYTES_MIN: usize = 2 << 20;
@@ -45,7 +47,7 @@ impl<K, V> Weighter<K, Entry<V>> for ByEntry {
     }
 }
 
-/// That a reader began to fill a missing entry, and when.
+/// A token for filling a missing entry. It records the shard's generation at the cache miss.
 #[derive(Debug)]
 pub(crate) struct Fill {
     generation: u64,
@@ -71,7 +73,7 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         }
     }
 
-    /// The cached record, or the permission to fill it in.
+    /// Returns the cached record, or on a miss a token for [`Self::fill`].
     pub(crate) fn get<Q>(&self, name: &Q) -> Result<Arc<V>, Fill>
     where
         K: Borrow<Q>,
@@ -88,8 +90,8 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         found.ok_or(Fill { generation })
     }
 
-    /// Keeps `record`, which was read after `fill` was given; does nothing if anything in its shard
-    /// was invalidated since. `bytes` is the memory that the record owns, without its own size.
+    /// Caches `record`, which must have been read after `fill` was issued. Does nothing if any
+    /// entry of its shard was invalidated since. `bytes` is the heap memory that the record owns.
     pub(crate) fn fill(&self, fill: &Fill, name: K, record: &Arc<V>, bytes: usize) {
         let mut shard = self.shards.of(&name);
         if shard.generation == fill.generation {
@@ -98,7 +100,7 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         }
     }
 
-    /// Counts `bytes` more for a record that has grown in place.
+    /// Adds `bytes` to the weight of a record that has grown in place.
     pub(crate) fn grow(&self, name: &K, bytes: usize) {
         let mut shard = self.shards.of(name);
         if let Some((name, mut entry)) = shard.entries.remove(name) {
@@ -107,14 +109,14 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         }
     }
 
-    /// Forgets the record, and every fill under way in its shard.
+    /// Removes the record, and cancels every fill in progress in its shard.
     pub(crate) fn invalidate(&self, name: &K) {
         let mut shard = self.shards.of(name);
         shard.generation = shard.generation.wrapping_add(1);
         shard.entries.remove(name);
     }
 
-    /// Forgets all records, and every fill under way.
+    /// Removes all records, and cancels every fill in progress.
     pub(crate) fn clear(&self) {
         for mut shard in self.shards.all() {
             shard.generation = shard.generation.wrapping_add(1);

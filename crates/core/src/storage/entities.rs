@@ -1,5 +1,5 @@
-//! Users, groups, roles, managed policies and guardrails with their policies compiled, as they are kept in memory. A policy that
-//! cannot be read is an error, and so a denial.
+//! The in-memory forms of users, groups, roles, managed policies and guardrails, with their
+//! compiled policies. An unreadable policy is an error, so the request is denied.
 
 use std::sync::Arc;
 
@@ -11,12 +11,12 @@ use super::records::{
 use crate::failure::{Failure, Unreadable};
 use crate::storage::records::Stored;
 
-/// Writes the entities that have inline policies.
+/// Defines the entity types that have only inline policies to compile.
 macro_rules! entities {
     ($($(#[$doc:meta])* $entity:ident($record:ident);)*) => {$(
         $(#[$doc])*
         pub struct $entity {
-            /// The version of its record, which a change must rely on.
+            /// The version of the record, which a commit must expect.
             pub version: u64,
             /// Its record.
             pub record: $record,
@@ -25,7 +25,7 @@ macro_rules! entities {
         }
 
         impl $entity {
-            /// The entity that a record describes.
+            /// Builds the entity from its record, and compiles its inline policies.
             pub(crate) fn load(stored: Stored<$record>) -> Result<Self, Failure> {
                 Ok(Self {
                     inline: compile_all(&stored.record.policies.inline)?,
@@ -46,18 +46,18 @@ entities! {
 
 /// A role.
 pub struct Role {
-    /// The version of its record, which a change must rely on.
+    /// The version of the record, which a commit must expect.
     pub version: u64,
     /// Its record.
     pub record: RoleRecord,
     /// Its inline policies, in the order of the record.
     pub inline: Vec<Arc<CompiledPolicy>>,
-    /// Who may assume it.
+    /// The trust policy.
     pub trust: CompiledPolicy,
 }
 
 impl Role {
-    /// The role that a record describes.
+    /// Builds a role from its record, and compiles its policies.
     pub(crate) fn load(stored: Stored<RoleRecord>) -> Result<Self, Failure> {
         Ok(Self {
             inline: compile_all(&stored.record.policies.inline)?,
@@ -70,16 +70,16 @@ impl Role {
 
 /// A managed policy of an account.
 pub struct ManagedPolicy {
-    /// The version of its record, which a change must rely on.
+    /// The version of the record, which a commit must expect.
     pub version: u64,
     /// Its record.
     pub record: ManagedPolicyRecord,
-    /// The version in force.
+    /// The default version, compiled.
     pub policy: Arc<CompiledPolicy>,
 }
 
 impl ManagedPolicy {
-    /// The policy that a record describes.
+    /// Builds a policy from its record, and compiles its default version.
     pub(crate) fn load(stored: Stored<ManagedPolicyRecord>) -> Result<Self, Failure> {
         let document = stored.record.document().ok_or(Unreadable)?;
         Ok(Self {
@@ -90,18 +90,18 @@ impl ManagedPolicy {
     }
 }
 
-/// What limits every principal of an account, if anything does.
+/// The optional policy that limits every principal of an account.
 pub struct Guardrail(pub Option<CompiledPolicy>);
 
 impl Guardrail {
-    /// The guardrail with this document.
+    /// Compiles the guardrail, if there is a document.
     pub(crate) fn load(document: Option<&str>) -> Result<Self, Failure> {
         let policy = document.map(|document| compile(document, Grammar::Identity));
         Ok(Self(policy.transpose()?))
     }
 }
 
-/// Compiles a stored document; one that was accepted once and cannot be read now is damaged.
+/// Compiles a stored policy document. It was valid when it was stored, so an error means damage.
 pub fn compile(document: &str, grammar: Grammar) -> Result<CompiledPolicy, Unreadable> {
     let policy = Policy::parse_kept(document, grammar).map_err(|_| Unreadable)?;
     Ok(CompiledPolicy::new(&policy))

@@ -20,35 +20,35 @@ pub use overlay::Overlay;
 
 /// How long a call waits for a read of the journal.
 const READ_WAIT_MAX: Duration = Duration::from_secs(2);
-/// How long it waits for a file that is being applied, or for a promotion to anchor the store.
+/// How long a call waits while a file is applied, or while a promotion anchors the store.
 const CHANGE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A process that has not run for this long may have missed revocations.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// The rows of the last file's intents, each with its entry or with none for a deletion.
+/// The rows that the intents of the last file write. `None` is a deletion.
 pub type IntentRows = BTreeMap<Vec<u8>, Option<Entry>>;
 
 /// The settings of a standby that serves.
 #[derive(Clone, Debug)]
 pub struct ServingOptions {
-    /// What the main site calls this standby.
+    /// The name of this standby at the main site.
     pub name: String,
-    /// Where clients send their changes.
+    /// The address of the main site, to which clients must send changes.
     pub main_site: String,
     /// How long it serves without a new journal file.
     pub max_age: Duration,
-    /// The journal of a history that it may follow although no promotion began it.
+    /// The journal of a history that the standby may follow even though no promotion started it.
     pub follow: Option<String>,
 }
 
-/// A store that changes underneath its readers, by the files of a journal.
+/// The state of a store that is updated from journal files while it serves reads.
 pub struct Following {
     /// Its settings.
     pub options: ServingOptions,
     /// Notified when a call waits for a read of the journal.
     pub wake: Notify,
     clock: Arc<dyn Clock>,
-    /// Absent while the standby must not serve at any age.
+    /// The age of the last file, or `None` while the standby must not serve at all.
     age: ArcSwapOption<Age>,
     intents: ArcSwap<IntentRows>,
     /// The number of changes that have ended.
@@ -56,7 +56,7 @@ pub struct Following {
     progress: watch::Sender<Progress>,
     /// When the process was last known to run, in milliseconds of the monotonic clock.
     running: AtomicU64,
-    /// The first read after a pause, or 0 if calls need not wait for one.
+    /// The number of the first journal read after a pause, or 0 if calls need not wait for one.
     awaited_read: AtomicU64,
     /// Whether that read has found more files than it could apply while calls waited.
     has_backlog: AtomicBool,
@@ -66,12 +66,12 @@ pub struct Following {
 struct Progress {
     reads_begun: u64,
     reads_ended: u64,
-    /// Whether a call would wait for a read in vain.
+    /// Whether reads of the journal are failing or late, so that calls should not wait for one.
     is_unread: bool,
     changes_under_way: usize,
 }
 
-/// Lasts from before the store changes until no cache holds what was replaced.
+/// A guard that is held from before the store changes until the caches are invalidated.
 pub struct Change<'f>(&'f Following);
 
 impl Following {
@@ -91,12 +91,12 @@ impl Following {
         }
     }
 
-    /// Lets the standby serve until `age` exceeds its limit, or stops it.
+    /// Lets the standby serve until `age` exceeds its limit. `None` stops it from serving.
     pub fn serve_with(&self, age: Option<Age>) {
         self.age.store(age.map(Arc::new));
     }
 
-    /// Returns whether its answers could be older than the operator allows, or lack files that wait.
+    /// Returns whether its data may be older than `max_age`, or it has a backlog of files to apply.
     pub fn is_stale(&self) -> bool {
         let is_old = |age: &Age| age.read(&*self.clock) > self.options.max_age;
         self.has_backlog() || self.age.load().as_deref().is_none_or(is_old)
@@ -107,7 +107,7 @@ impl Following {
         self.has_backlog.load(Ordering::SeqCst)
     }
 
-    /// Notes that the process runs. Call it several times a second.
+    /// Records a heartbeat, by which pauses are detected. Call it several times a second.
     pub fn note_running(&self) {
         if self.has_paused() {
             let next = self.progress.borrow().reads_begun + 1;
@@ -133,7 +133,7 @@ impl Following {
             |it: &Progress| it.reads_ended >= number || (it.is_unread && it.reads_begun >= number);
         drop(timeout(READ_WAIT_MAX, progress.wait_for(is_over)).await);
         self.settle().await;
-        // Under the lock, so that the end of the read cannot come between.
+        // This runs under the lock, so that the read cannot end between the check and the store.
         self.progress.send_if_modified(|progress| {
             if progress.reads_ended < number && self.generation() != seen {
                 self.has_backlog.store(true, Ordering::SeqCst);
@@ -204,7 +204,7 @@ impl Following {
         });
     }
 
-    /// Releases all calls, and lets none wait until a read has succeeded.
+    /// Releases all waiting calls. No call waits again until a read has succeeded.
     pub fn stop_waiting(&self) {
         self.progress
             .send_if_modified(|progress| !std::mem::replace(&mut progress.is_unread, true));

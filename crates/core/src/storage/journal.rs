@@ -1,4 +1,4 @@
-//! Where key material and revocations wait for the writer of the backup journal
+//! The queue in which key material and revocations wait for the writer of the backup journal
 //! (docs/design/journal.md).
 
 use std::collections::{BTreeMap, HashSet};
@@ -18,14 +18,15 @@ use crate::threads::sharded::locked;
 
 /// How long a commit waits to become an intent, and then for each file.
 pub const WAIT_MAX: Duration = Duration::from_secs(5);
-/// Further intents wait while the others have this many bytes.
+/// New intents wait while the admitted ones total this many bytes.
 const INTENT_BYTES_MAX: usize = 8 << 20;
 /// The bytes of intents that parties share equally, though each may always have one intent. It
 /// keeps files small enough for a slow link.
 const SHARED_BYTES: usize = 256 << 10;
 /// Admits the commits of each party in order.
 const ADMISSION_LOCK: LockClass = LockClass("journal admission");
-/// Holds the number of uncopied revocations, unless that is 0. A record would reach every restored store.
+/// The file that holds the number of uncopied revocations, unless that is 0. It is a file because a
+/// record would be copied into every restored store.
 const REVOCATIONS_FILE: &str = "journal-uncopied";
 
 /// The tables that a server updates by itself, and whose last minute can be lost without harm.
@@ -102,7 +103,8 @@ const WITHOUT_ACCESS: [Table; 23] = [
     Table::Timers,
 ];
 
-/// Returns whether a write to the table with this number can end access. That holds for any new table.
+/// Returns whether a write to the table with this number can revoke access. This is the default for
+/// a new table.
 pub fn holds_access(table: u8) -> bool {
     holds_changes(table) && !WITHOUT_ACCESS.iter().any(|known| known.number() == table)
 }
@@ -117,17 +119,17 @@ impl Moment {
         Self(clock.now(), clock.monotonic())
     }
 
-    /// Returns how far the clock that moved more has moved since.
+    /// Returns the elapsed time according to the clock that has moved more.
     pub fn age(self, clock: &dyn Clock) -> Duration {
         let system = Duration::from_millis(clock.now().0.abs_diff(self.0.0));
         system.max(clock.monotonic().since(self.1))
     }
 }
 
-/// The writer's last finding that the store is current.
+/// The result of the writer's last successful check that the store is current.
 #[derive(Clone, Copy)]
 pub struct Confirmation {
-    /// When it began to look.
+    /// When the check began.
     pub time: Moment,
     /// Whether the target has a competing history.
     pub has_other_history: bool,
@@ -142,16 +144,16 @@ pub struct Journal {
     pub wake: Notify,
     state: watch::Sender<State>,
     locks: LockTable,
-    /// The data folder that has [`REVOCATIONS_FILE`]. The lock orders the writers of that.
+    /// The data folder that contains [`REVOCATIONS_FILE`]. The lock serializes writes to that file.
     data: Mutex<Option<PathBuf>>,
 }
 
 #[derive(Default)]
 struct State {
-    /// By ticket.
+    /// The admitted intents, by ticket.
     intents: BTreeMap<u64, Admitted>,
     last_ticket: u64,
-    /// A stored file was begun after all tickets up to this one.
+    /// The last ticket that was issued before the newest stored file was begun.
     copied_ticket: u64,
     /// Counts the calls of [`Journal::restart_waits`].
     restarts: u64,
@@ -162,7 +164,8 @@ struct State {
     confirmation: Option<Confirmation>,
     /// Whether another history is the live one, so that a recovery omits these files.
     is_passed_over: bool,
-    /// The revocations that were acknowledged without a copy, and how many of them a file has by now.
+    /// The number of revocations that were acknowledged before they were copied, and how many of
+    /// those have been copied since.
     late_revocations: u64,
     copied_revocations: u64,
 }
@@ -173,7 +176,7 @@ struct Admitted {
     payer: Option<Party>,
 }
 
-/// A commit that every file repeats until this value is dropped.
+/// A commit that is included in every journal file until this value is dropped.
 pub(super) struct Intent {
     journal: Arc<Journal>,
     ticket: u64,
@@ -188,10 +191,12 @@ pub struct Intents {
 }
 
 impl Journal {
-    /// Waits until a stored file has `commit`. Returns `None` if the target is unusable or too slow.
+    /// Waits until a stored journal file contains `commit`. Returns `None` if the target is
+    /// unusable or too slow.
     ///
     /// # Errors
-    /// If earlier intents leave no room in time. Without a `payer`, no share limits that room.
+    /// Fails if earlier intents do not free enough space in time. The per-party share applies only
+    /// if there is a `payer`.
     pub(super) async fn copy(
         self: &Arc<Self>,
         payer: Option<Party>,
@@ -256,7 +261,8 @@ impl Journal {
         timeout(limit, stored).await.is_ok()
     }
 
-    /// A restore could not tell which of two overlapping intents has won, so they take turns.
+    /// Admits `commit` if there is room and it overlaps no other intent. A restore could not
+    /// determine which of two overlapping intents was committed.
     fn admit(self: &Arc<Self>, payer: Option<Party>, commit: &Arc<Commit>) -> Option<Intent> {
         let (mut ticket, bytes) = (None, commit.size());
         self.state.send_if_modified(|state| {
@@ -312,7 +318,8 @@ impl Journal {
         });
     }
 
-    /// Continues the count of uncopied revocations that the folder `data` has, and keeps it there. Blocks.
+    /// Loads the count of uncopied revocations from the folder `data`, where later counts are also
+    /// saved. This function blocks.
     pub fn recall_revocation_count(&self, data: &Path) {
         let count = match read_file(&data.join(REVOCATIONS_FILE), 8) {
             Ok(None) => 0,
@@ -325,7 +332,7 @@ impl Journal {
         *locked(&self.data) = Some(data.to_owned());
     }
 
-    /// Lets the present count outlast a restart.
+    /// Saves the current count, so that it survives a restart.
     pub async fn save_revocation_count(self: &Arc<Self>) {
         let journal = Arc::clone(self);
         let save = move || match (&*locked(&journal.data), journal.uncopied_revocations()) {
@@ -340,7 +347,8 @@ impl Journal {
         }
     }
 
-    /// Returns how many acknowledged calls may have ended access, and are in no file.
+    /// Returns the number of acknowledged calls that may have revoked access and that no journal
+    /// file contains.
     pub fn uncopied_revocations(&self) -> u64 {
         let state = self.state.borrow();
         state.late_revocations - state.copied_revocations
@@ -351,8 +359,8 @@ impl Journal {
         self.state.send_modify(|state| state.restarts += 1);
     }
 
-    /// Returns whether the journal lacks a commit other than bookkeeping, or the keys of an identity
-    /// provider, which may have withdrawn one.
+    /// Returns whether the journal lacks a commit other than bookkeeping. An identity provider's
+    /// key set also counts, because the provider may have withdrawn a key.
     pub fn lacks_changes(&self) -> bool {
         let can_wait = |table| is_bookkeeping(table) && table != Table::OidcKeySets.number();
         self.changes
@@ -371,7 +379,7 @@ impl Journal {
         self.state.borrow().confirmation
     }
 
-    /// Records whether a recovery takes another history than that of this journal.
+    /// Records whether a recovery would choose another history over that of this journal.
     pub fn set_passed_over(&self, is_passed_over: bool) {
         self.state.send_if_modified(|state| {
             state.is_passed_over = is_passed_over;
@@ -400,14 +408,14 @@ impl Journal {
             .send_if_modified(|state| std::mem::replace(&mut state.is_down, is_down) != is_down);
     }
 
-    /// Sets whether the writer has looked for a promoted standby since it last rested.
+    /// Sets whether the writer has checked for a promoted standby since it was last idle.
     pub fn set_checked(&self, is_checked: bool) {
         self.state.send_if_modified(|state| {
             std::mem::replace(&mut state.is_checked, is_checked) != is_checked
         });
     }
 
-    /// Waits until the writer has looked for a promoted standby, or has taken too long.
+    /// Waits until the writer has checked for a promoted standby, for at most [`WAIT_MAX`].
     pub(super) async fn wait_until_checked(&self) {
         let mut states = self.state.subscribe();
         drop(timeout(WAIT_MAX, states.wait_for(|state| state.is_checked)).await);

@@ -1,4 +1,4 @@
-//! A KMS key as operations see it: its record with version and ARN, and the rules of its state.
+//! The in-memory form of a KMS key: its record, version and ARN, and the rules for its state.
 
 use std::hash::{Hash, Hasher};
 
@@ -28,7 +28,7 @@ pub const CHANGEABLE: &[KeyState] = &[
     KeyState::PendingImport,
 ];
 
-/// Where a key is: enough to find its record.
+/// The account, Region and id that identify a key's record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct KeyName {
     /// The owning account.
@@ -42,7 +42,7 @@ pub struct KeyName {
     pub id: KeyId,
 }
 
-/// By the id alone, which no two keys of a server have but replicas of one another.
+/// Hashes only the id, which is unique on a server except among related multi-Region keys.
 impl Hash for KeyName {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.id.hash(state);
@@ -50,7 +50,7 @@ impl Hash for KeyName {
 }
 
 impl KeyName {
-    /// Where the key that `record` describes is.
+    /// Returns the name of the key that `record` describes.
     pub fn of(record: &KeyRecord) -> Self {
         Self {
             account: record.account,
@@ -59,17 +59,18 @@ impl KeyName {
         }
     }
 
-    /// The key's ARN.
+    /// Returns the ARN of the key.
     pub fn arn(&self) -> String {
         arn(&self.region, &self.account, "key/", self.id.as_str())
     }
 
-    /// What the key process binds derivations to: no Region, so that multi-Region keys agree.
+    /// Returns the identity to which the key process binds derived keys. It omits the Region, so
+    /// that related multi-Region keys derive the same keys.
     pub fn identity(&self) -> Vec<u8> {
         format!("{}/{}", self.account, self.id).into_bytes()
     }
 
-    /// The related multi-Region key in `region`.
+    /// Returns the name of the related multi-Region key in `region`.
     pub fn in_region(&self, region: &Region) -> Self {
         Self {
             region: region.clone(),
@@ -78,7 +79,7 @@ impl KeyName {
     }
 }
 
-/// The ARN of an alias; `name` begins with `alias/`.
+/// Returns the ARN of an alias. `name` begins with `alias/`.
 pub fn alias_arn(region: &Region, account: &AccountId, name: &str) -> String {
     arn(region, account, "", name)
 }
@@ -94,11 +95,11 @@ fn arn(region: &Region, account: &AccountId, kind: &str, name: &str) -> String {
 /// A stored key.
 #[derive(Debug)]
 pub struct Key {
-    /// Where it is.
+    /// Its account, Region and id.
     pub name: KeyName,
     /// Its ARN.
     pub arn: String,
-    /// The version of its record, which a change must rely on.
+    /// The version of the record, which a commit must expect.
     pub version: u64,
     /// Its record.
     pub record: KeyRecord,
@@ -111,7 +112,7 @@ pub struct Key {
 }
 
 impl Key {
-    /// The key that `record` describes.
+    /// Creates a key from its record.
     pub fn new(record: KeyRecord, version: u64) -> Self {
         let name = KeyName::of(&record);
         Self {
@@ -125,7 +126,7 @@ impl Key {
         }
     }
 
-    /// Returns this key without the use of its material, if any of that has expired by `now`.
+    /// Returns an unusable copy of this key if any of its imported material has expired by `now`.
     pub(crate) fn expired_by(&self, now: UnixMillis) -> Option<Self> {
         let expiry = self.record.expiration().flatten()?;
         (UnixMillis::from(expiry) <= now).then(|| Self {
@@ -153,12 +154,12 @@ impl Key {
         material.token.is_some() && expiry.is_none_or(|(expiry, now)| now < expiry)
     }
 
-    /// The material that encrypts: the last one in use.
+    /// Returns the current material, which new encryptions use.
     pub fn current_material(&self) -> Option<&MaterialRecord> {
         self.record.current_material()
     }
 
-    /// The material with this id.
+    /// Returns the material with this id.
     pub fn material(&self, id: &MaterialId) -> Option<&MaterialRecord> {
         self.record
             .materials
@@ -166,7 +167,7 @@ impl Key {
             .find(|material| material.id == *id)
     }
 
-    /// Refuses unless the key's state is one of `allowed`.
+    /// Fails unless the key's state is one of `allowed`.
     pub fn require_state(&self, allowed: &[KeyState]) -> Result<(), Failure> {
         if allowed.contains(&self.state()) {
             return Ok(());
@@ -186,7 +187,7 @@ impl Key {
         }
     }
 
-    /// Refuses `operation` unless it is one that the key is for.
+    /// Fails unless the key has `usage`. The error message names `operation`.
     pub fn require_usage(&self, usage: KeyUsage, operation: &str) -> Result<(), Failure> {
         if self.record.usage == usage {
             return Ok(());
@@ -197,7 +198,8 @@ impl Key {
         ))
     }
 
-    /// Refuses any encryption algorithm but those of the key's spec; absent means SYMMETRIC_DEFAULT.
+    /// Returns `algorithm`, or SYMMETRIC_DEFAULT if it is absent. Fails unless the key's spec
+    /// supports it.
     pub fn require_encryption_algorithm(
         &self,
         algorithm: Option<wire::EncryptionAlgorithmSpec>,
@@ -214,7 +216,7 @@ impl Key {
         Err(self.incompatible(algorithm.as_str()))
     }
 
-    /// Refuses any signing algorithm but those of the key's spec.
+    /// Fails unless the key's spec supports the signing algorithm.
     pub fn require_signing_algorithm(
         &self,
         algorithm: wire::SigningAlgorithmSpec,
@@ -225,7 +227,7 @@ impl Key {
         Err(self.incompatible(algorithm.as_str()))
     }
 
-    /// That `algorithm` does not fit the key's spec.
+    /// Returns the error for an `algorithm` that the key's spec does not support.
     pub fn incompatible(&self, algorithm: &str) -> Failure {
         refuse_with(
             KmsException::InvalidKeyUsage,
@@ -233,8 +235,10 @@ impl Key {
         )
     }
 
-    /// The material that a cryptographic operation begins with, where only one can be meant. An Enabled
-    /// key has all of its material. Fails for a key in a custom key store, which no token alone can stand for.
+    /// Returns the id and token of the current material, for operations that do not select one.
+    ///
+    /// An Enabled key has all of its material. Fails for a key in a custom key store, because a
+    /// token alone is not enough to use such a key.
     pub fn material_in_use(&self) -> Result<(&MaterialId, &[u8]), Failure> {
         let material = self
             .current_material()
@@ -262,7 +266,8 @@ impl Key {
         !self.is_replica() && regions.is_some_and(|regions| !regions.replicas.is_empty())
     }
 
-    /// What DescribeKey shows; member rules in `KeyMetadata` of the API reference.
+    /// Returns the metadata for DescribeKey. `KeyMetadata` in the API reference defines when each
+    /// member is present.
     pub fn metadata(&self) -> wire::KeyMetadata {
         let record = &self.record;
         let expiration = record.expiration();
@@ -299,7 +304,7 @@ impl Key {
         }
     }
 
-    /// Metadata with nothing but the one list of algorithms that the key's usage has.
+    /// Returns metadata that contains only the list of algorithms for the key's usage.
     pub fn algorithms(&self) -> wire::KeyMetadata {
         let spec = self.record.spec;
         let mut metadata = wire::KeyMetadata::default();
@@ -350,14 +355,14 @@ impl Key {
     }
 }
 
-/// Rules that need no more than the record.
+/// Rules that depend only on the record.
 impl KeyRecord {
-    /// The material that encrypts: the last one in use.
+    /// Returns the current material, which new encryptions use.
     pub fn current_material(&self) -> Option<&MaterialRecord> {
         self.permanent_materials().next_back()
     }
 
-    /// The materials that are or were in use, oldest first.
+    /// Returns the current and former materials, oldest first.
     pub fn permanent_materials(&self) -> impl DoubleEndedIterator<Item = &MaterialRecord> {
         self.materials
             .iter()
@@ -377,8 +382,8 @@ impl KeyRecord {
             .is_some_and(|regions| regions.primary != self.region)
     }
 
-    /// Returns whether the key continues a key of Vault's transit engine. A rotation then generates
-    /// material unless some is pending, as Vault's does.
+    /// Returns whether the key was imported from Vault's transit engine. As in Vault, rotating such
+    /// a key generates new material, unless imported material is pending.
     pub fn is_from_transit(&self) -> bool {
         let description = self
             .materials
@@ -390,7 +395,7 @@ impl KeyRecord {
 
     /// Returns the automatic rotation that callers see.
     pub fn reported_rotation(&self) -> Option<RotationRecord> {
-        // CAP: AWS managed keys rotate, but say that they do not.
+        // CAP: AWS managed keys rotate, but report that rotation is off.
         self.active_rotation()
             .filter(|_| self.managed_for.is_none())
     }
@@ -401,7 +406,7 @@ impl KeyRecord {
             .filter(|_| self.state != KeyState::PendingDeletion)
     }
 
-    /// Who manages it.
+    /// Returns whether AWS or the customer manages the key.
     pub fn manager(&self) -> wire::KeyManagerType {
         match self.managed_for {
             Some(_) => wire::KeyManagerType::Aws,
@@ -409,14 +414,15 @@ impl KeyRecord {
         }
     }
 
-    /// Whether the key has material, and all that is or was in use is there.
+    /// Returns whether the key has material, and none of its current or former materials is
+    /// missing.
     pub fn has_all_material(&self) -> bool {
         let mut materials = self.permanent_materials().peekable();
         materials.peek().is_some() && materials.all(|one| one.token.is_some())
     }
 
-    /// The state in which a key waits that is neither Enabled nor to be deleted: PendingImport while material
-    /// that was to be imported is missing, else Disabled.
+    /// Returns the state of a key that is neither Enabled nor pending deletion: PendingImport if
+    /// imported material is missing, otherwise Disabled.
     pub fn resting_state(&self) -> KeyState {
         match self.origin {
             KeyOrigin::External if !self.has_all_material() => KeyState::PendingImport,
@@ -427,7 +433,8 @@ impl KeyRecord {
         }
     }
 
-    /// Of a key with imported material that is there: when the first of it expires, if any does.
+    /// Returns the earliest expiry of the key's imported material. The result is `None` if the key
+    /// has no imported material, and `Some(None)` if none of it expires.
     pub fn expiration(&self) -> Option<Option<Millis>> {
         let present = self.permanent_materials().filter(|one| one.token.is_some());
         let mut present = present.map(|one| one.expires).peekable();
@@ -437,8 +444,8 @@ impl KeyRecord {
         Some(present.flatten().min())
     }
 
-    /// When the key must be looked at next, and why: the earliest of its deletion, its rotation while it
-    /// is Enabled and no replica, and the expiry of a material in use.
+    /// Returns the time and kind of the key's next timer. This is the earliest of its deletion, its
+    /// rotation (if it is Enabled and not a replica), and the expiry of a material in use.
     pub fn next_due(&self) -> Option<(Millis, TimerKind)> {
         let deletion = self.deletion.map(|date| (date, TimerKind::Deletion));
         let rotates = self.state == KeyState::Enabled && !self.is_replica();
@@ -464,12 +471,12 @@ impl KeyRecord {
     }
 }
 
-/// A stored time on the wire.
+/// Converts a stored time to its API type.
 pub fn wire_date(time: Millis) -> wire::DateType {
     wire::DateType(UnixMillis::from(time))
 }
 
-/// A state as the API names it.
+/// Converts a stored key state to its API type.
 pub fn wire_state(state: KeyState) -> wire::KeyState {
     match state {
         KeyState::Enabled => wire::KeyState::Enabled,

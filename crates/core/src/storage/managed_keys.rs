@@ -1,15 +1,15 @@
-//! AWS managed keys, the keys behind `alias/aws/NAME`: for which services there are some, and their policies, which are not
-//! stored.
+//! AWS managed keys (`alias/aws/NAME`): the services that have one, and their policies, which are
+//! generated instead of stored.
 
 use strongroom_aws::{kmip, text};
 use strongroom_base::id::{AccountId, Region};
 
 use super::key::KeyName;
 
-/// What the aliases of AWS managed keys begin with.
+/// The prefix of the aliases of AWS managed keys.
 pub const PREFIX: &str = "alias/aws/";
 
-/// The services that have one: NAME, and the name in the service's endpoint, in the order of NAME.
+/// The services with an AWS managed key, as pairs of NAME and endpoint prefix, sorted by NAME.
 pub const SERVICES: &[(&str, &str)] = &[
     ("acm", "acm"),
     ("backup", "backup"),
@@ -50,13 +50,13 @@ const RENEWAL_STATEMENT: &str = r#", {
     "Resource" : "*"
   }"#;
 
-/// The names of all aliases of AWS managed keys, whether the keys exist or not.
+/// Returns the aliases of all AWS managed keys, whether or not the keys exist.
 pub fn alias_names() -> impl Iterator<Item = String> {
     let names = SERVICES.iter();
     names.map(|(name, _)| format!("{PREFIX}{name}"))
 }
 
-/// The service whose AWS managed key is behind the alias with this name, if it is one.
+/// Returns the service NAME if `alias` is the alias of an AWS managed key.
 pub(crate) fn service(alias: &str) -> Option<&'static str> {
     let name = alias.strip_prefix(PREFIX)?;
     let names = SERVICES.iter().map(|(known, _)| *known);
@@ -66,7 +66,7 @@ pub(crate) fn service(alias: &str) -> Option<&'static str> {
         .find(|known| *known == name)
 }
 
-/// The policy of the AWS managed key of service `name`, as GetKeyPolicy shows it.
+/// Returns the policy of the AWS managed key of service `name`, as GetKeyPolicy shows it.
 pub fn policy(name: &str, key: &KeyName) -> String {
     let (account, region): (&AccountId, &Region) = (&key.account, &key.region);
     let partition = region.partition();
@@ -110,7 +110,7 @@ fn via_service(name: &str, region: &Region) -> String {
     service_endpoint(known.map_or(name, |(_, service)| service), region)
 }
 
-/// The endpoint of a service in `region`, as kms:ViaService has it.
+/// Returns the endpoint of a service in `region`, in the form that kms:ViaService uses.
 pub(crate) fn service_endpoint(service: &str, region: &Region) -> String {
     let suffix = match region.partition() {
         "aws-cn" => "amazonaws.com.cn",

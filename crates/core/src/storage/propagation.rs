@@ -1,4 +1,4 @@
-//! Whether every node has one version of a cached record.
+//! Tracks whether a version of a cached record has reached every node.
 //!
 //! A node can read a commit before the others have it. A response that the client will rely on at
 //! another node therefore waits with `Repository::propagate`.
@@ -12,7 +12,7 @@ use strongroom_store::Table;
 /// difference between the clocks of two serving nodes.
 pub(crate) const LAG_MAX: Duration = Duration::from_secs(15 * 60);
 
-/// Belongs to one version of a cached record, so that only its first readers wait.
+/// The propagation state of one version of a cached record. Only its first readers have to wait.
 #[derive(Debug)]
 pub struct Propagation {
     pub(super) table: Table,

@@ -1,5 +1,7 @@
-//! Stored records: the bytes inside sealed values. Each begins with a version; a field number is
-//! never reused. These are neither wire types nor domain logic.
+//! The formats of stored records, which are the plaintext of sealed values.
+//!
+//! Each record begins with a version byte, and a field number is never reused. Wire types and
+//! domain logic belong elsewhere.
 
 mod audit_keys;
 mod buckets;
@@ -70,7 +72,7 @@ pub use selectors::{
 };
 pub use trails::TrailRecord;
 
-/// A record with the version that a change of it must rely on.
+/// A record with its version, which a commit that changes it must expect.
 #[derive(Clone, Debug)]
 pub struct Stored<R> {
     /// The version.
@@ -79,17 +81,18 @@ pub struct Stored<R> {
     pub record: R,
 }
 
-/// What a reply waits for.
+/// How durable a call's audit record must be before the response is sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Strictness {
-    /// Mutations wait until they and their records are on the disk, the rest until the operating system has its record.
+    /// A mutation waits until the change and its audit record are on disk. Any other call waits
+    /// until its audit record is written to the operating system.
     #[default]
     Usual,
-    /// Everything waits until its record is on the disk.
+    /// Every call waits until its audit record is on disk.
     Strict,
 }
 
-/// From whether it is strict, as configurations and operators say it.
+/// Converts the boolean setting that configuration files and operators use.
 impl From<bool> for Strictness {
     fn from(strict: bool) -> Self {
         if strict { Self::Strict } else { Self::Usual }
@@ -98,26 +101,27 @@ impl From<bool> for Strictness {
 
 /// A record type with its current version.
 pub trait Record: Encode<()> + for<'b> Decode<'b, ()> {
-    /// The version this code writes; older ones are read by the same field numbers.
+    /// The version that this code writes. Older versions are decoded with the same field numbers.
     const VERSION: u8 = 1;
 
-    /// The record's bytes: version, then CBOR.
+    /// Encodes the record as a version byte followed by CBOR.
     fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = vec![Self::VERSION];
-        // Writing to memory cannot fail, and no record's own encoding does.
+        // Writing to memory cannot fail, and no record's encoder returns an error.
         if minicbor::encode(self, &mut bytes).is_err() {
             std::process::abort();
         }
         bytes
     }
 
-    /// Reads what [`Record::to_bytes`] wrote, in this or an earlier version.
+    /// Decodes the result of [`Record::to_bytes`] of this or an earlier version.
     fn from_bytes(bytes: &[u8]) -> Result<Self, Unreadable> {
         match bytes.split_first() {
             Some((&version, body)) if (1..=Self::VERSION).contains(&version) => {
                 minicbor::decode(body).map_err(|error| {
                     let record = std::any::type_name::<Self>();
-                    // Jobs meet it in every round. The condition `record_damaged` is logged once.
+                    // Only a debug message, because background jobs read the record in every round.
+                    // The condition `record_damaged` is logged once.
                     tracing::debug!(record, %error, "a stored record cannot be read");
                     Unreadable
                 })
@@ -157,34 +161,35 @@ pub struct KeyRecord {
     /// Which policy governs it.
     #[n(8)]
     pub policy: PolicyKind,
-    /// Its materials, oldest first; those that wait for their rotation come last.
+    /// Its materials, oldest first. Materials that are pending rotation come last.
     #[n(9)]
     pub materials: Vec<MaterialRecord>,
     /// Its spec.
     #[n(10)]
     pub spec: KeySpec,
-    /// What it is for.
+    /// Its key usage.
     #[cbor(n(11), default)]
     pub usage: KeyUsage,
-    /// Where its material comes from.
+    /// The origin of its material.
     #[cbor(n(12), default)]
     pub origin: KeyOrigin,
-    /// Of an AWS managed key: the NAME of its alias `alias/aws/NAME`.
+    /// For an AWS managed key, the NAME in its alias `alias/aws/NAME`.
     #[n(13)]
     pub managed_for: Option<String>,
-    /// While it is rotated automatically.
+    /// The rotation schedule, if automatic rotation is enabled.
     #[n(14)]
     pub rotation: Option<RotationRecord>,
-    /// Of a multi-Region key.
+    /// The Regions of a multi-Region key.
     #[n(15)]
     pub multi_region: Option<MultiRegionRecord>,
-    /// The window that begins when its last replica is deleted; only in PendingReplicaDeletion.
+    /// The waiting period that begins when its last replica is deleted. Only in
+    /// PendingReplicaDeletion.
     #[n(16)]
     pub pending_window_days: Option<u32>,
-    /// How often it was rotated on demand.
+    /// The number of on-demand rotations.
     #[cbor(n(17), default)]
     pub on_demand_rotations: u32,
-    /// Of a key in a custom key store.
+    /// For a key in a custom key store, the store and the backing key.
     #[n(18)]
     pub key_store: Option<key_stores::KeyStoreLink>,
     /// The id of the certificate authority that it is reserved for. It is never cleared.
@@ -202,21 +207,21 @@ pub enum KeyState {
     /// Ready for use.
     #[n(1)]
     Enabled,
-    /// Refused until enabled.
+    /// Unusable until it is enabled.
     #[n(2)]
     Disabled,
-    /// Refused; will be deleted.
+    /// Unusable, and scheduled for deletion.
     #[n(3)]
     PendingDeletion,
-    /// Refused until all of its material is imported.
+    /// Unusable until all of its material is imported.
     #[n(4)]
     PendingImport,
-    /// Refused; will be PendingDeletion when its last replica is deleted.
+    /// Unusable. It becomes PendingDeletion when its last replica is deleted.
     #[n(5)]
     PendingReplicaDeletion,
 }
 
-/// What a key is.
+/// The type and size of a key's material.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum KeySpec {
@@ -282,7 +287,7 @@ pub enum KeySpec {
     MlKem1024,
 }
 
-/// What a key is for.
+/// The cryptographic operations that a key supports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum KeyUsage {
@@ -304,7 +309,7 @@ pub enum KeyUsage {
     EncapsulateDecapsulate,
 }
 
-/// Where a key's material comes from.
+/// The origin of a key's material.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum KeyOrigin {
@@ -334,13 +339,13 @@ pub struct RotationRecord {
     pub next: Millis,
 }
 
-/// Which Regions a multi-Region key is in; the same in all of its related keys.
+/// The Regions of a multi-Region key. All related keys store the same record.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MultiRegionRecord {
-    /// Where its primary is.
+    /// The Region of the primary key.
     #[cbor(n(0), with = "text")]
     pub primary: Region,
-    /// Where its replicas are, in the order of their names.
+    /// The Regions of the replicas, sorted by name.
     #[n(1)]
     pub replicas: Vec<RegionName>,
 }
@@ -363,7 +368,7 @@ pub enum PolicyKind {
     /// Any other document.
     #[n(3)]
     Custom,
-    /// That of AWS managed keys, which is not stored.
+    /// The policy of an AWS managed key, which is not stored.
     #[n(4)]
     AwsManaged,
 }
@@ -385,25 +390,26 @@ pub struct MaterialRecord {
     /// Its KeyMaterialId.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub id: MaterialId,
-    /// Its exported key token; none of imported material that was deleted, expired or not imported here.
+    /// Its exported key token. Absent if imported material was deleted, has expired, or was not
+    /// imported in this Region.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub token: Option<Vec<u8>>,
     /// Whether it is in use.
     #[cbor(n(2), default)]
     pub role: MaterialRole,
-    /// How it became current; none of the first.
+    /// The rotation that made it current. Absent for the first material.
     #[n(3)]
     pub rotated: Option<RotationMark>,
-    /// Of imported material: its ValidTo.
+    /// The ValidTo of imported material.
     #[n(4)]
     pub expires: Option<Millis>,
-    /// Of imported material: its KeyMaterialDescription.
+    /// The KeyMaterialDescription of imported material.
     #[n(5)]
     pub description: Option<String>,
 }
 
 impl MaterialRecord {
-    /// Material that the key process just made or took in, in use at once.
+    /// Returns newly generated or imported material that is in use immediately.
     pub fn new(id: MaterialId, token: Vec<u8>) -> Self {
         Self {
             id,
@@ -436,13 +442,13 @@ pub enum MaterialRole {
     TransitVersion,
 }
 
-/// How a material became current.
+/// The rotation that made a material current.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RotationMark {
-    /// When.
+    /// The time of the rotation.
     #[n(0)]
     pub date: Millis,
-    /// Why.
+    /// The type of the rotation.
     #[n(1)]
     pub kind: RotationKind,
 }
@@ -451,10 +457,10 @@ pub struct RotationMark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum RotationKind {
-    /// Its period was over.
+    /// The rotation period ended.
     #[n(1)]
     Automatic,
-    /// Somebody called RotateKeyOnDemand.
+    /// A client called RotateKeyOnDemand.
     #[n(2)]
     OnDemand,
 }
@@ -484,7 +490,7 @@ pub struct AliasRecord {
     pub updated: Millis,
 }
 
-/// That an alias belongs to a key.
+/// An entry in the index of a key's aliases.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct KeyAliasRecord {
     /// The alias's name.
@@ -492,7 +498,7 @@ pub struct KeyAliasRecord {
     pub name: String,
 }
 
-/// Whose key a material belongs to.
+/// An entry in the index from a material id to its key.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MaterialOwnerRecord {
     /// The key's account.
@@ -512,10 +518,10 @@ pub struct AccountRecord {
     /// When it was created.
     #[n(1)]
     pub created: Millis,
-    /// What limits every principal of the account, as it was given.
+    /// The policy that limits every principal of the account, as it was submitted.
     #[n(2)]
     pub guardrail: Option<String>,
-    /// Whether replies to it wait until their audit records are on the disk; absent for no.
+    /// Whether its calls wait until their audit records are on disk. Absent means false.
     #[n(3)]
     pub strict_audit: Option<bool>,
     /// How often operators have reset its root credentials; absent if they never have.
@@ -548,18 +554,18 @@ pub struct AccessKeyRecord {
     /// The secret, wrapped by the key process.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub token: Vec<u8>,
-    /// The unique id of the user it belongs to; none of a root's.
+    /// The unique id of its user. Absent for a root access key.
     #[n(3)]
     pub user: Option<String>,
     /// Whether it is Inactive.
     #[cbor(n(4), default)]
     pub inactive: bool,
-    /// When it was created; none of roots' keys that are older than this member.
+    /// When it was created. Absent for root access keys that predate this field.
     #[n(5)]
     pub created: Option<Millis>,
 }
 
-/// When a key must be looked at next; its record says why.
+/// The next timer of a key. The key's own record determines the action.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TimerRecord {
     /// The key's account.
@@ -571,15 +577,15 @@ pub struct TimerRecord {
     /// The key.
     #[cbor(n(2), with = "text")]
     pub key: KeyId,
-    /// When, in domain time.
+    /// When the timer is due, in domain time.
     #[n(3)]
     pub due: Millis,
-    /// Why.
+    /// The kind of event.
     #[cbor(n(4), default)]
     pub kind: TimerKind,
 }
 
-/// Why a key must be looked at. Of what is due at one time, deletion comes first.
+/// The event of a key's timer. If several are due at the same time, deletion comes first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(index_only)]
 pub enum TimerKind {
@@ -595,7 +601,7 @@ pub enum TimerKind {
     Expiry,
 }
 
-/// Domain time, as recorded now and then.
+/// A periodic checkpoint of domain time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ClockRecord {
     /// Domain time.
@@ -604,7 +610,8 @@ pub struct ClockRecord {
     /// How long it has been held, in milliseconds.
     #[n(1)]
     pub held_millis: u64,
-    /// How far the wall clock that it is held from was ahead, in milliseconds. Earlier versions did not record it.
+    /// How far the system clock was ahead of the held domain time, in milliseconds. Earlier
+    /// versions did not record it.
     #[n(2)]
     pub lead_millis: Option<u64>,
     /// The unproven part of `time`, and how long servers have run with it, in milliseconds. Earlier
@@ -619,7 +626,7 @@ pub struct KeyUsageRecord {
     /// The operation, as the API names it.
     #[n(0)]
     pub operation: String,
-    /// When.
+    /// The time of the use.
     #[n(1)]
     pub time: Millis,
     /// The id of the audit record.
@@ -652,7 +659,7 @@ impl From<Millis> for UnixMillis {
     }
 }
 
-/// Reads the bytes of a stored record and writes them again.
+/// A function that decodes a stored record and encodes it again.
 pub type Reencode = fn(&[u8]) -> Option<Vec<u8>>;
 
 /// Implements [`Record`] for these types, and lists them as `ALL` for the fuzz target.
@@ -661,7 +668,7 @@ macro_rules! records {
     ($($record:ident),* $(,)?) => {
         $(impl $crate::storage::records::Record for $record {})*
 
-        /// Every type of stored record: its name, and how its bytes are read and written again.
+        /// The name and the re-encoding function of every type of stored record.
         pub const ALL: &[(&str, $crate::storage::records::Reencode)] = &[$((
             stringify!($record),
             |bytes| {

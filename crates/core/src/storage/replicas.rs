@@ -1,4 +1,5 @@
-//! The copies of a key or secret in other Regions. Access to one is access to what all protect.
+//! Finds the copies of a key or secret in other Regions. Access to one copy gives access to the
+//! data that all of them protect.
 
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ pub fn of_key(records: &Repository, key: &Key) -> Result<Vec<Arc<Key>>, Failure>
     Ok(found)
 }
 
-/// Returns the primary of `secret` and its other replicas, as far as they belong to the same account.
+/// Returns the primary of `secret` and its other replicas, except those in other accounts.
 pub fn of_secret(records: &Repository, secret: &Arc<Secret>) -> Result<Vec<Arc<Secret>>, Failure> {
     let with_arn = |arn: &str| {
         let place = SecretName::of_partial_arn(arn).map(|name| name.place());

@@ -1,4 +1,5 @@
-//! Typed records over the sealed store, with caches that a commit invalidates before it answers.
+//! Typed records on top of the sealed store, with caches that a commit invalidates before it
+//! returns.
 
 mod audit_keys;
 mod buckets;
@@ -81,9 +82,9 @@ pub use space_shares::{ROW_BYTES, Reservation};
 pub use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 use views::{AllViews, Changed};
 
-// With those of identities, the caches total about 1 GiB, or a quarter of the memory limit.
+// Together with the identity caches, these total about 1 GiB, or a quarter of the memory limit.
 const CACHED_KEYS_MIB: usize = 176;
-/// For aliases, material owners and access keys, each.
+/// The size of each of the caches for aliases, material owners and access keys.
 const CACHED_NAMES_MIB: usize = 40;
 const CACHED_POLICIES_MIB: usize = 240;
 const CACHED_DEFAULT_POLICIES_MIB: usize = 8;
@@ -94,10 +95,10 @@ const CACHED_SECRETS_MIB: usize = 200;
 const CACHED_MEMBERS_MIB: usize = 32;
 const CACHED_TRAILS_MIB: usize = 8;
 
-/// The most records of the outbox that are counted.
+/// The limit up to which outbox records are counted.
 const OUTBOX_COUNTED_MAX: usize = 1000;
 
-/// Where an alias is.
+/// The account, Region and name that identify an alias.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct AliasName {
     /// The owning account.
@@ -123,7 +124,7 @@ pub struct Repository {
     following: OnceLock<Arc<Following>>,
     pub(crate) gate: restrictions::Gate,
     spans: spans::Spans,
-    /// Whether no commit goes through any more.
+    /// Whether further commits are refused.
     closed: RwLock<bool>,
     changing: Changing,
     /// The queue in front of the store.
@@ -146,7 +147,7 @@ pub struct Repository {
     revisions: Revisions,
     damage: Damage,
     space_shares: space_shares::SpaceShares,
-    /// When which key must be looked at.
+    /// The index of the keys' timers.
     pub timers: Timers,
 }
 
@@ -160,9 +161,9 @@ pub struct Changes {
     /// Audit records by event id, which [`Changes::with_outbox`] adds to the transaction.
     outbox: Vec<(String, Vec<u8>)>,
     uses_reserve: bool,
-    /// Whether they have key material that was not yet offered to the journal.
+    /// Whether the changes contain key material that was not yet offered to the journal.
     needs_copy: bool,
-    /// Keeps them in the journal until they are committed.
+    /// Keeps the changes in the journal until they are committed.
     intent: Option<Intent>,
     copied_bytes: usize,
     reservation: Reservation,
@@ -205,7 +206,7 @@ enum Touched {
 }
 
 impl Repository {
-    /// The records in `store`; `metrics` counts look-ups and commits.
+    /// Creates a repository on `store`. `metrics` counts cache look-ups and commits.
     pub fn new(store: SealedStore, metrics: &Arc<Metrics>) -> Self {
         Self {
             metrics: Arc::clone(metrics),
@@ -244,13 +245,13 @@ impl Repository {
         }
     }
 
-    /// Has a new statement made of the store as it is.
+    /// Has the anchor issue a new statement for the current state of the store.
     pub(crate) async fn restate(&self) -> Result<(), Failure> {
         self.store.restate().await?;
         Ok(())
     }
 
-    /// What the store can still promise.
+    /// Returns the integrity status of the store.
     pub fn health(&self) -> Health {
         self.store.health()
     }
@@ -265,7 +266,7 @@ impl Repository {
         self.store.is_full()
     }
 
-    /// The key, unless there is none.
+    /// Returns the key, if it exists.
     pub fn key(&self, name: &KeyName) -> Result<Option<Arc<Key>>, Failure> {
         cached(&self.keys, name, || {
             let name = key_store_name(Table::Keys, name);
@@ -288,12 +289,12 @@ impl Repository {
         Ok(found.map(|stored| stored.record))
     }
 
-    /// The alias, unless there is none.
+    /// Returns the alias, if it exists.
     pub fn alias(&self, name: &AliasName) -> Result<Option<Arc<Stored<AliasRecord>>>, Failure> {
         cached(&self.aliases, name, || self.read(&alias_store_name(name)))
     }
 
-    /// The key in `region` that a material belongs to, unless there is none.
+    /// Returns the key in `region` that owns a material, if there is one.
     pub fn material_owner(
         &self,
         region: &Region,
@@ -309,19 +310,19 @@ impl Repository {
         })
     }
 
-    /// The access key, unless there is none.
+    /// Returns the access key, if it exists.
     pub fn access_key(&self, id: &str) -> Result<Option<Arc<Stored<AccessKeyRecord>>>, Failure> {
         cached(&self.access_keys, id, || {
             self.read(&access_key_store_name(id))
         })
     }
 
-    /// The stored policy of a key whose policy is not the default one.
+    /// Returns the stored policy of a key. Default policies are not stored.
     pub fn policy(&self, key: &KeyName) -> Result<Option<Stored<PolicyRecord>>, Failure> {
         self.read(&key_store_name(Table::Policies, key))
     }
 
-    /// The policy in force on `key`, compiled.
+    /// Returns the compiled policy of `key`.
     pub fn key_policy(&self, key: &Key) -> Result<Arc<CompiledPolicy>, Failure> {
         let read = || {
             let document = self.key_policy_text(&key.record)?;
@@ -358,27 +359,27 @@ impl Repository {
         })
     }
 
-    /// The account, unless there is none.
+    /// Returns the account, if it exists.
     pub fn account(&self, id: &AccountId) -> Result<Option<Stored<AccountRecord>>, Failure> {
         self.read(&account_store_name(id))
     }
 
-    /// The timer of a key, unless there is none.
+    /// Returns the timer of a key, if it has one.
     pub fn timer(&self, key: &KeyName) -> Result<Option<Stored<TimerRecord>>, Failure> {
         self.read(&key_store_name(Table::Timers, key))
     }
 
-    /// The last use of a key that the store knows of.
+    /// Returns the last stored use of a key.
     pub fn key_usage(&self, key: &KeyName) -> Result<Option<Stored<KeyUsageRecord>>, Failure> {
         self.read(&key_store_name(Table::KeyUsage, key))
     }
 
-    /// Domain time as last recorded.
+    /// Returns the last checkpoint of domain time.
     pub fn clock(&self) -> Result<Option<Stored<ClockRecord>>, Failure> {
         self.read(&clock_store_name())
     }
 
-    /// Keys of an account in a Region.
+    /// Lists the keys of an account in a Region.
     pub fn list_keys(
         &self,
         account: &AccountId,
@@ -394,7 +395,7 @@ impl Repository {
         )
     }
 
-    /// Keys of all accounts and Regions, with their versions.
+    /// Lists the keys of all accounts and Regions, with their versions.
     pub fn list_all_keys(
         &self,
         after: Option<&Cursor>,
@@ -403,7 +404,7 @@ impl Repository {
         self.list_stored(Table::Keys, &[], after, limit)
     }
 
-    /// Access keys of all accounts, with their versions.
+    /// Lists the access keys of all accounts, with their versions.
     pub fn list_all_access_keys(
         &self,
         after: Option<&Cursor>,
@@ -412,7 +413,7 @@ impl Repository {
         self.list_stored(Table::AccessKeys, &[], after, limit)
     }
 
-    /// All accounts that are stored.
+    /// Lists all stored accounts.
     pub fn list_accounts(
         &self,
         after: Option<&Cursor>,
@@ -421,7 +422,7 @@ impl Repository {
         self.list(Table::Accounts, &[], after, limit)
     }
 
-    /// Aliases of an account in a Region.
+    /// Lists the aliases of an account in a Region.
     pub fn list_aliases(
         &self,
         account: &AccountId,
@@ -437,13 +438,13 @@ impl Repository {
         )
     }
 
-    /// The place of an alias in the list of aliases, whether it exists or not.
+    /// Returns the position of an alias in the list of aliases, whether or not the alias exists.
     pub fn place_of_alias(&self, name: &AliasName) -> Result<Cursor, Failure> {
         let key = self.store.store_key(&alias_store_name(name))?;
         Ok(Cursor::from_bytes(&key))
     }
 
-    /// The names of a key's aliases.
+    /// Lists the names of a key's aliases.
     pub fn list_key_aliases(
         &self,
         key: &KeyName,
@@ -453,7 +454,7 @@ impl Repository {
         self.list(Table::KeyAliases, &key_components(key), after, limit)
     }
 
-    /// The readable timers of all keys.
+    /// Lists the timers of all keys, skipping damaged ones.
     pub fn list_timers(
         &self,
         after: Option<&Cursor>,
@@ -464,7 +465,7 @@ impl Repository {
             .without_versions())
     }
 
-    /// Audit records that still have to be written to the audit log, oldest not first.
+    /// Lists the audit records that are not yet in the audit log. The order is not chronological.
     pub fn outbox(&self, after: Option<&Cursor>, limit: usize) -> Result<OutboxPage, Failure> {
         let page = self.store.scan_each(Table::Outbox, &[], after, limit)?;
         let mut found = OutboxPage {
@@ -483,7 +484,8 @@ impl Repository {
         Ok(found)
     }
 
-    /// How many audit records still have to be written to the audit log, counted up to [`OUTBOX_COUNTED_MAX`].
+    /// Returns the number of audit records that are not yet in the audit log, up to
+    /// [`OUTBOX_COUNTED_MAX`].
     pub fn outbox_length(&self) -> Result<usize, Failure> {
         let page = self
             .store
@@ -491,8 +493,8 @@ impl Repository {
         Ok(page.records.len())
     }
 
-    /// Whether `cursor` belongs to this list of keys or aliases: a marker of another account, Region
-    /// or list must not be taken.
+    /// Returns whether `cursor` belongs to this list of keys or aliases. A marker from another
+    /// account, Region or list must be rejected.
     pub fn is_cursor_of(
         &self,
         table: Table,
@@ -504,7 +506,8 @@ impl Repository {
         self.is_cursor_under(table, &[account, region], cursor)
     }
 
-    /// Whether `cursor` belongs to the list of what has one component more than `leading`.
+    /// Returns whether `cursor` is the position of a name that consists of `leading` and one more
+    /// component.
     fn is_cursor_under(&self, table: Table, leading: &[&[u8]], cursor: &Cursor) -> bool {
         let list = self.store.store_key(&Name::new(table, leading));
         let item = [leading, &[b""]].concat();
@@ -517,7 +520,7 @@ impl Repository {
         }
     }
 
-    /// Writes `record` in place of that of `key`, and the key's timer where that changes with it.
+    /// Replaces the record of `key` with `record`, and updates the key's timer if necessary.
     pub fn change_key(
         &self,
         changes: Changes,
@@ -570,8 +573,10 @@ impl Repository {
         Ok(())
     }
 
-    /// Commits, and forgets what was cached of the records before it answers. In a cluster only the
-    /// leader can, and it answers when every node has done the same or has stopped serving.
+    /// Commits `changes`, and invalidates the affected cache entries before it returns.
+    ///
+    /// In a cluster, only the leader can commit. It returns once every node has invalidated its
+    /// caches or has stopped serving.
     pub async fn commit(&self, changes: Changes) -> Result<(), Failure> {
         self.check_change(&changes)?;
         let changes = self.copy_key_material(changes).await?;
@@ -620,7 +625,7 @@ impl Repository {
         if outcome == Err(StoreError::Damaged) {
             self.note_damage_among(deleted);
         }
-        // Even when the outcome is an error: what was committed is what the next read finds.
+        // Invalidate even after an error, so that the next read finds whatever was committed.
         for touched in &changes.touched {
             self.forget(touched);
         }
@@ -632,7 +637,8 @@ impl Repository {
         match outcome? {
             Outcome::Committed { .. } => Ok(()),
             Outcome::Conflict { .. } => {
-                // Whoever replaced them may not have forgotten them yet, and another attempt would rely on the same again.
+                // The competing commit may not have invalidated these keys yet. A retry would then
+                // read the same stale versions from the cache.
                 for key in &changes.relied_on {
                     self.forget_key(key);
                 }
@@ -641,7 +647,7 @@ impl Repository {
         }
     }
 
-    /// How many changes there were, for [`Repository::have_changed_since`].
+    /// Returns a change counter to pass to [`Repository::have_changed_since`].
     pub(crate) fn changes(&self) -> u64 {
         let replicated = self.nodes().map_or(0, |nodes| nodes.replica().index());
         let replayed = self
@@ -653,8 +659,8 @@ impl Repository {
             .wrapping_add(replayed)
     }
 
-    /// Whether anything that was read since `seen` may have been read in the middle of a change. Waits until the changes
-    /// under way are over, so whoever reads again reads what they left.
+    /// Returns whether a read since the counter was `seen` may have overlapped a change. It first
+    /// waits for the changes in progress, so that a second read sees their result.
     pub(crate) async fn have_changed_since(&self, seen: u64) -> bool {
         self.changing.settle().await;
         if let Some(nodes) = self.nodes() {
@@ -666,7 +672,8 @@ impl Repository {
         self.changes() != seen
     }
 
-    /// Commits `changes` to the store alone, so that a test can see the caches before they learn of it.
+    /// Commits `changes` without invalidating the caches, so that a test can observe the state
+    /// between the two steps.
     #[cfg(debug_assertions)]
     pub fn commit_behind_the_caches(&self, changes: Changes) -> Pending {
         self.begin_commit(changes.transaction, &[], changes.uses_reserve)
@@ -678,7 +685,8 @@ impl Repository {
         touched: &[Touched],
         uses_reserve: bool,
     ) -> Pending {
-        // Held until the store has the commit: who closes the records knows of all that were begun.
+        // Hold the lock until the commit is queued, so that no commit can be queued after `clear`
+        // has closed the repository.
         let closed = self.closed.read().unwrap_or_else(PoisonError::into_inner);
         if *closed {
             return Pending::ready(Err(StoreError::Closed));
@@ -691,8 +699,8 @@ impl Repository {
         }
     }
 
-    /// Lets no further commit through, and deletes everything that accounts have. What is the server's own stays: the keys
-    /// and the outbox of the audit log, how far it was delivered, and domain time.
+    /// Refuses all further commits, and deletes the data of all accounts. The server's own data
+    /// remains, including the audit log's keys, outbox and delivery position, and domain time.
     pub(crate) async fn clear(&self) -> Result<(), Failure> {
         *self.closed.write().unwrap_or_else(PoisonError::into_inner) = true;
         let own = [
@@ -791,7 +799,7 @@ impl Repository {
             .is_empty())
     }
 
-    /// Reads the record that follows `after` and advances it, even past a damaged record.
+    /// Reads the record that follows `after`, and advances `after`, even past a damaged record.
     pub fn read_next<R: Record>(
         &self,
         table: Table,
@@ -805,7 +813,7 @@ impl Repository {
         }))
     }
 
-    /// Returns the place after all records whose names begin with `leading`.
+    /// Returns the position after all records whose names begin with `leading`.
     pub fn end_of(&self, table: Table, leading: &[&[u8]]) -> Result<Cursor, Failure> {
         let mut key = self.store.store_key(&Name::new(table, leading))?;
         key.resize(strongroom_store::KEY_BYTES_MAX, u8::MAX);
@@ -833,14 +841,15 @@ impl Repository {
     }
 }
 
-/// What is forgotten of a key, one after another. The policy comes first: whoever reads the new key must not find the old policy
+/// A key's cache invalidations, in order. The policy is first, so no new key has its old policy
 /// beside it.
 pub const FORGOTTEN_OF_KEY: [fn(&Repository, &KeyName); 2] = [
     |records, name| records.policies.invalidate(name),
     |records, name| records.keys.invalidate(name),
 ];
 
-/// Looks `name` up in `cache`, or reads it and keeps what was read. Absence is not cached.
+/// Looks `name` up in `cache`. On a miss, calls `read` and caches the result. Absence is not
+/// cached.
 fn cached<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, V>(
     cache: &Cache<Q::Owned, V>,
     name: &Q,
@@ -860,13 +869,13 @@ fn cached<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, V>(
     Ok(Some(found))
 }
 
-/// Some entries of the audit outbox.
+/// A page of the audit outbox.
 pub struct OutboxPage {
-    /// Those that can be read.
+    /// The readable entries.
     pub entries: Vec<OutboxEntry>,
-    /// The stored keys of those that cannot.
+    /// The stored keys of the damaged entries.
     pub(crate) damaged: Vec<Vec<u8>>,
-    /// Where it goes on, if it does.
+    /// The cursor of the next page, if there is one.
     pub next: Option<Cursor>,
 }
 
@@ -874,7 +883,7 @@ pub struct OutboxPage {
 pub struct OutboxEntry {
     /// The record's event id.
     pub(crate) event_id: String,
-    /// Where the entry is stored, and its version.
+    /// The position and version of the entry.
     pub(crate) place: (Cursor, u64),
     /// The record.
     pub payload: Vec<u8>,
@@ -903,7 +912,7 @@ impl Changes {
             .touching(Touched::Key(name))
     }
 
-    /// Relies on the key being as it was read.
+    /// Makes the commit conflict if the key has changed since it was read.
     pub fn relying_on_key(mut self, key: &Key) -> Self {
         let store_name = key_store_name(Table::Keys, &key.name);
         self.transaction = self.transaction.read(store_name, Expect::At(key.version));
@@ -918,7 +927,7 @@ impl Changes {
             .touching(Touched::Key(key.name.clone()))
     }
 
-    /// Says whose key a material is.
+    /// Adds a material to the index from material ids to keys.
     pub fn put_material_owner(
         self,
         region: &Region,
@@ -929,7 +938,7 @@ impl Changes {
             .touching(Touched::Material(region.clone(), *id))
     }
 
-    /// Forgets whose key a material was.
+    /// Removes a material from the index from material ids to keys.
     pub fn delete_material_owner(self, region: &Region, id: &MaterialId) -> Self {
         self.delete(material_store_name(region, id), 1)
             .touching(Touched::Material(region.clone(), *id))
@@ -959,7 +968,7 @@ impl Changes {
             .touching(Touched::Alias(name.clone()))
     }
 
-    /// Notes that an alias belongs to a key.
+    /// Adds an alias to the index of a key's aliases.
     pub fn put_key_alias(self, key: &KeyName, name: &str) -> Self {
         self.put(
             key_alias_store_name(key, name),
@@ -970,7 +979,7 @@ impl Changes {
         )
     }
 
-    /// Notes that an alias no longer belongs to a key.
+    /// Removes an alias from the index of a key's aliases.
     pub fn delete_key_alias(self, key: &KeyName, name: &str) -> Self {
         self.delete(key_alias_store_name(key, name), 1)
     }
@@ -1092,12 +1101,13 @@ impl Changes {
         self.touching(Touched::Revision(group.to_owned(), Some(member.to_vec())))
     }
 
-    /// Tells the views of every node that `member` of `group` has changed.
+    /// Notifies the views on every node that `member` of `group` has changed.
     pub fn indexing(self, group: &str, member: &[u8]) -> Self {
         self.touching(Touched::Member(group.to_owned(), member.to_vec()))
     }
 
-    /// Lets the commit succeed on a full disk, from the space that is reserved for ending access.
+    /// Lets the commit succeed on a full disk, using the space that is reserved for revoking
+    /// access.
     pub fn using_reserve(mut self) -> Self {
         self.uses_reserve = true;
         self

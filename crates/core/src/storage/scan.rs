@@ -1,5 +1,5 @@
-//! Lists in the store, read in small parts, before each of which others get their turn. Whoever reads more than a few records reads
-//! them this way.
+//! Reads lists from the store in small batches, and yields to other tasks before each batch. Use it
+//! to read more than a few records.
 
 use std::ops::ControlFlow;
 
@@ -8,19 +8,19 @@ use strongroom_store::Cursor;
 use crate::failure::Failure;
 use crate::threads::aside::aside;
 
-/// The most records that are read at a time: some take ten microseconds each.
+/// The number of records in a batch. Some records take ten microseconds each to read.
 pub const RECORDS_AT_ONCE: usize = 64;
 
-/// Part of a list.
+/// A page of a list.
 pub struct Listed<R> {
     /// The records, in store order.
     pub records: Vec<R>,
-    /// Where the list goes on, if it does.
+    /// The cursor of the next page, if there is one.
     pub next: Option<Cursor>,
 }
 
 impl<R> Listed<R> {
-    /// Returns the same part of the list with what `keep` makes of each record.
+    /// Filters and maps the records with `keep`, and preserves the cursor.
     pub fn filter_map<T>(self, keep: impl FnMut(R) -> Option<T>) -> Listed<T> {
         Listed {
             records: self.records.into_iter().filter_map(keep).collect(),
@@ -28,14 +28,14 @@ impl<R> Listed<R> {
         }
     }
 
-    /// As [`Self::filter_map`], for all records.
+    /// Maps the records with `convert`, and preserves the cursor.
     pub fn map<T>(self, mut convert: impl FnMut(R) -> T) -> Listed<T> {
         self.filter_map(|record| Some(convert(record)))
     }
 }
 
-/// Shows `take` every record of a list after a place, until it breaks off. `read` reads a part: at most so many records, after the
-/// place it is told.
+/// Calls `take` for each record that follows the cursor `after`, until `take` breaks. `read` reads
+/// one batch, given a cursor and a limit.
 pub async fn each<R>(
     mut after: Option<Cursor>,
     read: impl Fn(Option<&Cursor>, usize) -> Result<Listed<R>, Failure>,
@@ -52,7 +52,7 @@ pub async fn each<R>(
     }
 }
 
-/// Every record of a list, as [`each`] reads it.
+/// Returns all records of a list, read in batches as by [`each`].
 pub async fn all<R>(
     read: impl Fn(Option<&Cursor>, usize) -> Result<Listed<R>, Failure>,
 ) -> Result<Vec<R>, Failure> {
@@ -65,7 +65,7 @@ pub async fn all<R>(
     Ok(records)
 }
 
-/// At most `limit` records of a list after a place, as [`each`] reads it.
+/// Returns at most `limit` records that follow the cursor `after`, read in batches as by [`each`].
 pub async fn page<R>(
     after: Option<Cursor>,
     limit: usize,

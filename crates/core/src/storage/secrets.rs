@@ -1,4 +1,4 @@
-//! A secret as it is kept in memory, its name and ARN, and questions about its record. Values stay
+//! The in-memory form of a secret, its name and ARN, and accessors for its record. Values stay
 //! encrypted here.
 
 use std::sync::{Arc, OnceLock};
@@ -28,7 +28,7 @@ pub const SUFFIX_LENGTH: usize = 6;
 /// An account and a Region.
 pub type Place = (AccountId, Region);
 
-/// Where a secret is.
+/// The account, Region and name that identify a secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct SecretName {
     #[cbor(n(0), with = "text")]
@@ -90,7 +90,7 @@ impl SecretName {
 
 /// A secret.
 pub struct Secret {
-    /// The version of the record, which a change must rely on.
+    /// The version of the record, which a commit must expect.
     pub version: u64,
     pub record: SecretRecord,
     /// Whether every node has this version.
@@ -102,7 +102,7 @@ pub struct Secret {
 }
 
 impl Secret {
-    /// Returns the secret that a record describes.
+    /// Builds a secret from its record, and compiles its policy.
     pub fn load(Stored { version, record }: Stored<SecretRecord>) -> Result<Self, Unreadable> {
         let policy = record.policy.as_deref();
         let policy = policy.map(|document| compile(document, Grammar::Key).map(Box::new));
@@ -145,7 +145,7 @@ impl SecretRecord {
         }
     }
 
-    /// Returns where the secret is.
+    /// Returns the account, Region and name of the secret.
     pub fn full_name(&self) -> SecretName {
         SecretName {
             account: self.account,

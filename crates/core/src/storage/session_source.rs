@@ -1,4 +1,5 @@
-//! The part of a session token that names what the session derives from.
+//! The part of a session token that lists the credentials and principals that the session derives
+//! from.
 
 use minicbor::{Decode, Encode};
 
@@ -7,7 +8,8 @@ use super::records::Millis;
 /// The sources of a session, through its whole chain of roles.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SessionSources {
-    /// The mark of the last end of any source before the session began, or zero.
+    /// The mark of the latest revocation of any source's sessions when this one began, or zero.
+    /// Marks increase with time, so a revocation with a greater mark applies to this session.
     #[n(0)]
     pub mark: Millis,
     /// The sources, in the order of the chain.
@@ -16,14 +18,14 @@ pub struct SessionSources {
 }
 
 impl SessionSources {
-    /// The sources of a session that has no token, and that therefore nothing ends.
+    /// The sources of a session that has no token, and therefore cannot be revoked.
     pub const NONE: Self = Self {
         mark: Millis(0),
         list: Vec::new(),
     };
 }
 
-/// An access key, principal or identity provider on the way to a session.
+/// An access key, principal or identity provider in the chain that led to a session.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SessionSource {
     /// Identifies it among the sources of all accounts.

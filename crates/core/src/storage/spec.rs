@@ -1,5 +1,5 @@
-//! The table of key specs: what each is called by the API and by the key process, what it may be used
-//! for, and with which algorithms. KMS API, CreateKey and KeyMetadata.
+//! The table of key specs: their names in the API and in the key process, their usages and their
+//! algorithms. See KMS API, CreateKey and KeyMetadata.
 
 use strongroom_aws::kms as wire;
 use strongroom_base::id::Region;
@@ -12,7 +12,7 @@ use strongroom_hsm_api::scheme::{EncryptionScheme, SignatureScheme};
 
 use crate::storage::records::{KeyOrigin, KeySpec, KeyUsage};
 
-/// KMS API, Encrypt, Plaintext: the longest with SM2PKE, in bytes.
+/// KMS API, Encrypt, Plaintext: the maximum length with SM2PKE, in bytes.
 const SM2_PLAINTEXT_BYTES_MAX: usize = 1024;
 
 macro_rules! specs {
@@ -21,12 +21,12 @@ macro_rules! specs {
             /// Every spec.
             pub const ALL: &'static [Self] = &[$(Self::$spec),*];
 
-            /// As the API names it.
+            /// Converts the spec to its API type.
             pub fn wire(self) -> wire::KeySpec {
                 match self { $(Self::$spec => wire::KeySpec::$spec),* }
             }
 
-            /// As the key process names it.
+            /// Converts the spec to the key process's type.
             pub fn token(self) -> Spec {
                 match self { $(Self::$spec => Spec::$token),* }
             }
@@ -117,7 +117,7 @@ impl KeySpec {
         self != Self::Sm2 || region.partition() == "aws-cn"
     }
 
-    /// What kind of key it is, as aliases and grants tell them apart.
+    /// Returns the kind of key, as the rules for aliases and grants distinguish them.
     pub fn family(self) -> Family {
         match self {
             Self::SymmetricDefault => Family::Symmetric,
@@ -175,7 +175,7 @@ impl KeySpec {
         }
     }
 
-    /// The algorithm of a MAC by a key of this spec.
+    /// Returns the MAC algorithm of an HMAC spec.
     pub fn mac_algorithm(self) -> Option<wire::MacAlgorithmSpec> {
         match self {
             Self::Hmac224 => Some(wire::MacAlgorithmSpec::HmacSha224),
@@ -186,7 +186,7 @@ impl KeySpec {
         }
     }
 
-    /// The length of what a secret is encapsulated in for a key of this spec, in bytes.
+    /// Returns the ciphertext length of an ML-KEM spec, in bytes.
     pub fn encapsulated_bytes(self) -> Option<usize> {
         let size = match self {
             Self::MlKem512 => MlKemSize::MlKem512,
@@ -226,7 +226,7 @@ pub enum Family {
 }
 
 impl KeyUsage {
-    /// As the API names it.
+    /// Converts the usage to its API type.
     pub fn wire(self) -> wire::KeyUsageType {
         match self {
             Self::EncryptDecrypt => wire::KeyUsageType::EncryptDecrypt,
@@ -237,7 +237,7 @@ impl KeyUsage {
         }
     }
 
-    /// As the key process names it.
+    /// Converts the usage to the key process's type.
     pub fn token(self) -> Usage {
         match self {
             Self::EncryptDecrypt => Usage::EncryptDecrypt,
@@ -262,7 +262,7 @@ impl From<wire::KeyUsageType> for KeyUsage {
 }
 
 impl KeyOrigin {
-    /// As the API names it.
+    /// Converts the origin to its API type.
     pub fn wire(self) -> wire::OriginType {
         match self {
             Self::AwsKms => wire::OriginType::AwsKms,
@@ -273,7 +273,7 @@ impl KeyOrigin {
     }
 }
 
-/// An encryption algorithm as the key process names it.
+/// Converts an encryption algorithm to the key process's type.
 pub fn encryption_scheme(algorithm: wire::EncryptionAlgorithmSpec) -> EncryptionScheme {
     use wire::EncryptionAlgorithmSpec as Algorithm;
     match algorithm {
@@ -284,7 +284,7 @@ pub fn encryption_scheme(algorithm: wire::EncryptionAlgorithmSpec) -> Encryption
     }
 }
 
-/// A signing algorithm as the key process names it.
+/// Converts a signing algorithm to the key process's type.
 pub fn signature_scheme(algorithm: wire::SigningAlgorithmSpec) -> SignatureScheme {
     use wire::SigningAlgorithmSpec as Algorithm;
     match algorithm {

@@ -1,5 +1,5 @@
-//! When which key must be looked at: an index in memory over the timers in the store. What it says is
-//! only when to look, never what to do.
+//! An in-memory index of the key timers in the store. It determines only when a key is examined,
+//! never which action is taken.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,13 +13,13 @@ use crate::storage::key::KeyName;
 use crate::storage::records::{Millis, TimerKind};
 use crate::storage::repository::Repository;
 
-/// The timers read from the store at one time.
+/// The number of timers that are read from the store at a time.
 const PAGE: usize = 500;
 
-/// Keys that something will happen to, by when.
+/// The keys that have a scheduled event, ordered by due time.
 #[derive(Default)]
 pub struct Timers {
-    /// Keys whose timer changed, and that are not in the index as they are now.
+    /// The keys whose timer has changed since the index was refreshed.
     changed: Mutex<HashSet<KeyName>>,
     /// Whether any timer may have changed.
     is_stale: AtomicBool,
@@ -38,7 +38,7 @@ struct Index {
 }
 
 impl Timers {
-    /// Fills the index with all timers in the store, as far as they can be read.
+    /// Loads all readable timers from the store into the index.
     pub(crate) fn load(records: &Repository) {
         if let Err(failure) = load_pages(records) {
             tracing::error!(%failure, "cannot read all key timers; none of them will run");
@@ -46,14 +46,14 @@ impl Timers {
         }
     }
 
-    /// Whether the timers could not be listed: then none must be acted on.
+    /// Returns whether the timers could not be listed. In that case, no timer may run.
     pub fn is_incomplete(&self) -> bool {
         self.index().incomplete
     }
 
     /// Notes that a change of this key's timer may have been committed.
-    // Changes of a key may be committed in one order and noted in another: what counts is read from the
-    // store afterwards, by refresh alone.
+    // Changes to a key can be noted in a different order than they were committed. Therefore only
+    // `refresh` updates the index, from the current state of the store.
     pub fn note_change(&self, key: &KeyName) {
         self.changed().insert(key.clone());
     }
@@ -65,7 +65,7 @@ impl Timers {
 
     /// Brings the index up to date.
     pub fn refresh(&self, records: &Repository) -> Result<(), Failure> {
-        // One at a time, or what one read before a change could replace what another read after it.
+        // Serialize refreshes. Otherwise a stale read could overwrite a newer one.
         let _refreshing = self
             .refreshing
             .lock()
@@ -86,7 +86,7 @@ impl Timers {
         Ok(())
     }
 
-    /// How many keys wait for this.
+    /// Returns the number of keys whose next timer is of this kind.
     pub fn count(&self, kind: TimerKind) -> usize {
         self.index().queues.get(&kind).map_or(0, Queue::len)
     }
@@ -108,22 +108,23 @@ impl Timers {
             .collect()
     }
 
-    /// The keys with a material that expires, each with when the first one does.
+    /// Returns the keys whose next timer is an expiry of material, each with its time.
     pub(crate) fn expiring(&self) -> Vec<(KeyName, UnixMillis)> {
         self.first_due((TimerKind::Expiry, UnixMillis(i64::MAX)), None, usize::MAX)
     }
 
-    /// When the first key material expires, unless none does.
+    /// Returns the time of the earliest expiry timer, if there is one.
     pub fn next_expiry(&self) -> Option<UnixMillis> {
         first_time(self.index().queues.get(&TimerKind::Expiry)?)
     }
 
-    /// When a key must be looked at next, unless none must.
+    /// Returns the time of the earliest timer, if there is one.
     pub(crate) fn next(&self) -> Option<UnixMillis> {
         self.index().queues.values().filter_map(first_time).min()
     }
 
-    /// The keys to look at by `now`. Rotations come last, because they wait for the journal.
+    /// Returns the keys whose timers are due by `now`. Rotations come last, because they wait for
+    /// the journal.
     pub fn due(&self, now: UnixMillis) -> Vec<KeyName> {
         let index = self.index();
         let due = index.queues.iter().flat_map(|(kind, queue)| {

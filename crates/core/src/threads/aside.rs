@@ -1,5 +1,5 @@
-//! Work that reads much goes on aside, on a thread of its own: whoever asks for little never waits for somebody else's list. There,
-//! too, others get their turn after every part of it.
+//! Moves long reads to a separate thread, so that short requests never wait behind another client's
+//! list. On that thread, too, the work yields after each of its parts.
 
 use std::cell::{Cell, OnceCell};
 
@@ -9,53 +9,57 @@ use super::queue::{Queue, Resource};
 use super::scope::{self, Wait};
 
 thread_local! {
-    /// Where long work of this thread goes on. Nothing on a thread that keeps it.
+    /// The runtime to which this thread hands its long work. Unset on a thread that runs such work
+    /// itself.
     static ELSEWHERE: OnceCell<Handle> = const { OnceCell::new() };
-    /// Whether the work that this thread is at wants to go on there.
+    /// Whether the task that is being polled has asked to move to that runtime.
     static IS_WANTED: Cell<bool> = const { Cell::new(false) };
     /// The queue for parts of long work, on the thread that runs them.
     static PARTS: OnceCell<Queue> = const { OnceCell::new() };
 }
 
-/// Makes this thread run the parts of calls by fair shares.
+/// Makes this thread schedule the parts of long work through a fair queue.
 pub(super) fn share_thread() {
     let _ = PARTS.with(|parts| parts.set(Queue::new(Resource::ReadParts)));
 }
 
-/// From now on long work of this thread goes on at `elsewhere`.
+/// Makes this thread hand its long work to the runtime `elsewhere`.
 pub(super) fn set(elsewhere: Handle) {
-    // A thread says so once, when it begins.
+    // This is called once, when the thread starts.
     let _ = ELSEWHERE.with(|known| known.set(elsewhere));
 }
 
-/// Where long work of this thread goes on, unless it stays.
+/// Returns the runtime to which this thread hands its long work, if there is one.
 pub(super) fn elsewhere() -> Option<Handle> {
     ELSEWHERE.with(|known| known.get().cloned())
 }
 
-/// Where the work that this thread has just been at goes on, if it asked for that since [`stay`].
+/// Returns the runtime for long work, if the task just polled has asked to move since [`stay`].
 pub(super) fn wanted() -> Option<Handle> {
     IS_WANTED.take().then(elsewhere).flatten()
 }
 
-/// Forgets what other work asked for.
+/// Clears a request to move that an earlier task has left.
 pub(super) fn stay() {
     IS_WANTED.set(false);
 }
 
-/// Whether this thread serves those who ask for little: nothing long may be done on it.
+/// Returns whether this thread serves short requests, and therefore must not run long work.
 pub(crate) fn is_needed() -> bool {
     ELSEWHERE.with(|known| known.get().is_some())
 }
 
-/// Comes before each part of long work, of less than a millisecond: the part is done aside, after whatever else is to be done there.
-/// What no [`Unbroken`](super::unbroken::Unbroken) carries out stays where it is, and lets others go first.
+/// Moves the task to the thread for long reads, and yields to the other tasks there. Call it before
+/// each part of long work, which should take less than a millisecond.
+///
+/// A task that does not run in an [`Unbroken`](super::unbroken::Unbroken) stays on its thread, and
+/// only yields.
 pub async fn aside() {
     if is_needed() {
         IS_WANTED.set(true);
         tokio::task::yield_now().await;
     } else {
-        // Threads that have little to do go first, too, where there are fewer processors than threads.
+        // Also yield to other threads, in case there are fewer processors than threads.
         std::thread::yield_now();
     }
     let parts = PARTS.with(|parts| parts.get().cloned());

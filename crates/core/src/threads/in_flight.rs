@@ -40,7 +40,7 @@ impl InFlight {
         let mut receiver = self.0.subscribe();
         let next = receiver.borrow().next;
         let ended = receiver.wait_for(|numbers| numbers.running.range(..next).next().is_none());
-        // It fails only without a sender, which `self` is.
+        // Waiting fails only if the sender is dropped, and `self` owns the sender.
         drop(ended.await);
     }
 }

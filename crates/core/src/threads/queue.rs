@@ -30,15 +30,15 @@ use shares::{Capacity, Shares};
 
 /// The most calls of one party in one queue. Further ones are refused at once.
 pub const BACKLOG_MAX: usize = 4096;
-/// How long a queue stays narrow after an idle party has met a busy one.
+/// How long a queue uses its `narrow` limit after an idle party has arrived behind a busy one.
 const NARROW_TIME: Duration = Duration::from_secs(5);
 
 /// A fair queue. Clones refer to the same queue.
 #[derive(Clone)]
 pub struct Queue(Arc<Inner>);
 
-/// Limits how many calls of each party are under way. Parties share no slots, so a call may wait
-/// for anything while it has a [`Place`].
+/// Limits the concurrent calls of each party. Parties share no slots, so a call may wait for
+/// anything while it holds a [`Place`].
 pub(crate) struct PartyLimit(Queue);
 
 /// A place within a [`PartyLimit`], until it is dropped.
@@ -94,10 +94,10 @@ impl Queue {
         }))
     }
 
-    /// Waits for a turn and leaves it to the call's [`scope`], so the work must be the next thing
-    /// awaited. Returns whether the call had to wait, during which records may have changed.
+    /// Waits for a turn and hands it to the call's [`scope`], so the work must be the next thing
+    /// awaited. Returns whether the call had to wait, in which case records may have changed.
     ///
-    /// Without a `cost`, a turn costs as much as it lasts.
+    /// Without a `cost`, the party is charged for the duration of the turn.
     pub async fn wait(&self, cost: Option<Duration>) -> Result<bool, Throttled> {
         let turn = self.turn_of(scope::party(), cost).await?;
         let has_waited = turn.has_waited;
@@ -173,7 +173,8 @@ impl Queue {
         if ticket.is_some() {
             inner.resource.counters().waiting.fetch_add(1, Relaxed);
         }
-        // Only now, so that a call that ends one part of its work competes for the next.
+        // Release the previous turn only after queueing, so that a call that finishes one part of
+        // its work competes for the next turn.
         scope::release();
         let turn = QueueTurn {
             queue: self.clone(),

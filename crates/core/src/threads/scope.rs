@@ -16,7 +16,7 @@ tokio::task_local! {
 struct Scope {
     party: Party,
     turn: Cell<Option<QueueTurn>>,
-    /// What the current poll has found the call waiting for.
+    /// The wait that the current poll has reported.
     wait: Cell<Option<Wait>>,
     has_committed: Cell<bool>,
     has_revoked: Cell<bool>,
@@ -54,7 +54,7 @@ pub async fn run<F: Future>(party: Party, mut work: Pin<&mut F>) -> F::Output {
     };
     let polling = poll_fn(|context| {
         let polled = work.as_mut().poll(context);
-        drop(SCOPE.try_with(Scope::take_unkept));
+        drop(SCOPE.try_with(Scope::take_ended_turn));
         polled
     });
     SCOPE.scope(scope, polling).await
@@ -70,7 +70,7 @@ pub(super) fn hold(turn: QueueTurn) {
     drop(SCOPE.try_with(|scope| scope.turn.replace(Some(turn))));
 }
 
-/// Names the wait that follows the current poll.
+/// Records what the call waits for if the current poll returns `Pending`.
 pub(crate) fn note_wait(wait: Wait) {
     let _ = SCOPE.try_with(|scope| scope.wait.set(Some(wait)));
 }
@@ -93,7 +93,7 @@ pub(crate) fn release() {
     drop(SCOPE.try_with(|scope| scope.turn.take()));
 }
 
-/// Notes that the call has changed something. No queue refuses the rest of it.
+/// Records that the call has committed a change. From then on, no queue throttles it.
 pub(crate) fn note_commit() {
     let _ = SCOPE.try_with(|scope| scope.has_committed.set(true));
 }
@@ -103,7 +103,7 @@ pub(crate) fn note_revocation() {
     let _ = SCOPE.try_with(|scope| scope.has_revoked.set(true));
 }
 
-/// Returns and clears that note.
+/// Returns and clears the flag that `note_revocation` sets.
 pub fn take_revocation() -> bool {
     SCOPE
         .try_with(|scope| scope.has_revoked.take())
@@ -117,7 +117,7 @@ pub(super) fn has_committed() -> bool {
 }
 
 impl Scope {
-    fn take_unkept(&self) -> Option<QueueTurn> {
+    fn take_ended_turn(&self) -> Option<QueueTurn> {
         let wait = self.wait.take();
         let turn = self.turn.take()?;
         match wait.is_some_and(|wait| wait.is_part_of(turn.resource())) {

@@ -1,4 +1,5 @@
-//! What many threads write to at once, in shards of which each has a lock of its own. Bounded by whoever adds.
+//! Sharded containers for data that many threads write concurrently. Each shard has its own lock.
+//! Callers must bound the number of entries.
 
 use std::collections::HashMap;
 use std::hash::{Hash, Hasher};
@@ -6,10 +7,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use strongroom_base::fold::fold;
 
-/// The shards of everything that has some.
+/// The number of shards in every sharded container.
 pub const SHARDS: usize = 16;
 
-/// [`SHARDS`] of something.
+/// [`SHARDS`] values, each behind its own lock.
 pub(crate) struct Shards<S>(Box<[Mutex<S>; SHARDS]>);
 
 impl<S: Default> Default for Shards<S> {
@@ -19,14 +20,14 @@ impl<S: Default> Default for Shards<S> {
 }
 
 impl<S> Shards<S> {
-    /// Makes them all.
+    /// Creates each shard with `shard`.
     pub(crate) fn new(mut shard: impl FnMut() -> S) -> Self {
         Self(Box::new(std::array::from_fn(|_| Mutex::new(shard()))))
     }
 
-    /// The one that `key` belongs to.
+    /// Locks the shard that `key` belongs to.
     pub(crate) fn of(&self, key: &impl Hash) -> MutexGuard<'_, S> {
-        let mut folded = Folded(0);
+        let mut folded = ShardHasher(0);
         key.hash(&mut folded);
         let index = usize::try_from(folded.finish() % SHARDS as u64).unwrap_or(0);
         match self.0.get(index) {
@@ -40,17 +41,17 @@ impl<S> Shards<S> {
         self.0.get(index).map(locked)
     }
 
-    /// Every one, one after another.
+    /// Locks each shard in turn.
     pub(crate) fn all(&self) -> impl Iterator<Item = MutexGuard<'_, S>> {
         self.0.iter().map(locked)
     }
 }
 
-/// Tells shards apart, and no more: who could choose keys for one shard would make its lock busy. What finds a key within a
-/// shard has a hash with a secret.
-struct Folded(u64);
+/// An unkeyed hasher that only selects a shard. An attacker who could choose keys for one shard
+/// would only cause contention on its lock, because look-ups within a shard use a keyed hash.
+struct ShardHasher(u64);
 
-impl Hasher for Folded {
+impl Hasher for ShardHasher {
     fn write(&mut self, bytes: &[u8]) {
         self.0 = fold(self.0, bytes);
     }
@@ -70,19 +71,20 @@ impl<K, V> Default for Sharded<K, V> {
 }
 
 impl<K: Hash + Eq, V> Sharded<K, V> {
-    /// The shard that `key` belongs to.
+    /// Locks the shard that `key` belongs to.
     pub fn shard(&self, key: &K) -> MutexGuard<'_, HashMap<K, V>> {
         self.0.of(key)
     }
 
-    /// Every shard, one after another.
+    /// Locks each shard in turn.
     pub fn shards(&self) -> impl Iterator<Item = MutexGuard<'_, HashMap<K, V>>> {
         self.0.all()
     }
 }
 
 impl<K: Clone + Ord, V: Clone> Sharded<K, V> {
-    /// A copy of every entry, in the order of their keys: what is done with them must not be in one of chance.
+    /// Returns a copy of every entry, sorted by key, so that callers process them in a
+    /// deterministic order.
     pub(crate) fn all(&self) -> Vec<(K, V)> {
         self.selected([true; SHARDS])
     }
@@ -96,7 +98,7 @@ impl<K: Clone + Ord, V: Clone> Sharded<K, V> {
     }
 }
 
-/// What `mutex` guards, whether or not a thread that held it panicked.
+/// Locks `mutex`, ignoring poisoning.
 pub fn locked<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

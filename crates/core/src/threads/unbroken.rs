@@ -1,4 +1,4 @@
-//! Work that ends when it is done, not when the one who waits for it goes away.
+//! A future wrapper that runs its work to completion, even if the caller stops waiting.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
@@ -15,8 +15,9 @@ use super::aside;
 
 pub(crate) use super::abandonment::is_abandoned;
 
-/// Work that runs inside whoever waits for it, unless it asks to go on [`aside`](super::aside::aside). When that is dropped first, a
-/// task of its own goes on with it: only a runtime that ends cuts it off.
+/// A future that polls its work inline, unless the work moves to another thread with
+/// [`aside`](super::aside::aside). If the future is dropped early, the work continues in its own
+/// task. Only a shutdown of the runtime cancels it.
 pub struct Unbroken<F>
 where
     F: Future<Output: Send> + Send + 'static,
@@ -27,14 +28,14 @@ where
 
 type Inner<F> = Pin<Box<TaskLocalFuture<Arc<AtomicBool>, F>>>;
 
-/// Where the work is.
+/// The work, either polled inline or spawned as a task.
 enum Work<F: Future> {
     Here(Inner<F>),
     Aside(JoinHandle<F::Output>),
     Ended,
 }
 
-/// The work panicked, which ends nothing else.
+/// The work panicked. The panic affects no other task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Panicked;
 
@@ -51,7 +52,7 @@ where
         }
     }
 
-    /// Has the work go on as a task of `runtime`, if it is still here.
+    /// Spawns the work on `runtime`, if it is still polled inline.
     fn leave(&mut self, runtime: &Handle) {
         if let Work::Here(work) = std::mem::replace(&mut self.work, Work::Ended) {
             self.work = Work::Aside(runtime.spawn(work));
@@ -69,7 +70,8 @@ where
         let polled = match &mut self.work {
             Work::Here(work) => {
                 aside::stay();
-                // What panicked is never polled again, so nobody sees what it left behind.
+                // A future that has panicked is never polled again, so its broken state is not
+                // observed.
                 let polled = catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(context)));
                 polled.map_or(Poll::Ready(Err(Panicked)), |polled| polled.map(Ok))
             }
@@ -86,7 +88,7 @@ where
         match aside::wanted() {
             Some(elsewhere) => {
                 self.leave(&elsewhere);
-                // The task has to learn whom to wake.
+                // Poll the new task, so that it registers the waker.
                 self.poll(context)
             }
             None => Poll::Pending,
@@ -103,7 +105,7 @@ where
             return;
         }
         self.is_abandoned.store(true, Ordering::Relaxed);
-        // Nobody waits for it, so it must not hold up others.
+        // No caller waits for the work, so it must not delay other requests.
         let runtime = aside::elsewhere().or_else(|| Handle::try_current().ok());
         if let Some(runtime) = runtime {
             self.leave(&runtime);

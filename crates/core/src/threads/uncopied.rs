@@ -1,5 +1,5 @@
-//! Tells the listener of a request that it has ended access without a copy in the backup journal.
-//! The request still succeeds, so that an emergency script does not stop half-way.
+//! Reports to a request's listener that the request has revoked access without a copy in the backup
+//! journal. The request still succeeds, so that an emergency script does not stop half-way.
 
 use std::cell::Cell;
 use std::pin::Pin;
@@ -15,7 +15,7 @@ pub async fn watch<F: Future>(work: Pin<&mut F>) -> (F::Output, bool) {
     IS_UNCOPIED.scope(Cell::new(false), watching).await
 }
 
-/// Notes such a revocation, if a request has made it.
+/// Records an uncopied revocation for the current request. Does nothing outside a request.
 pub fn note() {
     let _ = IS_UNCOPIED.try_with(|is_uncopied| is_uncopied.set(true));
 }

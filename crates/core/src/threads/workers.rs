@@ -1,4 +1,4 @@
-//! The workers that serve requests. Requests that read much leave for a thread beside them.
+//! The worker threads that serve requests, and the separate thread to which long reads move.
 
 use std::io;
 
@@ -11,21 +11,22 @@ use super::aside;
 pub use strongroom_workers::Workers;
 pub(crate) use strongroom_workers::number;
 
-/// More would share sockets to the key process: one is left for everything that is no request.
+/// The maximum number of workers. Each needs its own socket to the key process, and one socket is
+/// reserved for work other than requests.
 pub const WORKERS_MAX: usize = CHANNELS_MAX - 1;
 
-/// The threads of workers, and the one beside them. Dropping them ends what they do.
+/// The worker threads and the thread for long reads. Dropping this cancels their tasks.
 pub struct Threads {
-    // Ends first: it may still leave work for the other.
+    // Dropped first, because the workers may still hand tasks to the other thread.
     workers: strongroom_workers::Threads,
     _beside: Thread,
 }
 
 impl Threads {
-    /// One for each processor, and pinned to it.
+    /// Starts one worker for each processor, and pins it to that processor.
     ///
     /// # Errors
-    /// When a thread or its runtime cannot be made.
+    /// Fails if a thread or its runtime cannot be created.
     pub fn for_processors() -> io::Result<Self> {
         let beside = Thread::start("aside".to_owned(), aside::share_thread)?;
         let elsewhere = beside.runtime().clone();
@@ -40,7 +41,7 @@ impl Threads {
         })
     }
 
-    /// The workers on them.
+    /// Returns a handle to the workers.
     pub fn workers(&self) -> Workers {
         self.workers.workers()
     }

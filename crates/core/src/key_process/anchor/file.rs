@@ -1,5 +1,6 @@
-//! The anchor file: two slots of 4096 bytes, each a statement and zeros, written in turn. A slot that was answered is
-//! never written before the other holds a later one.
+//! The anchor file: two slots of 4096 bytes that are written alternately, each with a zero-padded
+//! statement. An acknowledged statement is never overwritten until the other slot holds a later
+//! one.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -10,19 +11,20 @@ use std::sync::{Mutex, PoisonError};
 use strongroom_hsm_api::anchor::{Position, Statement};
 use strongroom_store::{folder_of, replace_file};
 
-/// A slot of its own for the disk, so that a write cut short harms no other.
+/// Each slot has its own disk block, so that a torn write cannot damage the other slot.
 const SLOT_BYTES: usize = 4096;
 const SLOT_OFFSETS: [u64; 2] = [0, 4096];
 const FILE_BYTES: usize = 2 * SLOT_BYTES;
 
-/// An anchor file in use.
+/// An open anchor file.
 pub struct AnchorFile {
     file: File,
     slots: Mutex<[Vec<u8>; 2]>,
 }
 
 impl AnchorFile {
-    /// Both slots of the file at `path`, each empty when it cannot be read in full.
+    /// Reads both slots of the file at `path`. A slot that cannot be read in full is returned
+    /// empty.
     pub(crate) fn read(path: &Path) -> io::Result<[Vec<u8>; 2]> {
         match File::open(path) {
             Ok(file) => Ok(SLOT_OFFSETS.map(|offset| read_slot(&file, offset))),
@@ -31,10 +33,10 @@ impl AnchorFile {
         }
     }
 
-    /// Makes the anchor of a new domain, in place of one that never had a commit.
+    /// Creates the anchor of a new domain. It may replace an anchor that never had a commit.
     ///
     /// # Errors
-    /// Those of the file and of [`AnchorFile::check_free`].
+    /// I/O errors, and the errors of [`AnchorFile::check_free`].
     pub(crate) fn begin(path: &Path, statement: &[u8]) -> io::Result<()> {
         Self::check_free(path)?;
         make(path, statement)
@@ -43,7 +45,7 @@ impl AnchorFile {
     /// Checks that a new domain can have its anchor at `path`.
     ///
     /// # Errors
-    /// `AlreadyExists` when there is the anchor of a store in use, or no anchor.
+    /// `AlreadyExists` if `path` is the anchor of a store in use, or exists and is not an anchor.
     pub fn check_free(path: &Path) -> io::Result<()> {
         let length = length_for_anchor(path)?;
         let slots = Self::read(path)?;
@@ -58,10 +60,10 @@ impl AnchorFile {
         }
     }
 
-    /// Opens the file at `path`, or makes an empty one. What it holds is durable when this returns.
+    /// Opens the file at `path`, or creates an empty one. Its content is durable when this returns.
     ///
     /// # Errors
-    /// Those of the file, and `AlreadyExists` when it cannot be an anchor, not even a damaged one.
+    /// I/O errors, and `AlreadyExists` if `path` cannot be an anchor, not even a damaged one.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         length_for_anchor(path)?;
         let mut options = OpenOptions::new();
@@ -73,13 +75,14 @@ impl AnchorFile {
             }
             opened => opened?,
         };
-        // A slot may be there without having been synced, if its writer ended in between.
+        // The previous writer may have ended between writing a slot and syncing it.
         file.sync_data()?;
         let slots = Mutex::new(SLOT_OFFSETS.map(|offset| read_slot(&file, offset)));
         Ok(Self { file, slots })
     }
 
-    /// Writes `statement`, the newest there is, into the older slot, durably, unless a slot has it.
+    /// Durably writes `statement`, which must be the newest one, into the older slot. Does nothing
+    /// if a slot already holds it.
     pub(crate) fn publish(&self, statement: &[u8]) -> io::Result<()> {
         let slot = slot_of(statement)?;
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
@@ -99,7 +102,8 @@ impl AnchorFile {
     }
 }
 
-/// The length of what is at `path`, 0 when nothing is; an error when that is no file, or too long to have been an anchor.
+/// Returns the length of the file at `path`, or 0 if it does not exist. Fails if it is not a
+/// regular file, or is too long to be an anchor.
 fn length_for_anchor(path: &Path) -> io::Result<u64> {
     match fs::metadata(path) {
         Ok(found) if found.is_file() && found.len() <= FILE_BYTES as u64 => Ok(found.len()),
@@ -114,9 +118,10 @@ fn no_anchor() -> io::Error {
     io::Error::new(ErrorKind::AlreadyExists, told)
 }
 
-/// Whether `statement`, the newest there is, goes into the first of two slots: the older one.
+/// Returns whether the first slot is the older one, and should therefore receive `statement`, which
+/// must be the newest one.
 pub fn goes_first(first: &[u8], second: &[u8], statement: &[u8]) -> bool {
-    // What claims to be newer than the newest is damaged, or of another domain.
+    // A slot that claims to be newer than `statement` is damaged or belongs to another domain.
     let rank = |slot: &[u8]| age(slot).filter(|claimed| Some(*claimed) <= age(statement));
     rank(first) <= rank(second)
 }
@@ -146,7 +151,8 @@ fn read_slot(file: &File, offset: u64) -> Vec<u8> {
     }
 }
 
-/// How new what a slot holds says it is; less than anything when it holds no statement.
+/// Returns the epoch and sequence that a slot claims. A slot without a statement gives `None`,
+/// which sorts first.
 fn age(slot: &[u8]) -> Option<(u32, u64)> {
     let statement = Statement::read_padded(slot).ok()?;
     Some(Position::age(&statement.position))

@@ -1,5 +1,6 @@
-//! The anchor of an engine: statements from the key process that runs now, kept in the anchor file. It works on the
-//! thread that writes the store, and never waits for a key process that does not answer.
+//! The [`Anchor`] of a storage engine. It gets statements from the current key process and writes
+//! them to the anchor file. It runs on the store's writer thread, and never waits indefinitely for
+//! the key process.
 
 use std::io;
 use std::pin::pin;
@@ -16,7 +17,8 @@ use super::file::AnchorFile;
 use super::read_statement;
 use crate::key_process::{CallError, KeyProcess};
 
-/// A statement takes a fraction of a millisecond: a key process that takes so long is stopped or gone.
+/// A statement takes a fraction of a millisecond, so a key process that takes this long is stopped
+/// or gone.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 
 pub(super) struct Link {
@@ -57,8 +59,8 @@ impl Wake for Unpark {
     }
 }
 
-/// The output of `future`, unless it takes longer than [`ANSWER_TIME_MAX`]. Blocks this thread, which no runtime may
-/// own: the runtime, too, may end meanwhile.
+/// Blocks on `future`, and returns `None` after [`ANSWER_TIME_MAX`]. It must not be called on a
+/// runtime's thread, and uses no runtime, because that may shut down meanwhile.
 fn wait_for<F: Future>(future: F, clock: &dyn Clock) -> Option<F::Output> {
     let mut future = pin!(future);
     let waker = Waker::from(Arc::new(Unpark(std::thread::current())));

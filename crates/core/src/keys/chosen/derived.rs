@@ -1,4 +1,5 @@
-//! Material that a text decides, the same every time. Whoever knows the text has the key: for development only.
+//! Derives key material deterministically from a text. Anyone who knows the text has the key, so
+//! this is for development only.
 
 use strongroom_base::Secret;
 use strongroom_crypto::der::{INTEGER, OCTET_STRING, element, sequence};
@@ -12,14 +13,15 @@ use super::private_keys::as_pkcs8;
 use crate::storage::records::{KeyRecord, KeySpec};
 
 const LABEL: &[u8] = b"strongroom seeded material v1";
-/// How many numbers are tried as private key: fewer than one in four billion is none of its curve.
+/// The number of candidate scalars that are tried. Fewer than one in four billion is not a valid
+/// private key on its curve.
 const ATTEMPTS_MAX: u8 = 8;
 /// RFC 8410 §3: id-Ed25519.
 const ED25519: &[u8] = b"\x06\x03\x2b\x65\x70";
 const ED25519_SEED_BYTES: usize = 32;
 
-/// The material that `text` decides for the key that `record` describes, as the key process takes it in; `None` of RSA, whose
-/// keys no short text decides.
+/// Derives material from `text` for the key that `record` describes, in the key process's import
+/// format. Returns `None` for RSA, whose keys are not derived from a short text.
 pub(super) fn material(record: &KeyRecord, text: &str) -> Option<Secret<Vec<u8>>> {
     let bytes = |length, attempt| derive(record, text, length, attempt);
     let kem = |size| {
@@ -43,7 +45,7 @@ pub(super) fn material(record: &KeyRecord, text: &str) -> Option<Secret<Vec<u8>>
         KeySpec::EccNistP384 => on_curve(record.spec, |attempt| bytes(48, attempt)),
         KeySpec::EccNistP521 => on_curve(record.spec, |attempt| {
             let mut number = bytes(66, attempt);
-            // The numbers of the curve have 521 bits.
+            // Scalars on this curve have 521 bits.
             if let Some(first) = number.expose_mut().first_mut() {
                 *first &= 1;
             }
@@ -53,7 +55,8 @@ pub(super) fn material(record: &KeyRecord, text: &str) -> Option<Secret<Vec<u8>>
     }
 }
 
-/// KBKDF under the text, over spec (2) ‖ attempt (1) ‖ account (12) ‖ key id (36) ‖ Region: only the last has no fixed length.
+/// Runs KBKDF with `text` as the key, and the context spec (2) ‖ attempt (1) ‖ account (12) ‖ key
+/// id (36) ‖ Region. Only the last field has a variable length.
 fn derive(record: &KeyRecord, text: &str, length: usize, attempt: u8) -> Secret<Vec<u8>> {
     let context = [
         &record.spec.token().number().to_be_bytes()[..],
@@ -83,11 +86,11 @@ fn ed25519(seed: &[u8]) -> Secret<Vec<u8>> {
     ]))
 }
 
-/// The first of `numbers` that is a private key on the curve, as PKCS#8.
+/// Returns the first of `numbers` that is a valid private key on the curve, as PKCS#8.
 fn on_curve(spec: KeySpec, numbers: impl Fn(u8) -> Secret<Vec<u8>>) -> Option<Secret<Vec<u8>>> {
     let mut keys = (0..ATTEMPTS_MAX).map(|attempt| {
         let number = Secret::new(element(OCTET_STRING, &[numbers(attempt).expose()]));
-        // RFC 5915 §3: an ECPrivateKey of version 1, whose curve stands outside.
+        // RFC 5915 §3: an ECPrivateKey of version 1. The enclosing PrivateKeyInfo names the curve.
         let key = Secret::new(sequence(&[&[INTEGER, 1, 1], number.expose()]));
         as_pkcs8(spec, key.expose())
     });

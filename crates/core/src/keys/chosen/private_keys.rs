@@ -1,5 +1,5 @@
-//! Private keys as people keep them: PEM, and the forms that are older than PKCS#8. Whether a key is sound is decided in the
-//! key process.
+//! Converts private keys from PEM, and from the formats that predate PKCS#8. The key process
+//! validates the keys.
 
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
@@ -16,7 +16,7 @@ const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
 /// RFC 5480 §2.1.1: id-ecPublicKey.
 const ON_CURVE: &[u8] = b"\x06\x07\x2a\x86\x48\xce\x3d\x02\x01";
 
-/// The specs that a private key alone tells of.
+/// The specs that can be detected from a private key.
 const TOLD: &[KeySpec] = &[
     KeySpec::EccNistP256,
     KeySpec::EccNistP384,
@@ -27,13 +27,14 @@ const TOLD: &[KeySpec] = &[
     KeySpec::Rsa4096,
 ];
 
-/// The private key in `pem` as DER, unless there is none.
+/// Returns the private key in `pem` as DER, if there is one.
 pub fn of_pem(pem: &str) -> Option<Secret<Vec<u8>>> {
     let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).ok()?;
     Some(Secret::new(key.secret_der().to_vec()))
 }
 
-/// The KeySpec of a private key in DER, of RSA or on a curve of NIST or SECG; `None` of any other.
+/// Returns the KeySpec of a DER private key for RSA or for a NIST or SECG curve, and `None` for any
+/// other key.
 pub fn spec_of(der: &[u8]) -> Option<&'static str> {
     let fits = |spec: &&KeySpec| is_of(**spec, as_pkcs8(**spec, der).expose());
     TOLD.iter().find(fits).map(|spec| spec.wire().as_str())
@@ -54,8 +55,8 @@ fn is_of(spec: KeySpec, pkcs8: &[u8]) -> bool {
     }
 }
 
-/// Material as the key process takes it: an ECPrivateKey (RFC 5915 §3) or RSAPrivateKey (RFC 8017 §A.1.2) in a PrivateKeyInfo,
-/// anything else as it is.
+/// Converts material to the key process's import format. An ECPrivateKey (RFC 5915 §3) or
+/// RSAPrivateKey (RFC 8017 §A.1.2) is wrapped in a PrivateKeyInfo, and anything else is unchanged.
 pub(super) fn as_pkcs8(spec: KeySpec, material: &[u8]) -> Secret<Vec<u8>> {
     let algorithm = match (spec, second_tag(material)) {
         (KeySpec::Rsa2048 | KeySpec::Rsa3072 | KeySpec::Rsa4096, Some(INTEGER)) => sequence(&[RSA]),
@@ -69,7 +70,7 @@ pub(super) fn as_pkcs8(spec: KeySpec, material: &[u8]) -> Secret<Vec<u8>> {
     Secret::new(sequence(&[VERSION, &algorithm, key.expose()]))
 }
 
-/// What follows the version in a structure that begins with one: it tells the three forms apart.
+/// Returns the tag of the element after the version, which distinguishes the three formats.
 fn second_tag(material: &[u8]) -> Option<u8> {
     let mut members = Reader::new(der::read_one(SEQUENCE, material).ok()?);
     members.read(INTEGER).ok()?;

@@ -1,5 +1,5 @@
-//! Chosen material as the key process took it in. A reset makes the same keys again, and to wrap them again takes a hundredth of
-//! the time that it takes to bring them in.
+//! Caches the tokens of chosen material. A reset creates the same keys again, and rewrapping a
+//! token takes a hundredth of the time of an import.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,12 +9,13 @@ use strongroom_hsm_api::key::MaterialId;
 
 use crate::state::State;
 
-/// The tokens of the materials of one key, by their place.
+/// The tokens of one key's materials, by index.
 #[derive(Default)]
 pub(super) struct Taken(Mutex<BTreeMap<u32, (MaterialId, Vec<u8>)>>);
 
 impl Taken {
-    /// What was taken in for this place, wrapped again; nothing if that never was, or the epoch it was wrapped in is retired.
+    /// Rewraps the cached token at this index. Returns `None` if there is none, or if its epoch is
+    /// retired.
     pub(super) async fn again(&self, state: &State, place: u32) -> Option<NewKey> {
         let (material_id, token) = self.tokens().get(&place).cloned()?;
         let again = state.key_process.call(&Rewrap { token: &token }).await;
@@ -22,7 +23,7 @@ impl Taken {
         Some(NewKey { token, material_id })
     }
 
-    /// Notes what was taken in for this place.
+    /// Caches the token at this index, and returns `made`.
     pub(super) fn noted(&self, place: u32, made: NewKey) -> NewKey {
         let known = (made.material_id, made.token.clone());
         self.tokens().insert(place, known);

@@ -12,9 +12,10 @@ use crate::kms::Kms;
 use crate::nodes::Message;
 use crate::storage::records::standbys::ServingStandby;
 
-/// How long the end of the key process may wait for the journal. Calls already fail meanwhile.
+/// How long stopping the key process may be delayed to wait for the journal. Calls already fail
+/// meanwhile.
 const WAIT_MAX: Duration = Duration::from_secs(3);
-/// Each conflict is with one last round of the reader of reports.
+/// A commit can conflict only with a final round of the task that reads reports.
 const ATTEMPTS_MAX: usize = 3;
 
 /// Asks the node that writes the journal to halt the standbys.
@@ -32,7 +33,8 @@ pub(crate) fn register(kms: &Arc<Kms>) {
 }
 
 impl Kms {
-    /// Tells the standbys to stop until this site serves again, and returns whether the journal has that.
+    /// Asks the standbys to stop until this site serves again. Returns whether the request has
+    /// reached the journal.
     pub async fn halt_standbys(&self) -> bool {
         let halting = async {
             match self.nodes() {

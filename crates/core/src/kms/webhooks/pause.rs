@@ -8,7 +8,7 @@ use strongroom_base::{Instant, UnixMillis};
 
 use super::DeliveryError;
 
-/// The pause after the first lasting rejection. It doubles with each further one.
+/// The pause after the first permanent rejection. It doubles with each further one.
 const REJECTION_MIN: Duration = Duration::from_secs(5);
 const REJECTION_MAX: Duration = Duration::from_secs(10 * 60);
 /// Keeps a mistaken `Retry-After` from silencing a webhook for days.
@@ -25,7 +25,7 @@ pub(super) struct Pause {
     current: Option<(Instant, DeliveryError)>,
     /// The time of that error.
     start: Option<Instant>,
-    /// The pause after the latest lasting rejection, or zero after a success.
+    /// The pause after the latest permanent rejection, or zero after a success.
     backoff: Duration,
 }
 
@@ -42,12 +42,13 @@ impl Pause {
         self.check(now).is_err() && self.start.is_some_and(|start| now.since(start) < RECENT)
     }
 
-    /// A pause that a concurrent request has begun still holds.
+    /// Resets the backoff. A pause that a concurrent request has begun still applies.
     pub(super) fn count_success(&mut self) {
         self.backoff = Duration::ZERO;
     }
 
-    /// A receiver that is only away gets no pause unless it has `requested` one.
+    /// Records a failure. A temporary failure causes no pause, unless the receiver has `requested`
+    /// one.
     pub(super) fn count_failure(
         &mut self,
         now: Instant,

@@ -1,5 +1,6 @@
-//! The store of a standby, together with the intents of its last file. The main site acknowledges a
-//! key when its intent is copied, and may be lost before the next file has the rows.
+//! A view of a standby's store with the intents of its last file applied. The main site
+//! acknowledges a key once its intent is copied, and may be lost before the next file contains the
+//! committed rows.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
@@ -13,7 +14,8 @@ use strongroom_store::{
 
 use super::Following;
 
-/// An engine that only reads. The store itself must keep the root of its last file.
+/// A read-only engine that overlays the intents. They are not written to the store, which must keep
+/// the root hash of its last file.
 pub struct Overlay {
     /// The standby's store.
     pub store: Arc<dyn Engine>,

@@ -10,31 +10,31 @@ pub struct AuditKeyRecord {
     /// The first 16 bytes of SHA-256 of `public`.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub id: [u8; 16],
-    /// What it signs.
+    /// The purpose of the key.
     #[n(1)]
     pub signs: AuditKeyUse,
-    /// Its exported key token; none once the private half was given up.
+    /// Its exported key token. Absent once the private key has been discarded.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub token: Option<Vec<u8>>,
-    /// The public half, a DER SubjectPublicKeyInfo.
+    /// The public key, as a DER SubjectPublicKeyInfo.
     #[cbor(n(3), with = "minicbor::bytes")]
     pub public: Vec<u8>,
-    /// When it was made: from then on it is valid.
+    /// The creation time, which is also the start of its validity.
     #[n(4)]
     pub created: Millis,
-    /// Of a digest key: until when it is valid.
+    /// For a digest key, the end of its validity.
     #[n(5)]
     pub expires: Option<Millis>,
 }
 
-/// What a key that signs the audit log signs.
+/// The purpose of an audit signing key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum AuditKeyUse {
-    /// Checkpoints, by Ed25519.
+    /// Signs checkpoints, with Ed25519.
     #[n(1)]
     Checkpoints,
-    /// Digest files, by RSA-2048.
+    /// Signs digest files, with RSA-2048.
     #[n(2)]
     Digests,
 }

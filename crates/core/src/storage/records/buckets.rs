@@ -1,4 +1,4 @@
-//! The stored form of S3's buckets: everything that is about one, but for its objects, which are not here.
+//! The stored form of S3 buckets and their configuration. Objects are stored elsewhere.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
@@ -17,22 +17,22 @@ pub struct BucketRecord {
     /// Its name, which no other bucket has.
     #[n(2)]
     pub name: String,
-    /// Another one for each bucket that ever was, 32 hexadecimal digits.
+    /// A unique id of 32 hexadecimal digits, which is never reused.
     #[n(3)]
     pub id: String,
     /// When it was created.
     #[n(4)]
     pub created: Millis,
-    /// How objects are encrypted that do not say.
+    /// The default encryption of its objects.
     #[n(5)]
     pub encryption: EncryptionRuleRecord,
     /// Its policy, with principals bound to their unique ids.
     #[n(6)]
     pub policy: Option<String>,
-    /// What of public access is blocked; nothing once that was deleted.
+    /// Its public access block. Absent once that is deleted.
     #[n(7)]
     pub public_access: Option<PublicAccessRecord>,
-    /// Its ownership controls; nothing once they were deleted.
+    /// Its ownership controls. Absent once they are deleted.
     #[n(8)]
     pub ownership: Option<OwnershipRecord>,
     /// Its tags, in the order they were given.
@@ -41,7 +41,7 @@ pub struct BucketRecord {
     /// Whether it keeps versions of objects.
     #[n(10)]
     pub versioning: VersioningRecord,
-    /// Whether policies see its tags (PutBucketAbac).
+    /// Whether policy conditions can test its tags (PutBucketAbac).
     #[n(11)]
     pub tags_decide: bool,
     /// Its CORS rules, in order of precedence.
@@ -75,28 +75,28 @@ pub struct CorsRuleRecord {
     pub max_age_seconds: Option<i32>,
 }
 
-/// How objects are encrypted that do not say, and what they may not ask for.
+/// The default encryption of a bucket's objects, and the encryption types that it blocks.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct EncryptionRuleRecord {
-    /// With whose keys.
+    /// The type of server-side encryption.
     #[n(0)]
     pub keys: EncryptionKeys,
-    /// The key of KMS as it was written; nothing where there is none, or AWS's own is meant.
+    /// The KMS key as the client named it. Absent without SSE-KMS, and for the AWS managed key.
     #[n(1)]
     pub kms_key: Option<String>,
     /// BucketKeyEnabled.
     #[n(2)]
     pub uses_bucket_key: bool,
-    /// Whether keys that clients bring are refused.
+    /// Whether customer-provided keys (SSE-C) are rejected.
     #[n(3)]
     pub blocks_customer_keys: bool,
 }
 
-/// With whose keys objects are encrypted.
+/// The type of server-side encryption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum EncryptionKeys {
-    /// AES256: those of S3.
+    /// AES256: keys that S3 owns (SSE-S3).
     #[n(1)]
     Owned,
     /// aws:kms.
@@ -122,7 +122,7 @@ pub struct PublicAccessRecord {
 }
 
 impl PublicAccessRecord {
-    /// Everything that can be blocked.
+    /// Blocks all public access.
     pub const ALL: Self = Self {
         blocks_acls: true,
         ignores_acls: true,
@@ -131,7 +131,7 @@ impl PublicAccessRecord {
     };
 }
 
-/// ObjectOwnership. There are no ACLs, so objects are the bucket owner's under each.
+/// ObjectOwnership. There are no ACLs, so the bucket owner always owns the objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum OwnershipRecord {
@@ -144,18 +144,18 @@ pub enum OwnershipRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum VersioningRecord {
-    /// It never did.
+    /// Versioning was never enabled.
     #[n(1)]
     Never,
-    /// It does.
+    /// Versioning is enabled.
     #[n(2)]
     Enabled,
-    /// It did.
+    /// Versioning is suspended.
     #[n(3)]
     Suspended,
 }
 
-/// That an account has a bucket, with all that lists tell of it.
+/// An entry in the index of an account's buckets, with the fields that listings return.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct OwnedBucketRecord {
     /// The bucket's name.

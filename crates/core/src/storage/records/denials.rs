@@ -1,4 +1,4 @@
-//! What the encoded message of a denied call says, for those who may decode it.
+//! The content of an encoded authorization message, which only authorized callers can decode.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
@@ -8,28 +8,28 @@ use super::text;
 /// Why a call was denied.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DenialRecord {
-    /// The account whose administrators may know.
+    /// The account whose administrators may decode the message.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// The unique id of who called, aws:userid.
+    /// The unique id of the caller (`aws:userid`).
     #[n(1)]
     pub principal_id: String,
-    /// The name of a user who called.
+    /// The name of the caller, if it is a user.
     #[n(2)]
     pub principal_name: Option<String>,
-    /// The ARN of who called.
+    /// The ARN of the caller.
     #[n(3)]
     pub principal_arn: String,
     /// The action.
     #[n(4)]
     pub action: String,
-    /// The ARN of what it is on, or `*`.
+    /// The ARN of the resource, or `*`.
     #[n(5)]
     pub resource: String,
-    /// Whether a statement denies; else none allows.
+    /// Whether a Deny statement matched. Otherwise no statement allowed the call.
     #[n(6)]
     pub is_explicit: bool,
-    /// That statement as its document has it, unless it is too long.
+    /// The text of the Deny statement, unless it is too long.
     #[n(7)]
     pub statement: Option<String>,
     /// The condition keys of the call.

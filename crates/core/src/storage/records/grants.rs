@@ -1,4 +1,4 @@
-//! Stored grants: the grants themselves, the indexes that find them, and what their tokens say.
+//! The stored form of grants, of their indexes and of grant tokens.
 
 use std::collections::BTreeMap;
 
@@ -29,14 +29,15 @@ pub struct GrantRecord {
     /// When it was created.
     #[n(4)]
     pub created: Millis,
-    /// What was asked for.
+    /// The parameters that CreateGrant supplied.
     #[n(5)]
     pub terms: GrantTerms,
 }
 
-/// All that a request says of a grant: two requests with the same name and terms mean one grant. Its
-/// bytes are also what the index of named grants is kept under and what their ids are made of, so those of old terms must
-/// stay.
+/// The parameters of a grant. Two requests with the same name and terms refer to the same grant.
+///
+/// The encoding of existing terms must never change, because both the index of named grants and
+/// their ids are derived from it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GrantTerms {
     /// The account under which it was issued.
@@ -45,13 +46,13 @@ pub struct GrantTerms {
     /// Its name, if it has one.
     #[n(1)]
     pub name: Option<String>,
-    /// Who may use the key.
+    /// The grantee principal.
     #[n(2)]
     pub grantee: GrantParty,
-    /// Who may retire the grant besides those who issued it.
+    /// The principal that may retire the grant, in addition to its issuer.
     #[n(3)]
     pub retiring: Option<GrantParty>,
-    /// For what, in the order of the request.
+    /// The permitted operations, in the order of the request.
     #[n(4)]
     pub operations: Vec<GrantOperation>,
     /// The encryption context that requests must have, exactly.
@@ -66,22 +67,26 @@ pub struct GrantTerms {
 }
 
 impl GrantTerms {
-    /// The id of the grant with these terms on the key with this ARN, if it has a name. It follows from the terms alone: who asks
-    /// for them again means the same grant, in whatever order the operations are, and also after it has ended.
+    /// Returns the id of a named grant with these terms on the key `key_arn`, or `None` if the
+    /// grant has no name.
+    ///
+    /// The id is deterministic. A repeated request gets the same id, whatever the order of its
+    /// operations, and even after the grant has ended.
     pub fn id_on(&self, key_arn: &str) -> Option<GrantId> {
         self.name.as_ref()?;
         let mut terms = self.clone();
         terms.operations.sort_unstable();
-        // No ARN has the byte that terms begin with.
+        // The concatenation is unambiguous: no ARN contains the first byte of the encoded terms.
         Some(sha256(&[key_arn.as_bytes(), &terms.to_bytes()]))
     }
 }
 
-/// Whom a grant names.
+/// The grantee or the retiring principal of a grant.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum GrantParty {
-    /// What has no unique id, by its account and ARN: a root or a federated user. Grants older than IAM name
-    /// users and roles like this; as nobody had those names then, they speak for nobody.
+    /// A principal without a unique id (a root or a federated user), by account and ARN. Grants
+    /// that predate IAM also name users and roles in this way. Those principals did not exist then,
+    /// so such grants match no caller.
     #[n(1)]
     Principal(#[cbor(n(0), with = "text")] AccountId, #[n(1)] String),
     /// An AWS service, by its service principal.
@@ -93,14 +98,14 @@ pub enum GrantParty {
 }
 
 impl GrantParty {
-    /// What indexes keep it under: ARNs, service principals and unique ids never look alike.
+    /// Returns its key in the indexes. ARNs, service principals and unique ids cannot collide.
     pub fn index_name(&self) -> &str {
         match self {
             Self::Principal(_, name) | Self::Service(name) | Self::Identity(_, name) => name,
         }
     }
 
-    /// The account it belongs to; a service belongs to none.
+    /// Returns its account, or `None` for a service.
     pub fn account(&self) -> Option<&AccountId> {
         match self {
             Self::Principal(account, _) | Self::Identity(account, _) => Some(account),
@@ -111,7 +116,7 @@ impl GrantParty {
 
 macro_rules! operations {
     ($($number:literal $operation:ident),* $(,)?) => {
-        /// What a grant permits, as the API names it.
+        /// An operation that a grant permits, under its API name.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
         #[cbor(index_only)]
         pub enum GrantOperation {
@@ -119,7 +124,7 @@ macro_rules! operations {
         }
 
         impl GrantOperation {
-            /// As the API names it.
+            /// Converts the operation to its API type.
             pub fn wire(self) -> strongroom_aws::kms::GrantOperation {
                 match self {
                     $(Self::$operation => strongroom_aws::kms::GrantOperation::$operation),*
@@ -159,7 +164,7 @@ operations! {
     19 Decapsulate,
 }
 
-/// Which grant: what a grant token says, and what the indexes by principal hold.
+/// Identifies a grant in a grant token and in the indexes by principal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct GrantReference {
     /// The account of the key.
@@ -176,7 +181,7 @@ pub(crate) struct GrantReference {
     pub id: GrantId,
 }
 
-/// Which grant has this name and these terms.
+/// An entry in the index from a name and terms to a grant.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct NamedGrantRecord {
     /// The grant.
@@ -184,7 +189,7 @@ pub(crate) struct NamedGrantRecord {
     pub id: GrantId,
 }
 
-/// How many grants a key has. Once there, it stays as long as its key does.
+/// The number of grants on a key. Once created, the record remains until the key is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GrantCountRecord {
     /// At most 50,000.
@@ -192,6 +197,6 @@ pub struct GrantCountRecord {
     pub grants: u32,
 }
 
-/// That the index by grantee has every grant: grants older than the index were added to it.
+/// A marker that the index by grantee is complete, including grants that predate the index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GranteeIndexRecord {}

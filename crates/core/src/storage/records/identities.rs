@@ -1,5 +1,5 @@
-//! Stored identities: users, groups, roles, managed policies, and what session tokens say. Each record
-//! holds everything that belongs to its entity, so that a change of it is one compare-and-swap.
+//! The stored form of users, groups, roles, managed policies and session tokens. Each record holds
+//! all the data of its entity, so that a change is a single compare-and-swap.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
@@ -7,7 +7,7 @@ use strongroom_base::id::AccountId;
 use super::{Millis, TagRecord, text};
 use crate::storage::session_source::SessionSources;
 
-/// What users, groups, roles and managed policies have in common.
+/// The fields that users, groups, roles and managed policies have in common.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Entity {
     /// The account it belongs to.
@@ -38,13 +38,14 @@ pub struct InlinePolicyRecord {
     pub document: String,
 }
 
-/// A managed policy as users, groups and roles refer to it. What is referred to cannot be deleted.
+/// A reference from a user, group or role to a managed policy. A referenced policy cannot be
+/// deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum PolicyReference {
-    /// One of the account's own, by name in lower case.
+    /// A customer managed policy, by its lowercase name.
     #[n(1)]
     Customer(#[n(0)] String),
-    /// One that every account has, by name.
+    /// An AWS managed policy, by its name.
     #[n(2)]
     Aws(#[n(0)] String),
 }
@@ -72,7 +73,7 @@ pub struct UserRecord {
     /// Its tags, in the order they were added.
     #[n(1)]
     pub tags: Vec<TagRecord>,
-    /// What it may.
+    /// Its policies.
     #[n(2)]
     pub policies: PoliciesRecord,
     /// The groups it is in, by unique id, in the order it joined.
@@ -89,7 +90,7 @@ pub struct GroupRecord {
     /// Name, path, unique id (`AGPA…`).
     #[n(0)]
     pub entity: Entity,
-    /// What its users may.
+    /// The policies that apply to its users.
     #[n(1)]
     pub policies: PoliciesRecord,
     /// How many users are in it.
@@ -106,10 +107,10 @@ pub struct RoleRecord {
     /// Its tags, in the order they were added.
     #[n(1)]
     pub tags: Vec<TagRecord>,
-    /// What its sessions may.
+    /// The policies that apply to its sessions.
     #[n(2)]
     pub policies: PoliciesRecord,
-    /// Who may assume it; principals that exist are named by unique id.
+    /// Its trust policy, which names existing principals by unique id.
     #[n(3)]
     pub trust: String,
     /// Its description, "" when it has none.
@@ -118,7 +119,7 @@ pub struct RoleRecord {
     /// The longest session, 3,600 to 43,200 seconds.
     #[n(5)]
     pub session_seconds_max: u32,
-    /// The longest session of a console, in seconds, if somebody said one.
+    /// The maximum duration of a console session in seconds, if one was set.
     #[n(6)]
     pub signin_seconds_max: Option<u32>,
 }
@@ -141,22 +142,22 @@ pub struct ManagedPolicyRecord {
     /// Its versions, oldest first, 1 to 5 of them.
     #[n(4)]
     pub versions: Vec<PolicyVersionRecord>,
-    /// The number of the version in force.
+    /// The number of the default version.
     #[n(5)]
     pub default_version: u32,
-    /// The number of the newest version there ever was.
+    /// The highest version number so far.
     #[n(6)]
     pub last_version: u32,
     /// How many users, groups and roles it is attached to.
     #[n(7)]
     pub attachments: u32,
-    /// How many users and roles it bounds.
+    /// The number of users and roles that have it as their permissions boundary.
     #[n(8)]
     pub boundaries: u32,
 }
 
 impl ManagedPolicyRecord {
-    /// The document in force; none only of a damaged record.
+    /// Returns the document of the default version. It is missing only in a damaged record.
     pub(crate) fn document(&self) -> Option<&str> {
         let version = |one: &&PolicyVersionRecord| one.number == self.default_version;
         let in_force = self.versions.iter().find(version);
@@ -178,13 +179,13 @@ pub struct PolicyVersionRecord {
     pub document: String,
 }
 
-/// What has a unique id, and where its record is.
+/// An entry in the index from a unique id to its entity.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct EntityReference {
     /// The account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// What it is.
+    /// The type of the entity.
     #[n(1)]
     pub kind: EntityKind,
     /// Its name in lower case.
@@ -192,7 +193,7 @@ pub(crate) struct EntityReference {
     pub name: String,
 }
 
-/// What has a unique id.
+/// The types of entities that have a unique id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum EntityKind {
@@ -213,7 +214,7 @@ pub enum EntityKind {
     InstanceProfile,
 }
 
-/// Whom temporary credentials stand for.
+/// The identity behind temporary credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum SessionOf {
     /// The root of an account (GetSessionToken).
@@ -233,7 +234,7 @@ pub enum SessionOf {
     FederatedByUser(#[n(0)] String),
 }
 
-/// A session: what its token says.
+/// A session, as its token encodes it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SessionRecord {
     /// The access key id, `ASIA…`.
@@ -242,10 +243,10 @@ pub struct SessionRecord {
     /// The secret access key, wrapped by the key process.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub secret: Vec<u8>,
-    /// Whom it stands for, by unique id.
+    /// The identity behind the session.
     #[n(2)]
     pub of: SessionOf,
-    /// RoleSessionName, or the name of the federated user; "" of GetSessionToken.
+    /// The RoleSessionName, or the name of the federated user. Empty for GetSessionToken.
     #[n(3)]
     pub name: String,
     /// When it began.
@@ -254,28 +255,28 @@ pub struct SessionRecord {
     /// When it ends.
     #[n(5)]
     pub expires: Millis,
-    /// Whether session policies limit it: then what none of them allows is denied.
+    /// Whether session policies apply. If so, an action that none of them allows is denied.
     #[n(6)]
     pub is_limited: bool,
     /// The session policy given inline.
     #[n(7)]
     pub policy: Option<String>,
-    /// Managed session policies, which count as they are when a request comes.
+    /// The managed session policies. Their current versions are evaluated for each request.
     #[n(8)]
     pub policies: Vec<PolicyReference>,
     /// Session tags.
     #[n(9)]
     pub tags: Vec<TagRecord>,
-    /// The keys of those tags that further sessions inherit.
+    /// The keys of the transitive tags, which chained sessions inherit.
     #[n(10)]
     pub transitive: Vec<String>,
-    /// SourceIdentity, which further sessions inherit.
+    /// The SourceIdentity, which chained sessions inherit.
     #[n(11)]
     pub source_identity: Option<String>,
     /// The identity provider (AssumeRoleWithWebIdentity).
     #[n(12)]
     pub provider: Option<String>,
-    /// When a code of a device for a second factor was verified, if it began with one.
+    /// When the MFA code was verified, if the session began with one.
     #[n(13)]
     pub second_factor: Option<Millis>,
     /// The role as it was when the session began; earlier versions did not keep it.
@@ -299,7 +300,7 @@ pub struct SessionRecord {
     /// How audit records name the person who assumed the role. No decision depends on it.
     #[n(20)]
     pub person: Option<String>,
-    /// What it derives from, through its whole chain. Absent before stored version 5.
+    /// The sources of the session, through its whole role chain. Absent before stored version 5.
     #[n(21)]
     pub sources: Option<SessionSources>,
 }

@@ -13,7 +13,7 @@ pub struct InstanceProfileRecord {
     /// Its tags, in the order they were added.
     #[n(1)]
     pub tags: Vec<TagRecord>,
-    /// The unique id of the role in it, which cannot be deleted meanwhile.
+    /// The unique id of its role, which cannot be deleted while it is in the profile.
     #[n(2)]
     pub role: Option<String>,
 }

@@ -46,7 +46,7 @@ pub enum ConnectionState {
     Disconnecting,
 }
 
-/// Where the keys of a store are.
+/// The system that holds the keys of a store.
 #[derive(Clone, Encode, Decode)]
 pub enum Backend {
     #[n(1)]
@@ -182,7 +182,7 @@ impl BackingKey {
     }
 }
 
-/// That a KMS key is in a store.
+/// An entry in the index of the KMS keys in a custom key store.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct KeyStoreKeyRecord {
     #[cbor(n(0), with = "text")]

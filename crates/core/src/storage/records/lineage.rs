@@ -1,5 +1,5 @@
-//! The spans that a store descends from, which show whether it has the changes of another
-//! (docs/design/takeover.md).
+//! The lineage of a store: the spans that it descends from, which show whether it contains the
+//! changes of another store (docs/design/takeover.md).
 
 use minicbor::{Decode, Encode};
 

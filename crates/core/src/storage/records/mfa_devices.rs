@@ -1,11 +1,11 @@
-//! The stored form of devices for a second factor.
+//! The stored form of MFA devices.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
 
 use super::{Millis, TagRecord, text};
 
-/// A virtual device for a second factor.
+/// A virtual MFA device.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MfaDeviceRecord {
     /// The account it belongs to.
@@ -23,35 +23,35 @@ pub struct MfaDeviceRecord {
     /// Its tags, in the order they were added.
     #[n(4)]
     pub tags: Vec<TagRecord>,
-    /// Who has it, if somebody does.
+    /// The user that it is assigned to, if any.
     #[n(5)]
     pub holder: Option<DeviceHolderRecord>,
-    /// The step whose code counted last, 0 when none did: its code and earlier ones count no more.
+    /// The time step of the last accepted code, or 0. Codes of this and earlier steps are rejected.
     #[n(6)]
     pub last_step: u64,
     /// How many steps its clock is ahead of the key process's.
     #[n(7)]
     pub steps_ahead: i64,
-    /// How many wrong codes came since the last right one.
+    /// The number of wrong codes since the last correct one.
     #[n(8)]
     pub wrong_codes: u32,
-    /// Until when it takes no codes, after too many wrong ones.
+    /// The end of the lockout that follows too many wrong codes.
     #[n(9)]
     pub paused_until: Option<Millis>,
 }
 
-/// Who has a device.
+/// The assignment of a device to a user.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DeviceHolderRecord {
     /// The user, by unique id.
     #[n(0)]
     pub user: String,
-    /// Since when.
+    /// When the device was assigned.
     #[n(1)]
     pub since: Millis,
 }
 
-/// That a user has a device.
+/// An entry in the index of a user's devices.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HeldDeviceRecord {
     /// The device's path and name.

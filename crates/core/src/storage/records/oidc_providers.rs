@@ -1,5 +1,4 @@
-//! What accounts themselves say of identity providers (OpenID Connect), and the keys that
-//! were fetched from providers.
+//! The stored form of OpenID Connect identity providers, and of the keys fetched from them.
 
 use std::collections::BTreeSet;
 
@@ -14,13 +13,13 @@ pub struct OidcProviderRecord {
     /// The account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// Host and path of its URL, as its ARN has them.
+    /// The host and path of its URL, as they appear in its ARN.
     #[n(1)]
     pub host: String,
     /// When it was created.
     #[n(2)]
     pub created: Millis,
-    /// Whom its tokens may be for, in the order they were added.
+    /// The accepted audiences of its tokens, in the order they were added.
     #[n(3)]
     pub client_ids: Vec<String>,
     /// The thumbprints of its certificates; nothing is verified with them.
@@ -29,13 +28,14 @@ pub struct OidcProviderRecord {
     /// Its tags, in the order they were added.
     #[n(5)]
     pub tags: Vec<TagRecord>,
-    /// Whether the account deleted it. What the configuration goes on having is not to come back by that.
+    /// Whether the account has deleted it. This tombstone hides a provider that the configuration
+    /// still lists.
     #[n(6)]
     pub is_deleted: bool,
 }
 
 impl OidcProviderRecord {
-    /// Adds a client id that it does not have.
+    /// Adds a client id, unless it is already present.
     pub fn add_client_id(&mut self, id: &str) {
         if !self.client_ids.iter().any(|known| known == id) {
             self.client_ids.push(id.to_owned());
@@ -43,7 +43,7 @@ impl OidcProviderRecord {
     }
 }
 
-/// The last usable keys of a provider, for a restart during its outage.
+/// The last usable keys of a provider, which let the server restart while the provider is down.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct OidcKeySetRecord {
     /// A JWK set.

@@ -54,9 +54,9 @@ pub enum HoldCause {
 /// The request in a marker file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldRequest {
-    /// To go on hold, or to stay on the present one.
+    /// Go on hold, or keep the current hold.
     Stay,
-    /// A new hold, whatever the store's own record says.
+    /// Begin a new hold, regardless of the store's own record.
     Begin(Option<HoldCause>),
 }
 

@@ -59,8 +59,8 @@ pub struct SecretRecord {
     /// The `custom_metadata` of Vault clients, by key. Only stored version 4 and later have it.
     #[n(19)]
     pub custom_metadata: Option<Vec<TagRecord>>,
-    /// What the secret keeps unless a tag says so: what its former tags, or its primary, asked for.
-    /// Only programs of stored version 4 and later honour it.
+    /// The retention that applies unless a tag sets one. It comes from the secret's former tags or
+    /// from its primary. Only programs of stored version 4 and later honour it.
     #[n(20)]
     pub retention: Option<Retention>,
 }
@@ -106,7 +106,7 @@ pub struct VersionRecord {
     /// True if it is known never to have had AWSCURRENT. An older program drops this field.
     #[n(6)]
     pub never_current: Option<bool>,
-    /// `Some(true)` if its value only holds the place of one that an import's source had deleted.
+    /// `Some(true)` if its value is a placeholder for one that the source of an import had deleted.
     #[n(7)]
     pub is_placeholder: Option<bool>,
 }
@@ -233,7 +233,7 @@ pub struct ReplicaRecord {
     /// The data keys of the versions that are still to be copied, encrypted for the replica.
     #[n(4)]
     pub keys: Vec<PendingKeyRecord>,
-    /// The ARN of the KMS key that whoever added the replica was allowed to decrypt with.
+    /// The ARN of the KMS key with which the caller who added the replica was allowed to decrypt.
     #[n(5)]
     pub admitted_key_arn: String,
     /// The unique id of the user, role or account that added the replica.

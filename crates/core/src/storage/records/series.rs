@@ -1,5 +1,5 @@
-//! What CloudWatch's metrics are made of in the store: a record for each series and hour or day, and one that says
-//! which there are.
+//! The stored form of CloudWatch metrics: a record of samples for each series and hour or day, and
+//! an index record for each series.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
@@ -11,19 +11,19 @@ use super::{Millis, text};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum MetricKind {
-    /// Cryptographic operations that succeeded.
+    /// Successful cryptographic operations.
     #[n(1)]
     SuccessfulRequest,
-    /// Until the first material of a key expires.
+    /// The time until the earliest material of a key expires.
     #[n(2)]
     SecondsUntilKeyMaterialExpiration,
-    /// Whether an HSM does not run that ought to.
+    /// Whether an HSM that should be running is down.
     #[n(3)]
     HsmUnhealthy,
-    /// Keys of sessions in an HSM.
+    /// The session keys in an HSM.
     #[n(4)]
     HsmKeysSessionOccupied,
-    /// Keys that last.
+    /// The token (persistent) keys in an HSM.
     #[n(5)]
     HsmKeysTokenOccupied,
     /// Connections of applications to an HSM.
@@ -32,10 +32,10 @@ pub enum MetricKind {
     /// Applications that use an HSM.
     #[n(7)]
     HsmSessionCount,
-    /// How many users a cluster has room for.
+    /// The number of users that can still be created in a cluster.
     #[n(8)]
     HsmUsersAvailable,
-    /// How many it may have in all.
+    /// The maximum number of users in a cluster.
     #[n(9)]
     HsmUsersMax,
     /// Published with PutMetricData, and named by a [`CustomName`].
@@ -78,7 +78,7 @@ pub struct CustomName {
     pub dimensions: Vec<(String, String)>,
 }
 
-/// A dimension of a metric, in the order of their names.
+/// A dimension of a metric. The variants are sorted by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum MetricDimension {
@@ -88,7 +88,7 @@ pub enum MetricDimension {
     /// The cluster of an HSM.
     #[n(6)]
     ClusterId,
-    /// Of ReEncrypt, the key that encrypts.
+    /// The destination key of ReEncrypt.
     #[n(1)]
     DestinationKeyArn,
     /// The HSM.
@@ -109,7 +109,7 @@ pub enum MetricDimension {
     /// The signing name of a service.
     #[n(30)]
     Service,
-    /// Of ReEncrypt, the key that decrypts.
+    /// The source key of ReEncrypt.
     #[n(5)]
     SourceKeyArn,
 }
@@ -125,7 +125,7 @@ pub struct DimensionRecord {
     pub value: String,
 }
 
-/// A series, and when it measured something.
+/// A series, and the days for which it has samples.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SeriesRecord {
     /// The account that may see it.
@@ -140,13 +140,13 @@ pub struct SeriesRecord {
     /// The dimensions, in their order.
     #[n(3)]
     pub dimensions: Vec<DimensionRecord>,
-    /// When the last hour that has samples began.
+    /// The start of the last hour that has samples.
     #[n(4)]
     pub last: Millis,
-    /// Days since the epoch that have samples by the minute, a record for each hour.
+    /// The days that have per-minute samples, counted from the epoch. Each hour is one record.
     #[n(5)]
     pub days_by_minute: Vec<i64>,
-    /// Days since the epoch that have samples by the hour, in one record.
+    /// The days that have hourly samples, counted from the epoch. Each day is one record.
     #[n(6)]
     pub days_by_hour: Vec<i64>,
     /// The name, if the metric is [`MetricKind::Custom`].
@@ -154,19 +154,19 @@ pub struct SeriesRecord {
     pub custom: Option<CustomName>,
 }
 
-/// What was measured in some time.
+/// The statistics of the values in one period.
 #[derive(Clone, Debug, PartialEq, Encode, Decode)]
 pub struct Sample {
-    /// How often.
+    /// The number of values.
     #[n(0)]
     pub count: u64,
-    /// All together.
+    /// The sum of the values.
     #[n(1)]
     pub sum: f64,
-    /// The least.
+    /// The smallest value.
     #[n(2)]
     pub min: f64,
-    /// The greatest.
+    /// The largest value.
     #[n(3)]
     pub max: f64,
     /// The distribution of the values. Omitted if all are equal, or if it is unknown.
@@ -174,21 +174,21 @@ pub struct Sample {
     pub histogram: Option<Histogram>,
 }
 
-/// A sample and when.
+/// A sample with its period.
 #[derive(Clone, Debug, PartialEq, Encode, Decode)]
 pub struct SampleRecord {
     /// The minute of the hour, or the hour of the day.
     #[n(0)]
     pub at: u8,
-    /// What was measured in it.
+    /// The statistics of that period.
     #[n(1)]
     pub sample: Sample,
 }
 
-/// What a series measured in an hour by the minute, or in a day by the hour.
+/// The per-minute samples of one hour, or the hourly samples of one day.
 #[derive(Clone, Debug, Default, PartialEq, Encode, Decode)]
 pub struct SamplesRecord {
-    /// In the order of time.
+    /// The samples, in chronological order.
     #[n(0)]
     pub samples: Vec<SampleRecord>,
 }

@@ -1,8 +1,8 @@
-//! The stored form of keys that services own: nobody else's lists have them.
+//! The stored form of service-owned keys, which appear in no account's lists.
 
 use minicbor::{Decode, Encode};
 
-/// The key under which a service seals what it keeps for its users.
+/// The key with which a service encrypts the data that it stores for its users.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ServiceKeyRecord {
     /// The service's principal, such as `s3.amazonaws.com`.

@@ -17,10 +17,10 @@ pub struct SpaceSharesRecord {
 pub struct SpaceShareRecord {
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// Within its share.
+    /// The bytes written within its share.
     #[n(1)]
     pub written: u64,
-    /// In policies, beyond its share.
+    /// The bytes of policies written beyond its share.
     #[n(2)]
     pub policies: u64,
 }

@@ -13,14 +13,14 @@ use super::{Millis, records};
 /// A serving standby reports every minute.
 const SILENCE_MAX: Duration = Duration::from_secs(3 * 60);
 
-/// All of them, the oldest first.
+/// The listed standbys, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct StandbysRecord(#[n(0)] pub Vec<ServingStandby>);
 
 /// One standby. Its times are those of the main site.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ServingStandby {
-    /// Identifies its data folder. A copy of that has another.
+    /// The id of its data folder. A copy of the folder has a different id.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub id: [u8; 16],
     /// Its host name.
@@ -35,10 +35,10 @@ pub struct ServingStandby {
     /// The number of its last report.
     #[n(4)]
     pub report: u64,
-    /// When that was read.
+    /// When the last report was read.
     #[n(5)]
     pub heard: Millis,
-    /// Present from `seal` at the main site until that serves again.
+    /// Set when the main site is sealed with `seal`, and cleared when it serves again.
     #[n(6)]
     pub halted: Option<Millis>,
 }

@@ -1,4 +1,4 @@
-//! Identifiers inside records, as text.
+//! Encodes identifiers in records as CBOR text.
 
 use std::fmt::Display;
 use std::str::FromStr;

@@ -24,13 +24,13 @@ pub struct TrailRecord {
     /// The bucket it delivers to.
     #[n(4)]
     pub bucket: String,
-    /// What the keys of its objects begin with, without the slash after it.
+    /// The key prefix of its objects, without the trailing slash.
     #[n(5)]
     pub prefix: Option<String>,
     /// Whether it delivers the events of every Region.
     #[n(6)]
     pub is_multi_region: bool,
-    /// Whether it delivers the events of services that are in no Region.
+    /// Whether it delivers the events of global services.
     #[n(7)]
     pub includes_global_events: bool,
     /// Whether it delivers digests.
@@ -99,7 +99,8 @@ impl TrailRecord {
         self.selectors.is_empty() || selectors.any(|selector| selector.wants(source, read_only))
     }
 
-    /// Whether it delivers events that stand in `region`; `is_global` are those of services that are in no Region.
+    /// Returns whether it delivers the events of `region`. `is_global` marks an event of a global
+    /// service.
     pub fn covers(&self, region: &Region, is_global: bool) -> bool {
         let is_within = self.is_multi_region || self.home == *region;
         is_within && (self.includes_global_events || !is_global)

@@ -1,4 +1,5 @@
-//! The keys that sign the audit log, in the store. Few, and read seldom: not cached here.
+//! Stores the keys that sign the audit log. They are few and rarely read, so they are not cached
+//! here.
 
 use strongroom_store::{Expect, Name, Table};
 
@@ -6,11 +7,12 @@ use super::{Changes, Readable, Repository};
 use crate::failure::Failure;
 use crate::storage::records::{AuditKeyRecord, Stored};
 
-/// The most keys that sign the audit log, kept with all that were replaced: three decades of digest keys.
+/// The maximum number of audit signing keys, including replaced ones. It is enough for three
+/// decades of digest keys.
 pub const AUDIT_KEYS_MAX: usize = 400;
 
 impl Repository {
-    /// Every key that signs the audit log, or did.
+    /// Returns all current and former audit signing keys.
     pub fn list_audit_keys(&self) -> Result<Vec<Stored<AuditKeyRecord>>, Failure> {
         let listed = self.list_stored(Table::AuditKeys, &[], None, AUDIT_KEYS_MAX)?;
         Ok(listed.records)

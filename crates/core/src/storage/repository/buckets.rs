@@ -1,5 +1,5 @@
-//! S3's buckets in the store, with a cache of them and of what their policies compile to: each request for an object asks for one.
-//! Which buckets an account has is kept in the same commit.
+//! Stores S3 buckets, and caches them with their compiled policies, because every object request
+//! needs one. The index of an account's buckets is updated in the same commit.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::storage::buckets::Bucket;
 use crate::storage::records::{BucketRecord, OwnedBucketRecord};
 
 impl Repository {
-    /// The bucket with this name, whoever owns it; nothing when there is none.
+    /// Returns the bucket with this name in any account, if it exists.
     pub fn bucket(&self, name: &str) -> Result<Option<Arc<Bucket>>, Failure> {
         cached(&self.buckets, &name.to_owned(), || {
             let found = self.read::<BucketRecord>(&store_name(name))?;
@@ -21,7 +21,7 @@ impl Repository {
         })
     }
 
-    /// What an account has of buckets, in no order that means anything.
+    /// Lists the buckets of an account, in arbitrary order.
     pub fn list_owned_buckets(
         &self,
         account: &AccountId,

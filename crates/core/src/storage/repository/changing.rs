@@ -1,17 +1,18 @@
-//! Which changes are under way: from before the store has them until no cache holds what they replaced.
+//! Tracks the changes in progress. A change lasts from before its commit until the caches are
+//! invalidated.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::{RwLock, RwLockReadGuard};
 
-/// The changes under way, and how many there were.
+/// The changes in progress, and the number of finished ones.
 #[derive(Default)]
 pub(super) struct Changing {
     under_way: RwLock<()>,
     ended: AtomicU64,
 }
 
-/// A change under way. It has ended when this is dropped.
+/// A guard for a change in progress. Dropping it ends the change.
 pub(super) struct Change<'c> {
     changing: &'c Changing,
     _under_way: RwLockReadGuard<'c, ()>,
@@ -25,12 +26,12 @@ impl Changing {
         }
     }
 
-    /// How many have ended.
+    /// Returns the number of finished changes.
     pub(super) fn count(&self) -> u64 {
         self.ended.load(Ordering::Acquire)
     }
 
-    /// Waits until those under way have ended.
+    /// Waits until the changes in progress have finished.
     pub(super) async fn settle(&self) {
         drop(self.under_way.write().await);
     }

@@ -1,5 +1,7 @@
-//! How many users, groups, roles, managed policies, devices and buckets each account has. Counted when it is first asked for, and kept by
-//! every commit from then on. Nothing of it is stored, so no crash and no older data can make it wrong.
+//! Counts the users, groups, roles, managed policies, MFA devices and buckets of each account.
+//!
+//! A count is computed on first use, and every later commit updates it. Counts are never stored, so
+//! neither a crash nor older data can make them wrong.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -15,20 +17,21 @@ use crate::storage::scan::{self, Listed};
 /// The most counts kept in memory.
 const COUNTS_MAX: usize = 16_384;
 
-/// What is counted.
+/// The account and table of a count.
 pub(super) type Counted = (AccountId, Table);
 
-/// What a commit does to a count.
+/// The effect of a commit on a count.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
     Created,
     Deleted,
 }
 
-/// The counts that are known.
-// INVARIANT: a known count lacks only changes that began while it was known. Each of them carries its number, and is
-// added when it has ended. Any other change makes the count unknown when it ends, also one that is being counted: it
-// may have been seen or not.
+/// The cached counts.
+// INVARIANT: a cached count lacks only changes that began while it was cached. Each such change
+// carries the count's number, and is applied when it ends. Any other change invalidates the count
+// when it ends. That includes a count whose scan is still running, because the scan may or may not
+// have seen the change.
 #[derive(Default)]
 pub(super) struct Counts {
     known: Mutex<Known>,
@@ -37,18 +40,18 @@ pub(super) struct Counts {
 #[derive(Default)]
 struct Known {
     counts: HashMap<Counted, Count>,
-    /// The number of the newest count; no two have the same.
+    /// The number of the newest count. Numbers are unique.
     newest: u64,
 }
 
 struct Count {
     number: u64,
-    /// `None` while it is being counted.
+    /// `None` while the scan is running.
     entities: Option<usize>,
 }
 
-/// Changes of counts by a commit. Unless it is known to have gone through or not, the counts are unknown when this is
-/// dropped.
+/// The count changes of one commit. Dropping it invalidates those counts, unless the commit's
+/// outcome was reported.
 pub(super) struct Recount<'c> {
     counts: &'c Counts,
     changes: Vec<(Counted, Change, Option<u64>)>,
@@ -59,7 +62,7 @@ impl Counts {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The count, or the number under which it is to be counted.
+    /// Returns the cached count, or the number to pass to `keep` after a scan.
     fn get(&self, counted: &Counted) -> Result<usize, u64> {
         let mut known = self.lock();
         let count = known.counts.get(counted);
@@ -76,7 +79,7 @@ impl Counts {
         Err(number)
     }
 
-    /// Keeps what was counted under `number`, unless a change has ended since.
+    /// Caches the result of the scan `number`, unless a change has ended since it began.
     fn keep(&self, counted: &Counted, number: u64, entities: usize) {
         let mut known = self.lock();
         let count = known.counts.get_mut(counted);
@@ -85,7 +88,7 @@ impl Counts {
         }
     }
 
-    /// Makes every count unknown, also one that is being counted.
+    /// Invalidates every count, including those whose scan is running.
     pub(super) fn clear(&self) {
         self.lock().counts.clear();
     }
@@ -109,7 +112,7 @@ impl Counts {
 }
 
 impl Recount<'_> {
-    /// The commit went through.
+    /// Applies the changes after a successful commit.
     pub(super) fn committed(mut self) {
         let mut known = self.counts.lock();
         for (counted, change, number) in self.changes.drain(..) {
@@ -126,7 +129,7 @@ impl Recount<'_> {
         }
     }
 
-    /// The commit changed nothing.
+    /// Discards the changes after a conflict.
     pub(super) fn conflicted(mut self) {
         self.changes.clear();
     }
@@ -154,7 +157,7 @@ impl Change {
 }
 
 impl Repository {
-    /// How many entities of this kind an account has.
+    /// Returns the number of entities of this kind in an account.
     pub async fn count_entities<R: EntityRecord>(
         &self,
         account: &AccountId,
@@ -163,13 +166,13 @@ impl Repository {
         self.count((*account, table(R::KIND)), read).await
     }
 
-    /// How many devices for a second factor an account has.
+    /// Returns the number of MFA devices in an account.
     pub async fn count_mfa_devices(&self, account: &AccountId) -> Result<usize, Failure> {
         let read = |after: Option<&Cursor>, limit| self.list_mfa_devices(account, after, limit);
         self.count((*account, Table::MfaDevices), read).await
     }
 
-    /// How many buckets an account has.
+    /// Returns the number of buckets in an account.
     pub async fn count_buckets(&self, account: &AccountId) -> Result<usize, Failure> {
         let read = |after: Option<&Cursor>, limit| self.list_owned_buckets(account, after, limit);
         self.count((*account, Table::OwnedBuckets), read).await

@@ -1,5 +1,6 @@
-//! Damaged records (docs/design/sealed-store.md#damaged-records). Every read that meets one notes
-//! it for the condition `record_damaged`, so work that spans accounts can skip it and continue.
+//! Tracks damaged records (docs/design/sealed-store.md#damaged-records). Every read that finds one
+//! notes it for the condition `record_damaged`, so work that spans accounts can skip it and
+//! continue.
 //!
 //! INVARIANT: a skipped record is not absent. Code that grants, signs or deletes something because
 //! a list lacks a record uses [`Repository::list`], or checks [`Readable::skipped`].
@@ -34,7 +35,7 @@ pub struct Readable<R> {
 
 #[derive(Default)]
 pub(super) struct Damage {
-    /// The first [`OCCURRENCES_MAX`] damaged records that this node has met, by stored key.
+    /// The first [`OCCURRENCES_MAX`] damaged records that this node has found, by stored key.
     rows: Mutex<BTreeMap<Vec<u8>, Damaged>>,
     /// Held during a search for names, so that a second caller sees its result.
     searching: tokio::sync::Mutex<()>,
@@ -132,8 +133,9 @@ impl Repository {
         Ok(all)
     }
 
-    /// Reads a record that its writer can rebuild, with what a write must expect. A record that does
-    /// not decrypt is `(Expect::At(_), None)`. One of a newer version remains an error.
+    /// Reads a record that its writer can rebuild, and returns the version that a write must
+    /// expect. A record that does not decrypt is `(Expect::At(_), None)`. A record in a newer
+    /// format is still an error.
     pub fn read_replaceable<R: Record>(&self, name: &Name) -> Result<(Expect, Option<R>), Failure> {
         // Read first, so that a write in between causes a conflict.
         let current = self.store.expect_current(name);
@@ -333,7 +335,8 @@ impl Repository {
     }
 
     fn note_damage(&self, key: &[u8], name: Name, decodes: fn(&Row) -> bool) {
-        // Then names that never existed read as damaged too, and `store_damaged` reports that.
+        // Without proofs of absence, names that never existed also read as damaged. The condition
+        // `store_damaged` reports that.
         if !self.health().absence_proved {
             return;
         }
@@ -341,7 +344,7 @@ impl Repository {
         if let Some(damaged) = damage.get_mut(key) {
             return damaged.extend_name(&name);
         }
-        // Lists omit it, so it must no longer authenticate.
+        // Lists omit a damaged access key, so its cached copy must no longer authenticate.
         if name.table() == Table::AccessKeys {
             self.access_keys.clear();
         }

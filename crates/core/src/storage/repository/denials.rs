@@ -1,4 +1,5 @@
-//! Encoded messages of denied calls: sealed, of one length whatever they say, and nowhere stored.
+//! Encodes the authorization messages of denied calls. They are encrypted, have a fixed length, and
+//! are not stored.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -6,22 +7,22 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use super::Repository;
 use crate::storage::records::{DenialRecord, Record};
 
-/// What messages are sealed for.
+/// The purpose label that the encryption is bound to.
 const PURPOSE: &[u8] = b"authorization message";
-/// How long what is sealed is. Proxies take 4 KiB of headers in all.
+/// The padded length of the plaintext. Proxies accept 4 KiB of headers in total.
 const MESSAGE_BYTES: usize = 1800;
 
 impl Repository {
-    /// The encoded message that says this, as far as there is room: conditions are left out first, then the statement. `None` when
-    /// not even names fit.
+    /// Encodes `denial`. If it is too large, the conditions are omitted first, and then the
+    /// statement. Returns `None` if it still does not fit.
     pub(crate) fn encode_denial(&self, denial: DenialRecord) -> Option<String> {
         let mut bytes = fitting(denial)?;
-        // Its length must tell nothing.
+        // Pad the message, so that its length reveals nothing.
         bytes.resize(MESSAGE_BYTES, 0);
         Some(URL_SAFE_NO_PAD.encode(self.store.seal_value(PURPOSE, &bytes)))
     }
 
-    /// What an encoded message says; `None` of any other text.
+    /// Decodes a message, or returns `None` if it is not a valid one.
     pub fn decode_denial(&self, message: &str) -> Option<DenialRecord> {
         let sealed = URL_SAFE_NO_PAD.decode(message).ok()?;
         let bytes = self.store.open_value(PURPOSE, &sealed)?;

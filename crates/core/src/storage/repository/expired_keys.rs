@@ -1,6 +1,6 @@
-//! The keys that lack imported material because it has expired. A key's own record does not tell
-//! that from a deletion on request. The table grants and revokes nothing, so it needs no stored
-//! version.
+//! The keys that lack imported material because it has expired. A key's own record does not
+//! distinguish an expiry from a requested deletion. The table grants and revokes nothing, so it
+//! needs no stored version.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;

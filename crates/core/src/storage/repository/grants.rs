@@ -1,4 +1,4 @@
-//! Grants in the store. Whatever adds or removes one keeps its indexes and the count of its key in the
+//! Stores grants. Adding or removing a grant updates its indexes and its key's grant count in the
 //! same commit.
 
 use std::ops::ControlFlow;
@@ -18,21 +18,22 @@ use crate::storage::records::{
 };
 use crate::threads::aside;
 
-/// What grant tokens are sealed for.
+/// The purpose label that the encryption of grant tokens is bound to.
 const TOKEN_PURPOSE: &[u8] = b"grant token";
 
-/// The version of a record that is written once. Everything about a grant is, but the count.
+/// The version of a record that is written only once. This applies to all records of a grant except
+/// the count.
 const ONLY_VERSION: u64 = 1;
 
-/// A grantee that has no more grants on a key than this, and in no more bytes, has them kept in memory.
+/// A grantee's grants on a key are cached only up to this number and this total size.
 const KEPT_GRANTS_MAX: usize = 64;
 const KEPT_BYTES_MAX: usize = 16 * 1024;
-/// How many grants are read at once of a grantee that has more.
+/// The page size for reading the grants of a grantee that has too many to cache.
 const READ_AT_ONCE: usize = 256;
-/// How many grants older than the index by grantee are added to it in one commit.
+/// The number of grants per commit when grants that predate the index by grantee are added to it.
 pub const INDEXED_AT_ONCE: usize = 200;
 
-/// Whose grants to retire are listed.
+/// A retiring principal whose grants are listed.
 pub struct Retiring<'r> {
     /// The principal's account.
     pub account: &'r AccountId,
@@ -52,7 +53,7 @@ impl Retiring<'_> {
     }
 }
 
-/// Whose grants on which key.
+/// Identifies the grants of one grantee on one key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct GranteeName {
     #[n(0)]
@@ -75,16 +76,16 @@ impl GranteeName {
     }
 }
 
-/// What is kept in memory of a grantee's grants on a key.
+/// The cache entry for a grantee's grants on a key.
 pub(super) enum Granted {
-    /// All of them.
+    /// All of the grants.
     All(Vec<(GrantId, GrantTerms)>),
-    /// That there are too many to be kept.
+    /// There are too many grants to cache.
     Many,
 }
 
 impl GrantReference {
-    /// Where the key of the grant is.
+    /// Returns the name of the grant's key.
     pub(crate) fn key_name(&self) -> KeyName {
         KeyName {
             account: self.account,
@@ -95,12 +96,12 @@ impl GrantReference {
 }
 
 impl GrantRecord {
-    /// Where the key of the grant is.
+    /// Returns the name of the grant's key.
     pub fn key_name(&self) -> KeyName {
         self.reference().key_name()
     }
 
-    /// Which grant it is.
+    /// Returns a reference that identifies the grant.
     pub(crate) fn reference(&self) -> GrantReference {
         GrantReference {
             account: self.account,
@@ -112,14 +113,14 @@ impl GrantRecord {
 }
 
 impl Repository {
-    /// The grant on `key` with this id, unless there is none.
+    /// Returns the grant on `key` with this id, if it exists.
     pub fn grant(&self, key: &KeyName, id: &GrantId) -> Result<Option<GrantRecord>, Failure> {
         let found = self.read::<GrantRecord>(&grant_store_name(key, id))?;
         Ok(found.map(|stored| stored.record))
     }
 
-    /// The grant on `key` that a request with this name and these terms made, unless there is none or it
-    /// has no name. Those of version 0.1 have ids of chance, and are found by the index alone.
+    /// Returns the grant on `key` with this name and these terms, or `None` if there is none or the
+    /// terms have no name. Grants of version 0.1 have random ids, so only the index finds them.
     pub fn named_grant(
         &self,
         key: &KeyName,
@@ -136,12 +137,12 @@ impl Repository {
         id.map_or(Ok(None), |id| self.grant(key, &id))
     }
 
-    /// How many grants there are on `key`.
+    /// Returns the record that counts the grants on `key`.
     pub fn grant_count(&self, key: &KeyName) -> Result<Option<Stored<GrantCountRecord>>, Failure> {
         self.read(&key_store_name(Table::GrantCounts, key))
     }
 
-    /// Grants on `key`.
+    /// Lists the grants on `key`.
     pub fn list_grants(
         &self,
         key: &KeyName,
@@ -156,7 +157,7 @@ impl Repository {
         self.is_cursor_under(Table::Grants, &key_components(key), cursor)
     }
 
-    /// Grants on `key` to `grantee`.
+    /// Lists the grants on `key` to `grantee`.
     pub fn list_grants_to(
         &self,
         key: &KeyName,
@@ -184,9 +185,13 @@ impl Repository {
         self.is_cursor_under(Table::GranteeGrants, &name.components(), cursor)
     }
 
-    /// Shows `look` the id and terms of each grant on `key` to `grantee`, until it breaks off. What is asked again is
-    /// answered from memory, unless the grantee has very many grants on this key; those of others cost nothing. Errors:
-    /// [`Failure::Long`] on a thread on which very many cannot be read.
+    /// Calls `look` with the id and terms of each grant on `key` to `grantee`, until it breaks.
+    ///
+    /// The grants are cached, unless the grantee has very many on this key. The grants of other
+    /// grantees are not read.
+    ///
+    /// # Errors
+    /// [`Failure::Long`] if there are too many to cache and this thread must not run long reads.
     pub fn look_at_grants_to(
         &self,
         key: &KeyName,
@@ -197,7 +202,7 @@ impl Repository {
         let granted = cached(&self.grantees, &name, || {
             self.granted(key, grantee).map(Some)
         })?;
-        // The look-up always finds something, be it no grant at all.
+        // The look-up always yields an entry, even if it has no grants.
         match &*granted.ok_or(Cause::Invariant("the cache of grants has no entry"))? {
             Granted::All(grants) => {
                 let _ = grants.iter().try_for_each(|(id, terms)| look(id, terms));
@@ -208,7 +213,7 @@ impl Repository {
         }
     }
 
-    /// Returns what to cache of the grants on `key` to `grantee`.
+    /// Builds the cache entry for the grants on `key` to `grantee`.
     fn granted(&self, key: &KeyName, grantee: &GrantParty) -> Result<Granted, Failure> {
         let page = self.list_grants_to(key, grantee, None, KEPT_GRANTS_MAX)?;
         let grants = page.records.into_iter();
@@ -240,7 +245,7 @@ impl Repository {
         }
     }
 
-    /// Grants that name a principal as the retiring one.
+    /// Lists the grants that have this retiring principal.
     pub fn list_retirable_grants(
         &self,
         retiring: &Retiring<'_>,
@@ -255,7 +260,7 @@ impl Repository {
         })
     }
 
-    /// The grants that an index names; those that ended since it was read are left out.
+    /// Reads the grants that an index refers to, skipping those deleted since the index was read.
     fn grants(&self, named: &[GrantReference]) -> Result<Vec<GrantRecord>, Failure> {
         let found = named.iter();
         let found = found.map(|named| self.grant(&named.key_name(), &named.id));
@@ -267,21 +272,25 @@ impl Repository {
         self.is_cursor_under(Table::RetirableGrants, &retiring.components(), cursor)
     }
 
-    /// Seals the name of a grant into a token that only this store opens. No two tokens are the same.
+    /// Encrypts a grant reference into a token that only this store can decrypt. Every token is
+    /// unique.
     pub(crate) fn seal_grant_token(&self, grant: &GrantReference) -> Vec<u8> {
         self.store.seal_value(TOKEN_PURPOSE, &grant.to_bytes())
     }
 
-    /// What a token names; `None` of any other bytes.
+    /// Decrypts a grant token, or returns `None` if it is not a valid one.
     pub(crate) fn open_grant_token(&self, token: &[u8]) -> Option<GrantReference> {
         let bytes = self.store.open_value(TOKEN_PURPOSE, token)?;
         GrantReference::from_bytes(&bytes).ok()
     }
 
-    /// The changes that add a grant. Errors: LimitExceededException when its key has `grants_max` already.
-    // The count is a record of its own: it is exact because every change of a key's grants replaces it,
-    // and cheap because nothing else must be read. It is never removed before its key, or a count that
-    // began again could have the version of one that somebody still relies on.
+    /// Adds a new grant to `changes`.
+    ///
+    /// # Errors
+    /// LimitExceededException if its key already has `grants_max` grants.
+    // The count is a separate record. It is exact because every change to a key's grants rewrites
+    // it, and cheap because nothing else is read. It is never deleted before its key: a recreated
+    // count could repeat a version that a concurrent commit still expects.
     pub fn add_grant(
         &self,
         changes: Changes,
@@ -303,7 +312,7 @@ impl Repository {
             .put_grant_count(&key, expect, count))
     }
 
-    /// The changes that remove `grants`, all of them on `key`.
+    /// Adds the removal of `grants`, which must all be on `key`, to `changes`.
     pub fn remove_grants(
         &self,
         changes: Changes,
@@ -324,7 +333,7 @@ impl Repository {
         let mut changes = changes.put_grant_count(key, expect, GrantCountRecord { grants: left });
         for grant in grants {
             changes = changes.delete_grant(grant);
-            // A grant older than the index can be ended even while the index cannot be completed.
+            // A grant that predates the index can be removed even while the index is incomplete.
             if self
                 .read::<GrantReference>(&grantee_store_name(grant))?
                 .is_some()
@@ -335,8 +344,9 @@ impl Repository {
         Ok(changes)
     }
 
-    /// Adds the grants that are older than the index by grantee to it, before anybody is served. Broken off, it
-    /// goes on where it ended; done once, it costs one look-up.
+    /// Adds the grants that predate the index by grantee to that index, before any request is
+    /// served. An interrupted run is completed by the next one. Once the index is complete, this
+    /// costs one look-up.
     pub async fn index_grantees(&self) -> Result<(), Failure> {
         let mark = skip_damage(self.read::<GranteeIndexRecord>(&index_mark()))?;
         if let Some(Some(_)) = mark {
@@ -419,7 +429,7 @@ impl Changes {
         self.put(key_store_name(Table::GrantCounts, key), expect, &count)
     }
 
-    /// Removes the count of a key that has no grants left, with the key.
+    /// Deletes the count of a key that has no grants left. Call it when the key is deleted.
     pub(crate) fn delete_grant_count(self, key: &KeyName, version: u64) -> Self {
         self.delete(key_store_name(Table::GrantCounts, key), version)
     }
@@ -439,7 +449,7 @@ fn grantee_store_name(grant: &GrantRecord) -> Name {
     )
 }
 
-/// Where it is kept that the index by grantee has every grant.
+/// Returns the name of the marker record that the index by grantee is complete.
 pub fn index_mark() -> Name {
     Name::new(Table::GranteeGrants, &[])
 }
@@ -454,7 +464,8 @@ fn named_grant_store_name(key: &KeyName, terms: &GrantTerms) -> Option<Name> {
     ))
 }
 
-/// Only principals have an account in which they are looked for.
+/// Returns the grant's entry in the index by retiring principal. Services are not indexed, because
+/// they have no account.
 fn retirable_store_name(grant: &GrantRecord) -> Option<Name> {
     let party = grant.terms.retiring.as_ref()?;
     let retiring = Retiring {

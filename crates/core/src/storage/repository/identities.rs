@@ -1,5 +1,5 @@
-//! Users, groups, roles and managed policies in the store, with caches of them and of what their policies
-//! compile to. Their unique ids are kept in the same commit.
+//! Stores users, groups, roles and managed policies, and caches them with their compiled policies.
+//! The index of unique ids is updated in the same commit.
 
 use std::sync::Arc;
 
@@ -20,16 +20,16 @@ use crate::storage::records::{
     Strictness, UserRecord, text,
 };
 
-/// For users, roles and managed policies, each.
+/// The size of each of the caches for users, roles and managed policies.
 const CACHED_ENTITIES_MIB: usize = 32;
-/// For each of the other caches.
+/// The size of each of the other caches.
 const CACHED_OTHERS_MIB: usize = 8;
-/// How often something may be renamed while it is looked up by its unique id.
+/// The maximum number of attempts to look up an entity by unique id while it is being renamed.
 const RENAMES_MAX: usize = 4;
-/// What session tokens are sealed for.
+/// The purpose label that the encryption of session tokens is bound to.
 const SESSION_PURPOSE: &[u8] = b"session token";
 
-/// Where an entity of an account is: its kind is known from where it is looked for.
+/// The account and name of an entity. Its kind follows from the table in which it is looked up.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct EntityName {
     /// The account.
@@ -41,7 +41,7 @@ pub struct EntityName {
 }
 
 impl EntityName {
-    /// The entity that `name` names in `account`, whatever its case.
+    /// Creates the name of an entity in `account`. The case of `name` is ignored.
     pub fn new(account: AccountId, name: &str) -> Self {
         let name = name.to_ascii_lowercase();
         Self { account, name }
@@ -59,7 +59,7 @@ impl EntityName {
 }
 
 impl Entity {
-    /// Where it is.
+    /// Returns the account and name of the entity.
     pub fn name(&self) -> EntityName {
         EntityName::new(self.account, &self.name)
     }
@@ -127,7 +127,7 @@ impl Entities {
             TouchedEntity::Entity(EntityKind::ManagedPolicy, name) => {
                 self.policies.invalidate(name)
             }
-            // They are read when somebody manages them, so they are not cached.
+            // Instance profiles are read only by calls that manage them, so they are not cached.
             TouchedEntity::Entity(EntityKind::InstanceProfile, _) => {}
             TouchedEntity::Id(id) => self.ids.invalidate(id),
             TouchedEntity::Account(id) => {
@@ -138,7 +138,7 @@ impl Entities {
     }
 }
 
-/// What a commit replaced.
+/// A cached identity record that a commit replaces.
 #[derive(Encode, Decode)]
 pub(super) enum TouchedEntity {
     #[n(0)]
@@ -149,12 +149,12 @@ pub(super) enum TouchedEntity {
     Account(#[cbor(n(0), with = "text")] AccountId),
 }
 
-/// A record with an [`Entity`], and where it is kept.
+/// A record that contains an [`Entity`].
 pub trait EntityRecord: Record {
-    /// What it is.
+    /// The kind of entity, which selects its table.
     const KIND: EntityKind;
 
-    /// Name, path and unique id.
+    /// Returns its name, path and unique id.
     fn entity(&self) -> &Entity;
 }
 
@@ -178,7 +178,7 @@ entity_records!(
     InstanceProfileRecord InstanceProfile,
 );
 
-/// Where records of this kind are.
+/// Returns the table for entities of this kind.
 pub(super) fn table(kind: EntityKind) -> Table {
     match kind {
         EntityKind::User => Table::Users,
@@ -190,29 +190,29 @@ pub(super) fn table(kind: EntityKind) -> Table {
 }
 
 impl Repository {
-    /// The user, unless there is none.
+    /// Returns the user, if it exists.
     pub fn user(&self, name: &EntityName) -> Result<Option<Arc<User>>, Failure> {
         cached(&self.entities.users, name, || self.load(name, User::load))
     }
 
-    /// The group, unless there is none.
+    /// Returns the group, if it exists.
     pub fn group(&self, name: &EntityName) -> Result<Option<Arc<Group>>, Failure> {
         cached(&self.entities.groups, name, || self.load(name, Group::load))
     }
 
-    /// The role, unless there is none.
+    /// Returns the role, if it exists.
     pub fn role(&self, name: &EntityName) -> Result<Option<Arc<Role>>, Failure> {
         cached(&self.entities.roles, name, || self.load(name, Role::load))
     }
 
-    /// The managed policy of an account, unless there is none.
+    /// Returns the customer managed policy, if it exists.
     pub fn managed_policy(&self, name: &EntityName) -> Result<Option<Arc<ManagedPolicy>>, Failure> {
         cached(&self.entities.policies, name, || {
             self.load(name, ManagedPolicy::load)
         })
     }
 
-    /// The instance profile, unless there is none.
+    /// Returns the instance profile, if it exists.
     pub fn instance_profile(
         &self,
         name: &EntityName,
@@ -220,7 +220,7 @@ impl Repository {
         self.read(&name.in_table(Table::InstanceProfiles))
     }
 
-    /// What has this unique id, unless nothing has.
+    /// Returns a reference to the entity with this unique id, if there is one.
     pub(crate) fn entity_with_id(&self, id: &str) -> Result<Option<Arc<EntityReference>>, Failure> {
         cached(&self.entities.ids, id, || {
             let found = self.read::<EntityReference>(&id_store_name(id))?;
@@ -228,7 +228,7 @@ impl Repository {
         })
     }
 
-    /// The user with this unique id, unless there is none.
+    /// Returns the user with this unique id, if it exists.
     pub fn user_with_id(&self, id: &str) -> Result<Option<Arc<User>>, Failure> {
         self.with_id(id, EntityKind::User, |name| {
             let user = self.user(name)?;
@@ -236,7 +236,7 @@ impl Repository {
         })
     }
 
-    /// The group with this unique id, unless there is none.
+    /// Returns the group with this unique id, if it exists.
     pub fn group_with_id(&self, id: &str) -> Result<Option<Arc<Group>>, Failure> {
         self.with_id(id, EntityKind::Group, |name| {
             let group = self.group(name)?;
@@ -244,7 +244,7 @@ impl Repository {
         })
     }
 
-    /// The role with this unique id, unless there is none.
+    /// Returns the role with this unique id, if it exists.
     pub fn role_with_id(&self, id: &str) -> Result<Option<Arc<Role>>, Failure> {
         self.with_id(id, EntityKind::Role, |name| {
             let role = self.role(name)?;
@@ -252,8 +252,8 @@ impl Repository {
         })
     }
 
-    /// What `find` finds under the name that has this unique id. What is renamed between the two look-ups is looked
-    /// for again under its new name.
+    /// Resolves a unique id to a name, and calls `find` with it. Retries if the entity is renamed
+    /// between the two look-ups.
     fn with_id<T>(
         &self,
         id: &str,
@@ -278,18 +278,18 @@ impl Repository {
         Ok(reference.map(|found| EntityName::new(found.account, &found.name)))
     }
 
-    /// What limits every principal of an account.
+    /// Returns the guardrail of an account.
     pub(crate) fn guardrail(&self, account: &AccountId) -> Result<Arc<Guardrail>, Failure> {
         let found = cached(&self.entities.guardrails, account, || {
             let record = self.account(account)?;
             let document = record.and_then(|stored| stored.record.guardrail);
             Guardrail::load(document.as_deref()).map(Some)
         })?;
-        // The look-up always finds something, be it no limit at all.
+        // The look-up always yields an entry, even if the account has no guardrail.
         found.ok_or_else(|| Cause::Invariant("the cache of guardrails has no entry").into())
     }
 
-    /// How strict the audit of an account is.
+    /// Returns the audit strictness of an account.
     pub fn strictness(&self, account: &AccountId) -> Result<Strictness, Failure> {
         let found = cached(&self.entities.strictness, account, || {
             let record = self.account(account)?;
@@ -299,7 +299,7 @@ impl Repository {
                 Some(false) | None => Strictness::Usual,
             }))
         })?;
-        // The look-up always finds something.
+        // The look-up always yields an entry.
         Ok(found.map_or(Strictness::Strict, |found| *found))
     }
 
@@ -314,7 +314,7 @@ impl Repository {
         self.read(&super::access_key_store_name(id))
     }
 
-    /// Records of an account, in no order that means anything.
+    /// Lists the entities of one kind in an account, in arbitrary order.
     pub fn list_entities<R: EntityRecord>(
         &self,
         account: &AccountId,
@@ -333,12 +333,13 @@ impl Repository {
         self.list(table(R::KIND), &[], after, limit)
     }
 
-    /// Where an entity is in the list of its account's records of its kind.
+    /// Returns the position of an entity in its account's list of that kind.
     pub fn place_of_entity<R: EntityRecord>(&self, record: &R) -> Result<Cursor, Failure> {
         self.place_of_name(R::KIND, &record.entity().name())
     }
 
-    /// The place of a name in the list of its account's records of one kind, whether anything has it or not.
+    /// Returns the position of a name in its account's list of one kind, whether or not the entity
+    /// exists.
     pub fn place_of_name(&self, kind: EntityKind, name: &EntityName) -> Result<Cursor, Failure> {
         let key = self.store.store_key(&name.in_table(table(kind)))?;
         Ok(Cursor::from_bytes(&key))
@@ -354,12 +355,12 @@ impl Repository {
         self.is_cursor_under(table(kind), &[account.as_str().as_bytes()], cursor)
     }
 
-    /// Seals a session into a token that only this store opens.
+    /// Encrypts a session into a token that only this store can decrypt.
     pub fn seal_session(&self, session: &SessionRecord) -> Vec<u8> {
         self.store.seal_value(SESSION_PURPOSE, &session.to_bytes())
     }
 
-    /// The session that a token is of; `None` of any other bytes.
+    /// Decrypts a session token, or returns `None` if it is not a valid one.
     pub fn open_session(&self, token: &[u8]) -> Option<SessionRecord> {
         let bytes = self.store.open_value(SESSION_PURPOSE, token)?;
         SessionRecord::from_bytes(&bytes).ok()
@@ -383,7 +384,7 @@ impl Changes {
             .recounting(record, Change::Created)
     }
 
-    /// Writes an entity's record in place of the one of the same name that is at `version`.
+    /// Replaces the record of an entity, which must have the same name and be at `version`.
     pub fn replace_entity<R: EntityRecord>(self, version: u64, record: &R) -> Self {
         self.put_entity(Expect::At(version), record)
     }
@@ -426,7 +427,7 @@ impl Changes {
             .touching(Touched::Entity(TouchedEntity::Account(account.id)))
     }
 
-    /// Returns the entities of one kind that it writes. They have no version yet.
+    /// Returns the entities of one kind that these changes write. They have no version yet.
     pub(crate) fn written_entities<R: EntityRecord>(&self) -> Result<Vec<Stored<R>>, Unreadable> {
         let written = self.transaction.written(table(R::KIND));
         written
@@ -472,7 +473,7 @@ impl Repository {
         Ok(None)
     }
 
-    /// The version of what is kept of a unique id, which a rename or deletion must rely on.
+    /// Returns the version of a unique id's index entry, which a rename or deletion must expect.
     pub fn reference_version(&self, id: &str) -> Result<u64, Failure> {
         let found = self.read::<EntityReference>(&id_store_name(id))?;
         let found = found.ok_or(Cause::Inconsistent("an entity's ID is not in the index"))?;

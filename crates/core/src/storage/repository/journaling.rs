@@ -23,14 +23,15 @@ const UNCOPIED_MAX: usize = 10 * SCAN_ENTRIES_MAX;
 const REMOVED_ROWS_MAX: usize = 100;
 
 impl Changes {
-    /// Marks changes that add key material or a secret value. Only [`Repository::commit`] takes them.
+    /// Marks changes that add key material or a secret value. Only [`Repository::commit`] accepts
+    /// them.
     pub fn with_key_material(mut self) -> Self {
         self.needs_copy = true;
         self
     }
 
-    /// Returns whether the journal lacks them, and they may end access. A new record does so only
-    /// in an operation that may use the reserve.
+    /// Returns whether the changes may revoke access and were not copied to the journal. Creating a
+    /// record counts as a revocation only in an operation that may use the reserve.
     pub(super) fn is_uncopied_revocation(&self) -> bool {
         self.intent.is_none()
             && match self.uses_reserve {
@@ -124,8 +125,9 @@ impl Repository {
         !is_restricted && self.is_finalized()
     }
 
-    /// Returns whether this is a single server that took the end of its journal without an operator.
-    /// It continues the journal in a folder of its own, unless it is a copy or another server does.
+    /// Returns whether this is a single server that has caught up with its journal without an
+    /// operator. It continues the journal in a folder of its own, unless it is a copy or another
+    /// server continues it.
     pub fn journals_hold(&self) -> bool {
         self.hold_cause() == Some(HoldCause::CaughtUp)
             && self.has_journal()
@@ -135,7 +137,7 @@ impl Repository {
             && self.is_finalized()
     }
 
-    /// Returns whether the journal's writer takes this server's commits.
+    /// Returns whether this server's commits are copied to the journal.
     pub(super) fn copies_changes(&self) -> bool {
         // In this order, so that the end of a hold between the two is not missed.
         self.journals_hold() || self.writes_journal()
@@ -159,19 +161,20 @@ impl Repository {
         }
     }
 
-    /// Waits briefly until the journal has a revocation that is already in effect. Call it without
-    /// locks, before the reply, if [`scope::take_revocation`] says so.
+    /// Waits briefly until the journal has a revocation that is already in effect. Call it before
+    /// the response and without holding locks, if [`scope::take_revocation`] returns true.
     ///
     /// # Errors
-    /// If a standby has taken over without it. A target that fails, or in which another history is
-    /// live, is no error, but is told to [`uncopied::watch`].
+    /// Fails if a standby has taken over without the revocation. A target that fails, or in which
+    /// another history is live, is not an error, but is reported to [`uncopied::watch`].
     pub async fn copy_revocation(&self) -> Result<(), Failure> {
         let Some(journal) = self.journal.get() else {
             return Ok(());
         };
         // Boxed, so that it does not enlarge the future of every call.
         if self.copies_changes() && Box::pin(flush(journal)).await {
-            // No later file would end a count of these. `resume` lists them instead.
+            // These are not counted, because no later file would clear the count. `resume` lists
+            // them instead.
             if journal.is_passed_over() {
                 uncopied::note();
             }
@@ -186,7 +189,7 @@ impl Repository {
         Ok(())
     }
 
-    /// Keeps a leader that has just started from acting before it can know of a promoted standby.
+    /// Delays a newly started leader until it could have learned of a promoted standby.
     pub(crate) async fn wait_for_journal_check(&self) {
         if let Some(journal) = self.journal.get()
             && self.writes_journal()

@@ -1,5 +1,5 @@
-//! Devices for a second factor in the store. They are read when somebody shows a code or asks for them, so nothing is
-//! cached. Which devices a user has is kept in the same commit as who has a device.
+//! Stores MFA devices. They are read only to verify a code or to manage them, so they are not
+//! cached. The index of a user's devices is updated in the same commit as the device's assignment.
 
 use strongroom_base::id::AccountId;
 use strongroom_policy::Arn;
@@ -10,10 +10,10 @@ use super::{Changes, Listed, Repository};
 use crate::failure::Failure;
 use crate::storage::records::{HeldDeviceRecord, MfaDeviceRecord, Stored};
 
-/// What the resource part of a device's ARN begins with, before its path.
+/// The resource type in a device's ARN, which precedes its path.
 const KIND: &str = "mfa";
 
-/// Where a device is.
+/// The account and name that identify a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceName {
     /// The account.
@@ -23,7 +23,7 @@ pub struct DeviceName {
 }
 
 impl DeviceName {
-    /// Where the device of `record` is.
+    /// Returns the name of the device that `record` describes.
     pub fn of(record: &MfaDeviceRecord) -> Self {
         Self {
             account: record.account,
@@ -31,8 +31,9 @@ impl DeviceName {
         }
     }
 
-    /// What has this serial number, if `account` may have it: its ARN. That has one partition only, whichever Region is
-    /// called.
+    /// Parses a serial number, which is the device's ARN. Returns `None` unless it names an MFA
+    /// device of `account`. The partition is ignored, because a device has a single ARN for all
+    /// Regions.
     pub fn with_serial_number(account: AccountId, serial_number: &str) -> Option<Self> {
         let arn: Arn = serial_number.parse().ok()?;
         let is_of_account = arn.account() == account.as_str();
@@ -63,7 +64,7 @@ impl DeviceName {
 }
 
 impl Repository {
-    /// The device, unless there is none.
+    /// Returns the device, if it exists.
     pub fn mfa_device(
         &self,
         name: &DeviceName,
@@ -71,7 +72,7 @@ impl Repository {
         self.read(&name.store_name())
     }
 
-    /// Devices of an account, in no order that means anything.
+    /// Lists the devices of an account, in arbitrary order.
     pub fn list_mfa_devices(
         &self,
         account: &AccountId,
@@ -82,7 +83,7 @@ impl Repository {
         self.list(Table::MfaDevices, &leading, after, limit)
     }
 
-    /// Where a device is in the list of its account's.
+    /// Returns the position of a device in its account's list.
     pub fn place_of_mfa_device(&self, record: &MfaDeviceRecord) -> Result<Cursor, Failure> {
         let key = self.store.store_key(&DeviceName::of(record).store_name())?;
         Ok(Cursor::from_bytes(&key))
@@ -93,7 +94,7 @@ impl Repository {
         self.is_cursor_under(Table::MfaDevices, &[account.as_str().as_bytes()], cursor)
     }
 
-    /// Devices of all accounts, with their versions.
+    /// Lists the devices of all accounts, with their versions.
     pub(crate) fn list_all_mfa_devices(
         &self,
         after: Option<&Cursor>,
@@ -102,7 +103,7 @@ impl Repository {
         self.list_stored(Table::MfaDevices, &[], after, limit)
     }
 
-    /// What the user with this unique id has of devices, up to `limit`.
+    /// Returns up to `limit` devices of the user with this unique id.
     pub fn list_held_mfa_devices(
         &self,
         user: &str,
@@ -123,7 +124,7 @@ impl Changes {
         self.put(DeviceName::of(record).store_name(), expect, record)
     }
 
-    /// Deletes a device, which nobody has.
+    /// Deletes a device, which must be unassigned.
     pub fn delete_mfa_device(mut self, stored: &Stored<MfaDeviceRecord>) -> Self {
         let counted = (stored.record.account, Table::MfaDevices);
         self.recounted.push((counted, Change::Deleted));
@@ -131,7 +132,8 @@ impl Changes {
         self.delete(name, stored.version)
     }
 
-    /// Notes that a user has a device, whose record is written with this.
+    /// Adds a device to the index of a user's devices. Write the device's record in the same
+    /// commit.
     pub fn hold_mfa_device(self, user: &str, device: &MfaDeviceRecord) -> Self {
         let name = device.name.clone();
         self.put(
@@ -141,7 +143,7 @@ impl Changes {
         )
     }
 
-    /// Notes that a user has a device no more.
+    /// Removes a device from the index of a user's devices.
     pub fn release_mfa_device(self, user: &str, device: &MfaDeviceRecord) -> Self {
         self.delete(DeviceName::of(device).held_store_name(user), 1)
     }

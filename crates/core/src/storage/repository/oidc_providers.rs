@@ -1,4 +1,5 @@
-//! What accounts say of identity providers, in the store. Few, and read when a session begins: not cached here.
+//! Stores OpenID Connect identity providers. They are few and are read when a session begins, so
+//! they are not cached here.
 
 use strongroom_base::id::AccountId;
 use strongroom_store::{Cursor, Expect, Name, Table};
@@ -10,7 +11,7 @@ use crate::storage::records::{AddedProviderRecord, OidcProviderRecord, Stored};
 const PAGE_SIZE: usize = 100;
 
 impl Repository {
-    /// What `account` says of the provider with this host and path; nothing when it never did.
+    /// Returns the record that `account` has for the provider with this host and path, if any.
     pub fn oidc_provider(
         &self,
         account: &AccountId,
@@ -19,7 +20,7 @@ impl Repository {
         self.read(&store_name(account, host))
     }
 
-    /// Everything that an account says of providers.
+    /// Lists the provider records of an account, including those marked as deleted.
     pub(crate) fn list_oidc_providers(
         &self,
         account: &AccountId,
@@ -59,7 +60,7 @@ impl Repository {
 }
 
 impl Changes {
-    /// Writes what an account says of a provider.
+    /// Writes an account's record of a provider.
     pub fn put_oidc_provider(self, expect: Expect, record: &OidcProviderRecord) -> Self {
         self.put(store_name(&record.account, &record.host), expect, record)
     }

@@ -1,5 +1,5 @@
-//! How often accounts use the managed policies that every account has. Their users, groups and roles are read for it, and not again
-//! before one of them changes.
+//! Counts an account's uses of AWS managed policies. The counts come from a scan of its users,
+//! groups and roles, and are cached until one of those changes.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -16,17 +16,17 @@ use crate::storage::records::{
 };
 use crate::storage::scan;
 
-/// How often an account uses a managed policy.
+/// The number of uses of a managed policy in an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PolicyUse {
-    /// To how many users, groups and roles it is attached.
+    /// The number of users, groups and roles that it is attached to.
     pub attachments: u32,
-    /// How many users and roles it bounds.
+    /// The number of users and roles that have it as their permissions boundary.
     pub boundaries: u32,
 }
 
 impl PolicyUse {
-    /// The use of one of the account's own.
+    /// Returns the uses of a customer managed policy.
     pub fn of_own(policy: &ManagedPolicyRecord) -> Self {
         Self {
             attachments: policy.attachments,
@@ -34,7 +34,7 @@ impl PolicyUse {
         }
     }
 
-    /// Whether it is used, in this way or in any.
+    /// Returns whether the policy has this type of usage, or any usage if `usage` is `None`.
     pub fn is_any(self, usage: Option<PolicyUsageType>) -> bool {
         match usage {
             Some(PolicyUsageType::PermissionsPolicy) => self.attachments > 0,
@@ -44,12 +44,12 @@ impl PolicyUse {
     }
 }
 
-/// The uses of AWS's managed policies by an account, by their names.
+/// An account's uses of AWS managed policies, by policy name.
 #[derive(Default)]
 pub struct AwsPolicyUses(HashMap<String, PolicyUse>);
 
 impl AwsPolicyUses {
-    /// The use of the one with this name.
+    /// Returns the uses of the policy with this name.
     pub fn of(&self, name: &str) -> PolicyUse {
         self.0.get(name).copied().unwrap_or_default()
     }
@@ -68,7 +68,7 @@ impl AwsPolicyUses {
     fn entry(&mut self, policy: &PolicyReference) -> Option<&mut PolicyUse> {
         match policy {
             PolicyReference::Aws(name) => Some(self.0.entry(name.clone()).or_default()),
-            // Its own record counts its uses.
+            // The uses of a customer managed policy are counted in its own record.
             PolicyReference::Customer(_) => None,
         }
     }
@@ -78,7 +78,7 @@ impl AwsPolicyUses {
 const USES_BYTES: usize = 8 << 10;
 
 impl Repository {
-    /// How often `account` uses the managed policies of AWS.
+    /// Returns the uses of AWS managed policies in `account`.
     pub async fn aws_policy_uses(
         &self,
         account: &AccountId,

@@ -1,5 +1,5 @@
-//! The repository on one of several nodes. Each commit carries a note of the cached records that it
-//! replaces, because the stored keys are hashes that no cache can be searched by.
+//! The repository on a node of a cluster. Each commit carries a note that lists the cached records
+//! it replaces, because the stored keys are hashes, which cannot be mapped to cache entries.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ struct Store {
     uses_reserve: Option<bool>,
 }
 
-/// What became of a [`Store`].
+/// The outcome of a [`Store`] request.
 #[derive(Clone, Copy, Encode, Decode)]
 #[cbor(index_only)]
 enum Stored {
@@ -49,7 +49,7 @@ enum Stored {
 
 impl Message for Store {
     const KIND: &'static str = "store";
-    /// With the leader's index afterwards.
+    /// The outcome, and the leader's index after the commit.
     type Reply = Option<(Stored, u64)>;
 }
 
@@ -142,7 +142,7 @@ impl Repository {
         let commit = self.store.seal_transaction(changes.transaction)?;
         commit.check_limits()?;
         let store = Store::of(commit, note(&changes.touched), changes.uses_reserve);
-        // Dropping it makes the counts unknown.
+        // Dropping this invalidates the affected counts.
         let _recount = self.counts.begin(&changes.recounted);
         let (stored, index) = nodes.ask_leader(&store).await?;
         let has_caught_up = nodes.catch_up(index).await;
@@ -178,7 +178,7 @@ impl Repository {
             .seal_transaction(changes.with_outbox(None).transaction)?)
     }
 
-    /// Drops what the caches hold of the records that `applied` replaced.
+    /// Invalidates the cache entries of the records that `applied` replaced.
     pub fn invalidate(&self, applied: &Applied<'_>) {
         if !applied.is_own {
             self.gate.note_lineage_change();

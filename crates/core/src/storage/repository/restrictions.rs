@@ -18,28 +18,31 @@ use crate::storage::records::restores::{HoldCause, HoldRequest, JournalRecord, R
 use crate::storage::records::standbys::StandbysRecord;
 use crate::threads::sharded::locked;
 
-/// How long a comparison with the journal lets the server destroy something.
+/// How long after a comparison with the journal the server may still destroy data.
 const CONFIRMATION_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// The inputs that are not in the store.
 #[derive(Default)]
 pub(crate) struct Gate {
-    /// The file that holds the server until a record has replaced it.
+    /// The marker file that keeps the server on hold until a record replaces it.
     pub(crate) marker: Mutex<Option<(PathBuf, HoldRequest)>>,
     pub(super) clock: OnceLock<Arc<dyn Clock>>,
     /// The result of the last successful read of the hold.
     last_hold: Mutex<Option<Option<Restriction>>>,
-    /// Spares calls that read. The timers repeat it twice a second.
+    /// Caches whether the store is behind, so that read-only calls need not read the hold. The
+    /// timers refresh it twice a second.
     was_behind: AtomicBool,
     is_cut_off: AtomicBool,
     /// Grows whenever the [`JournalRecord`] may have changed.
     lineage_changes: AtomicU64,
-    /// One more than that number had when the record last showed no promotion. Spares calls the read.
+    /// `lineage_changes` plus one, as of the last read that showed no promotion. It saves calls
+    /// from reading the record again.
     unpromoted_at: AtomicU64,
     has_seen_promotion: AtomicBool,
     /// Whether the journal has shown, since the unsealing, that no standby was promoted.
     has_ruled_out_promotion: AtomicBool,
-    /// Whether it has shown a server on hold that another one has gone on.
+    /// Whether the journal has shown, while this server is on hold, that another server has
+    /// continued it.
     suspects_promotion: AtomicBool,
     /// Whether the data folder was moved or copied, and the store has not recorded that.
     is_moved: AtomicBool,
@@ -141,7 +144,7 @@ impl Repository {
             .store(true, Ordering::SeqCst);
     }
 
-    /// Begins [`Restriction::MayBeSuperseded`] again, because another server has gone on with the
+    /// Begins [`Restriction::MayBeSuperseded`] again, because another server has continued the
     /// journal of this one, which is on hold.
     pub fn suspect_promotion(&self) {
         self.gate.suspects_promotion.store(true, Ordering::SeqCst);
@@ -218,7 +221,8 @@ impl Repository {
         hold
     }
 
-    /// Bookkeeping is always allowed, so that the audit log goes on, except on a standby.
+    /// Fails if a restriction forbids `changes`. Bookkeeping is allowed everywhere except on a
+    /// standby, so that audit logging continues.
     pub(super) fn check_change(&self, changes: &Changes) -> Result<(), Restriction> {
         if self.is(Restriction::ReadOnly) {
             return Err(Restriction::ReadOnly);
@@ -244,7 +248,8 @@ impl Repository {
         }))
     }
 
-    /// If the record is damaged, the journal's writer finds the end again.
+    /// Returns whether the store records the promotion of a standby. If the record is damaged, the
+    /// journal's writer detects the promotion again.
     pub(super) fn has_stored_promotion(&self) -> bool {
         let gate = &self.gate;
         let now = gate.lineage_changes.load(Ordering::SeqCst) + 1;

@@ -1,4 +1,4 @@
-//! Series of metrics in the store: what they measured in which hour or day, and which series there are.
+//! Stores metric series: the index of series, and their samples by hour or day.
 
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
@@ -14,12 +14,12 @@ use crate::storage::records::{
 /// The namespace of the metrics that AWS does not have.
 pub const OWN_NAMESPACE: &str = "Strongroom";
 
-/// The time of one record of samples.
+/// The period that one record of samples covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Span {
-    /// An hour since the epoch, by the minute.
+    /// An hour, counted from the epoch, with per-minute samples.
     Hour(i64),
-    /// A day since the epoch, by the hour.
+    /// A day, counted from the epoch, with hourly samples.
     Day(i64),
 }
 
@@ -44,7 +44,7 @@ impl MetricKind {
         Self::DaysToExpiry,
     ];
 
-    /// The namespace, as CloudWatch has it.
+    /// Returns the CloudWatch namespace.
     pub fn namespace(self) -> &'static str {
         match self {
             Self::Custom => "",
@@ -66,7 +66,7 @@ impl MetricKind {
         }
     }
 
-    /// The name, as CloudWatch has it.
+    /// Returns the CloudWatch metric name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Custom => "",
@@ -104,7 +104,7 @@ impl MetricDimension {
         Self::SourceKeyArn,
     ];
 
-    /// The name, as CloudWatch has it.
+    /// Returns the CloudWatch dimension name.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::CertificateArn => "CertificateArn",
@@ -142,7 +142,8 @@ pub struct Series {
 }
 
 impl Series {
-    /// What the series is told apart by in its account and Region: metric, and dimensions with their lengths.
+    /// Returns the id of the series within its account and Region: the metric, followed by the
+    /// length-prefixed dimensions.
     pub fn id(&self) -> Vec<u8> {
         // Metrics of AWS keep the identifiers under which their samples are already stored.
         let (mut id, names) = match self.metric.namespace().starts_with("AWS/") {
@@ -176,7 +177,7 @@ impl Series {
             .chain(custom.map(|(name, value)| (name.as_str(), value.as_str())))
     }
 
-    /// The series that `record` tells of.
+    /// Returns the series that `record` describes.
     pub fn of(record: &SeriesRecord) -> Self {
         Self {
             account: record.account,
@@ -187,7 +188,7 @@ impl Series {
         }
     }
 
-    /// Its record before it measured anything.
+    /// Returns the record of this series without any samples.
     pub fn unmeasured(&self) -> SeriesRecord {
         SeriesRecord {
             account: self.account,
@@ -224,12 +225,12 @@ impl Series {
 }
 
 impl Repository {
-    /// When a series measured something, unless it never did.
+    /// Returns the index record of a series, if it has one.
     pub fn series(&self, series: &Series) -> Result<Option<Stored<SeriesRecord>>, Failure> {
         self.read(&series_store_name(series))
     }
 
-    /// What a series measured in some time, if anything.
+    /// Returns the samples of a series in `span`, if there are any.
     pub fn samples(
         &self,
         series: &Series,
@@ -238,12 +239,13 @@ impl Repository {
         self.read(&samples_store_name(series, span))
     }
 
-    /// The place of a series in [`Repository::list_series`], which is the same on every node.
+    /// Returns the position of a series in [`Repository::list_series`], which is the same on every
+    /// node.
     pub(crate) fn place_of_series(&self, series: &Series) -> Result<Vec<u8>, Failure> {
         Ok(self.store.store_key(&series_store_name(series))?)
     }
 
-    /// The series of an account in a Region.
+    /// Lists the series of an account in a Region.
     pub fn list_series(
         &self,
         account: &AccountId,
@@ -255,7 +257,7 @@ impl Repository {
         self.list(Table::Series, &leading, after, limit)
     }
 
-    /// The readable series of all accounts and Regions, with their versions.
+    /// Lists the readable series of all accounts and Regions, with their versions.
     pub(crate) fn list_all_series(
         &self,
         after: Option<&Cursor>,
@@ -268,17 +270,17 @@ impl Repository {
 }
 
 impl Changes {
-    /// Writes when a series measured something.
+    /// Writes the index record of a series.
     pub(crate) fn put_series(self, series: &Series, expect: Expect, record: &SeriesRecord) -> Self {
         self.put(series_store_name(series), expect, record)
     }
 
-    /// Forgets a series.
+    /// Deletes the index record of a series.
     pub(crate) fn delete_series(self, series: &Series, version: u64) -> Self {
         self.delete(series_store_name(series), version)
     }
 
-    /// Writes what a series measured in some time.
+    /// Writes the samples of a series in `span`.
     pub(crate) fn put_samples(
         self,
         series: &Series,
@@ -289,7 +291,7 @@ impl Changes {
         self.put(samples_store_name(series, span), expect, record)
     }
 
-    /// Forgets what a series measured in some time.
+    /// Deletes the samples of a series in `span`.
     pub(crate) fn delete_samples(self, series: &Series, span: Span, version: u64) -> Self {
         self.delete(samples_store_name(series, span), version)
     }

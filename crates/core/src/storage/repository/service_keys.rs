@@ -1,4 +1,4 @@
-//! Keys that services own, in the store. Few, and read when a service asks for one.
+//! Stores service-owned keys. They are few, and are read when a service requests one.
 
 use strongroom_store::{Cursor, Expect, Name, Table};
 
@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::storage::records::{ServiceKeyRecord, Stored};
 
 impl Repository {
-    /// The key of the service `principal`, unless it has none yet.
+    /// Returns the key of the service `principal`, if it has one yet.
     pub fn service_key(
         &self,
         principal: &str,
@@ -15,7 +15,7 @@ impl Repository {
         self.read(&store_name(principal))
     }
 
-    /// The keys of all services, with their versions.
+    /// Lists the keys of all services, with their versions.
     pub(crate) fn list_service_keys(
         &self,
         after: Option<&Cursor>,

@@ -56,7 +56,8 @@ impl Drop for Reservation {
 }
 
 impl Changes {
-    /// Has [`Repository::charge`] include the `bytes` that later commits write because of this one.
+    /// Makes [`Repository::charge`] include the `bytes` that later commits write because of this
+    /// one.
     pub fn causing_copies(mut self, bytes: usize) -> Self {
         self.copied_bytes += bytes;
         self

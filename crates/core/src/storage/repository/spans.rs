@@ -16,7 +16,7 @@ use crate::storage::records::lineage::Progress;
 use crate::storage::records::restores::JournalRecord;
 use crate::threads::sharded::locked;
 
-/// Where the open spans have ended, until the store records it.
+/// The position at which the open spans ended, before the store has recorded it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct PendingEnd {
     /// The version of the [`JournalRecord`] that has these spans.
@@ -46,7 +46,7 @@ impl Repository {
         progress.is_leading.then_some(progress.position.term)
     }
 
-    /// Returns how far the store is.
+    /// Returns the current position of the store.
     pub async fn progress(&self) -> Result<Progress, Failure> {
         if let Some(nodes) = self.nodes() {
             return Ok(after_intents(nodes.replica().progress().position.index));
@@ -73,7 +73,7 @@ impl Repository {
         *locked(&self.spans.pending) = end;
     }
 
-    /// Stores that end, so that later commits cannot hide a rollback.
+    /// Stores the pending end, so that later commits cannot hide a rollback.
     pub async fn store_pending_end(&self) -> Result<(), Failure> {
         let _turn = self.spans.turn.lock().await;
         let stored = skip_damage(self.read::<JournalRecord>(&JournalRecord::name()))?.flatten();
@@ -88,7 +88,7 @@ impl Repository {
     }
 
     /// Begins a span, and returns its ID. In a cluster, the commit proves that this node leads.
-    /// `edit` sees the closed lineage before it, and the span `needed` is not forgotten.
+    /// `edit` is applied after the earlier spans are closed, and the span `needed` is never pruned.
     pub async fn begin_span(
         &self,
         needed: Option<u64>,

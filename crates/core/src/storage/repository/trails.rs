@@ -10,10 +10,10 @@ use super::{Changes, Listed, Repository, Touched, cached};
 use crate::failure::Failure;
 use crate::storage::records::{Stored, TrailRecord};
 
-/// The most trails of an account: a list of them is one reply.
+/// The maximum number of trails per account, because they are listed in a single response.
 pub const TRAILS_PER_ACCOUNT_MAX: usize = 200;
 
-/// Where a trail is.
+/// The account, home Region and name that identify a trail.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TrailName {
     /// The owning account.
@@ -25,7 +25,7 @@ pub struct TrailName {
 }
 
 impl TrailName {
-    /// Where the trail of `record` is.
+    /// Returns the name of the trail that `record` describes.
     pub fn of(record: &TrailRecord) -> Self {
         Self {
             account: record.account,
@@ -60,7 +60,7 @@ impl TrailName {
 }
 
 impl Repository {
-    /// The trail, unless there is none.
+    /// Returns the trail, if it exists.
     pub fn trail(&self, name: &TrailName) -> Result<Option<Stored<TrailRecord>>, Failure> {
         self.read(&name.store_name())
     }
@@ -75,7 +75,7 @@ impl Repository {
         Ok(found.unwrap_or_default())
     }
 
-    /// Trails of all accounts.
+    /// Lists the trails of all accounts.
     pub fn list_all_trails(
         &self,
         after: Option<&Cursor>,
@@ -84,7 +84,7 @@ impl Repository {
         self.list_stored(Table::Trails, &[], after, limit)
     }
 
-    /// Trails of an account, with any home Region.
+    /// Lists the trails of an account, in all home Regions.
     pub fn list_trails(
         &self,
         account: &AccountId,
@@ -94,7 +94,7 @@ impl Repository {
         self.list(Table::Trails, &[account.as_str().as_bytes()], after, limit)
     }
 
-    /// Trails of an account with this home Region.
+    /// Lists the trails of an account with this home Region.
     pub fn list_trails_of_region(
         &self,
         account: &AccountId,
@@ -119,7 +119,8 @@ impl Changes {
             .touching(Touched::Trails(trail.account))
     }
 
-    /// Relies on the trail being as it was read: what is delivered for a trail must not outlive it.
+    /// Makes the commit conflict if the trail has changed since it was read, so that its delivery
+    /// records cannot outlive it.
     pub fn relying_on_trail(mut self, trail: &Stored<TrailRecord>) -> Self {
         let name = TrailName::of(&trail.record).store_name();
         self.transaction = self.transaction.read(name, Expect::At(trail.version));

@@ -109,7 +109,7 @@ impl Repository {
         views.current(self, scope).await
     }
 
-    /// Has `trim` free memory in the views of the selected scopes that are not being read.
+    /// Calls `trim` to free memory in each view of the selected scopes that is not being read.
     pub fn trim_views<V: View>(
         &self,
         is_selected: impl Fn(&V::Scope) -> bool,

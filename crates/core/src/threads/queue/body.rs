@@ -1,7 +1,9 @@
-//! The memory of the current request's body, which becomes part of a share before the call waits.
+//! Accounts for the memory of the current request's body, which is charged to a party before the
+//! call waits.
 //!
-//! A listener receives bodies in memory without shares, because it does not know their senders yet.
-//! A call that kept that memory while it waited would keep other accounts' requests from arriving.
+//! A listener receives bodies into memory that all clients share, because it does not know their
+//! senders yet. A call that kept that memory while it waited would block the requests of other
+//! accounts.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -18,14 +20,15 @@ tokio::task_local! {
     static BODY: RefCell<BodyMemory>;
 }
 
-/// The memory for the bodies of calls. `None` owns what must be parsed before it can be verified.
+/// The memory budget for request bodies. The owner `None` is charged for bodies that must be parsed
+/// before their signature can be verified.
 pub type BodyBudget = Budget<Option<Party>>;
 
 /// The memory that a request's body takes.
 pub struct BodyMemory {
-    /// The listener's memory, until the body has an owner.
+    /// The listener's memory reservation, which is held until the body is charged to a party.
     room: Option<Box<dyn Send>>,
-    /// The size of what has no party yet.
+    /// The bytes that are not yet charged to a party.
     unowned_bytes: usize,
     budget: Arc<BodyBudget>,
     unverified: Option<Reservation<Option<Party>>>,
@@ -75,20 +78,20 @@ pub fn holding<F: Future>(memory: BodyMemory, work: F) -> impl Future<Output = F
     BODY.scope(RefCell::new(memory), work)
 }
 
-/// Adds the size of the body's expanded or parsed form, which the next [`assign`] counts.
+/// Adds the size of the body's expanded or parsed form, which the next [`assign`] charges.
 ///
-/// Wait for nothing before that, or after a refusal: nothing else limits that form.
+/// Do not await anything before that call, or after it has failed: nothing else limits this memory.
 pub fn grow(bytes: usize) {
     let _ = BODY.try_with(|memory| memory.borrow_mut().unowned_bytes += bytes);
 }
 
-/// Counts a parsed form that contains its own signature, until the next [`assign`].
+/// Charges a parsed body that contains its own signature to no party, until the next [`assign`].
 pub fn hold_unverified(bytes: usize) -> Result<(), Throttled> {
     BODY.try_with(|memory| memory.borrow_mut().hold_unverified(bytes))
         .unwrap_or(Ok(()))
 }
 
-/// Counts for `party` the part of the current request's body that has none. Every queue does this.
+/// Charges the uncharged part of the current request's body to `party`. Every queue calls this.
 pub fn assign(party: Party) -> Result<(), Throttled> {
     BODY.try_with(|memory| memory.borrow_mut().assign(party))
         .unwrap_or(Ok(()))

@@ -10,7 +10,7 @@ pub const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The same for work that takes seconds. The AWS SDKs wait 60 seconds for a response.
 pub const SLOW_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Something that accounts share.
+/// A resource that accounts share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource {
     /// Calls on one worker thread, with its lane of the key process.
@@ -61,9 +61,10 @@ pub struct Counters {
 pub(super) struct Limits {
     /// The number of concurrent turns: enough to batch and to keep the resource busy.
     pub(super) wide: usize,
-    /// The number while accounts compete, because a new turn waits behind those that run.
+    /// The number of concurrent turns while accounts compete. It is lower because a new turn waits
+    /// behind the running ones.
     pub(super) narrow: usize,
-    /// Further turns, each for a party that has none.
+    /// The number of extra turns for parties that have no running turn.
     pub(super) reserve: usize,
     /// Whether the numbers apply to each party separately.
     pub(super) is_per_party: bool,

@@ -26,7 +26,7 @@ pub enum Party {
 #[derive(Clone, Copy)]
 pub(super) struct Capacity {
     pub(super) slots: usize,
-    /// Further turns, each for a party that has none.
+    /// The number of extra turns for parties that have no running turn.
     pub(super) reserve: usize,
     /// Whether each party has `slots` of its own.
     pub(super) is_per_party: bool,
@@ -35,7 +35,8 @@ pub(super) struct Capacity {
 #[derive(Default)]
 pub(super) struct Shares {
     shares: Vec<Share>,
-    /// The usage of the party that was last due. An idle party saves up no credit below it.
+    /// The virtual time: the usage of the party that was last due. An idle party's usage is raised
+    /// to it, so that the party cannot save up credit.
     clock: Duration,
     /// The turns that occupy a slot or the reserve.
     running: usize,
@@ -89,7 +90,8 @@ impl Share {
         self.running + self.waiters.len()
     }
 
-    /// Returns whether its next turn is extra. That occupies no slot, so it can starve nobody.
+    /// Returns whether its next turn bypasses the limit. Such a turn occupies no slot, so it cannot
+    /// starve other parties.
     fn passes(&self) -> bool {
         self.running == 0 && self.party.is_urgent()
     }
@@ -146,7 +148,7 @@ impl Shares {
         Some(self.last_ticket)
     }
 
-    /// Returns the waker's place if the ticket still waits.
+    /// Returns the slot for the ticket's waker, if the ticket is still waiting.
     pub(super) fn waker(&mut self, party: Party, ticket: u64) -> Option<&mut Option<Waker>> {
         let share = self.share(party)?;
         let position = share.position(ticket)?;

@@ -1,7 +1,8 @@
 //! Rations the last of etcd's space: an account may write as much as it leaves free for others.
 //!
-//! Writes count, not stored records, because old revisions take space too. Counting starts at
-//! [`RATIONED_PERCENT`], and the counts are discarded when the usage falls below that.
+//! The ledger counts writes instead of stored records, because old revisions take space too.
+//! Counting starts at [`RATIONED_PERCENT`], and the counts are discarded when the usage falls below
+//! that.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
