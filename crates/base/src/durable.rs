@@ -150,8 +150,8 @@ pub fn remove_file(folder: &Path, name: &str) -> io::Result<()> {
     }
 }
 
-/// Fails if `target` is a symbolic link. Replacing it would leave the old content in the file that
-/// it leads to, and following it would let whoever planted it choose what is overwritten.
+/// Fails if `target` is a symbolic link. Replacing the link would leave the old content in the
+/// linked file, and following it would let its creator choose which file is overwritten.
 pub fn refuse_link(target: &Path) -> io::Result<()> {
     match target.is_symlink() {
         true => Err(io::Error::other(

@@ -1,5 +1,5 @@
-//! The only door through which time and randomness enter. Everything that decides takes an [`Env`];
-//! tests and the simulator pass their own.
+//! The only source of time and randomness. Code that depends on either takes an [`Env`], so tests
+//! and the simulator can pass their own.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,18 +21,18 @@ pub use system::{Drawn, SystemClock, SystemRandom};
 pub struct UnixMillis(pub i64);
 
 impl UnixMillis {
-    /// Whole seconds since the epoch, rounded down.
+    /// Returns the whole seconds since the epoch, rounded down.
     pub fn seconds(self) -> i64 {
         self.0.div_euclid(1000)
     }
 
-    /// This time moved by `duration`; saturates at the ends of the range.
+    /// Returns this time plus `duration`, saturating on overflow.
     pub fn plus(self, duration: Duration) -> Self {
         let millis = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
         Self(self.0.saturating_add(millis))
     }
 
-    /// The time from `earlier` to `self`, or zero when `self` is not later.
+    /// Returns the time from `earlier` to `self`, or zero if `self` is not later.
     pub fn since(self, earlier: Self) -> Duration {
         let millis = self.0.saturating_sub(earlier.0);
         Duration::from_millis(u64::try_from(millis).unwrap_or(0))
@@ -45,27 +45,27 @@ impl UnixMillis {
 pub struct Instant(pub Duration);
 
 impl Instant {
-    /// The time from `earlier` to `self`, or zero when `self` is not later.
+    /// Returns the time from `earlier` to `self`, or zero if `self` is not later.
     pub fn since(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
     }
 }
 
-/// Tells the time.
+/// A source of time.
 pub trait Clock: Send + Sync {
-    /// Wall-clock time; may jump in either direction.
+    /// Returns the wall-clock time, which may jump in either direction.
     fn now(&self) -> UnixMillis;
-    /// Monotonic time; never goes back, and means nothing outside this boot.
+    /// Returns the monotonic time, which never decreases and is meaningless after a reboot.
     fn monotonic(&self) -> Instant;
 }
 
-/// Gives unpredictable bytes.
+/// A source of unpredictable bytes.
 pub trait Random: Send + Sync {
     /// Fills `out` from a cryptographically secure source; a source that fails ends the process.
     fn fill(&self, out: &mut [u8]);
 
-    /// Fills `out` for an id that others are shown: as unpredictable as of [`Random::fill`], but perhaps drawn earlier. Never for
-    /// what stays secret, nor for salts and nonces.
+    /// Fills `out` for a public identifier. The bytes are as unpredictable as those of
+    /// [`Random::fill`], but may come from a buffer. Never use them for secrets, salts or nonces.
     fn fill_id(&self, out: &mut [u8]) {
         self.fill(out);
     }
@@ -81,7 +81,7 @@ pub struct Env {
 }
 
 impl Env {
-    /// The environment of the running machine.
+    /// Returns the system's clock and random number generator.
     pub fn system() -> Self {
         Self {
             clock: Arc::new(SystemClock),
@@ -89,14 +89,14 @@ impl Env {
         }
     }
 
-    /// `N` random bytes for an id that others are shown ([`Random::fill_id`]).
+    /// Returns `N` random bytes for a public identifier; see [`Random::fill_id`].
     pub fn id<const N: usize>(&self) -> [u8; N] {
         let mut id = [0; N];
         self.random.fill_id(&mut id);
         id
     }
 
-    /// `N` random bytes.
+    /// Returns `N` random bytes.
     pub fn random_bytes<const N: usize>(&self) -> [u8; N] {
         let mut bytes = [0; N];
         self.random.fill(&mut bytes);

@@ -1,4 +1,4 @@
-//! What is wrong with a file that may hold secrets, without a byte of what is in it.
+//! Errors about files that may hold secrets. They never quote the file's content.
 
 use std::fmt;
 use std::io;
@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use crate::access;
 use crate::input::is_blank;
 
-/// How serde's errors begin that quote what was found, and what is left of them. What the program expected follows behind
-/// [`EXPECTED`].
+/// The prefixes of serde errors that quote the input, each with the text that replaces the prefix
+/// and the quotation. The expected value follows [`EXPECTED`].
 const QUOTING: [(&str, &str); 5] = [
     ("unknown field ", "unknown field"),
     ("unknown variant ", "unknown value"),
@@ -17,13 +17,13 @@ const QUOTING: [(&str, &str); 5] = [
     ("invalid length ", "invalid length"),
 ];
 const EXPECTED: &str = ", expected ";
-/// How serde's errors begin that name only fields of the program.
+/// The prefixes of serde errors that name only the program's own fields.
 const NAMING: [&str; 2] = ["missing field ", "duplicate field "];
 
-/// Why a file cannot be used: its name, perhaps a line, and the reason in words of this program.
+/// Why a file cannot be used: its name, an optional line number, and a reason that quotes no input.
 ///
-/// Whoever reads a file that may hold secrets returns this error. Errors of parsers quote the line they fail at, so none of
-/// them can be put into it.
+/// Return this error from code that reads a file that may hold secrets. It cannot wrap a parser's
+/// error, because those quote the offending line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileFault {
     path: PathBuf,
@@ -32,7 +32,7 @@ pub struct FileFault {
 }
 
 impl FileFault {
-    /// The file at `path` cannot be used, for a reason that is known when this program is written.
+    /// Creates an error for the file at `path`, with a fixed reason.
     pub fn new(path: &Path, reason: &'static str) -> Self {
         Self::because(path, reason.to_owned())
     }
@@ -50,7 +50,8 @@ impl FileFault {
         Self::because(path, reason)
     }
 
-    /// What `setting` names cannot be opened. It may be the secret itself, put where the name of its file belongs, so it is not told.
+    /// Creates an error for a file that cannot be opened, naming `setting` instead of the path. The
+    /// user may have entered the secret itself in place of a file name.
     pub fn unopened(setting: &'static str, path: &Path, error: &io::Error) -> Self {
         Self {
             path: setting.into(),
@@ -58,7 +59,7 @@ impl FileFault {
         }
     }
 
-    /// The file at `path` has another shape than the program expects; `message` is what serde says of it.
+    /// Creates an error for a file with an unexpected structure, from serde's `message`.
     pub fn misshapen(path: &Path, message: &str) -> Self {
         Self::because(path, without_input(message))
     }
@@ -91,7 +92,7 @@ impl FileFault {
         Self::syntax(path, line, reason)
     }
 
-    /// The same at a line, counted from 1.
+    /// Adds a line number, counted from 1.
     #[must_use]
     pub fn at_line(self, line: usize) -> Self {
         let line = Some(line);
@@ -125,7 +126,8 @@ impl From<FileFault> for io::Error {
     }
 }
 
-/// What an error of serde says, without what it quotes of the input: `unknown field, expected one of `certificate`, `key``.
+/// Returns a serde error message without the input that it quotes, for example "unknown field,
+/// expected `certificate` or `key`".
 pub fn without_input(message: &str) -> String {
     if NAMING.iter().any(|head| message.starts_with(head)) {
         return message.to_owned();
@@ -134,7 +136,8 @@ pub fn without_input(message: &str) -> String {
     let Some((_, kept)) = quoting else {
         return "invalid value".to_owned();
     };
-    // What was found comes first and may have these words itself; what was expected has none of them.
+    // Split at the last match: the quoted input comes first and may contain the separator, while
+    // the expected value never does.
     match message.rsplit_once(EXPECTED) {
         Some((_, expected)) => {
             let expected = in_words(expected);
@@ -154,7 +157,7 @@ fn remedy(message: &str, expected: &str) -> &'static str {
     }
 }
 
-/// What serde calls by the names of Rust's types, as others say it.
+/// Translates serde's names of Rust types into words for users.
 fn in_words(expected: &str) -> &str {
     match expected {
         "u8" | "u16" | "u32" | "u64" | "usize" => "a whole number",

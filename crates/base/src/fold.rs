@@ -1,10 +1,10 @@
-//! A fast hash of short bytes, for tables in memory. Whoever chooses the bytes may bring about collisions, so a table that uses
-//! it bounds what one lookup costs.
+//! A fast hash of short byte strings, for tables in memory. An attacker who chooses the bytes can
+//! cause collisions, so a table that uses it must bound the cost of a lookup.
 
 /// 2^64 divided by the golden ratio, odd.
 const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The hash of `bytes`, which depends on `seed`.
+/// Returns the hash of `bytes` under `seed`.
 #[inline]
 pub fn fold(seed: u64, bytes: &[u8]) -> u64 {
     let (words, rest) = bytes.as_chunks::<8>();
@@ -18,7 +18,8 @@ pub fn fold(seed: u64, bytes: &[u8]) -> u64 {
     mix(state ^ last)
 }
 
-/// Both halves of the product, so that every bit of `state` reaches both ends.
+/// Combines both halves of a wide product, so that every bit of `state` affects both the high and
+/// the low bits.
 #[inline]
 fn mix(state: u64) -> u64 {
     let product = u128::from(state) * u128::from(FACTOR);

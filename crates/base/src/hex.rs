@@ -33,7 +33,7 @@ const VALUES: [u8; 256] = {
     values
 };
 
-/// `bytes` as lower-case hexadecimal, two digits a byte.
+/// Returns `bytes` as lower-case hexadecimal, two digits per byte.
 pub fn encode(bytes: &[u8]) -> String {
     let mut text = Vec::with_capacity(bytes.len().saturating_mul(2));
     append(bytes, &mut text);
@@ -53,7 +53,7 @@ pub fn append(bytes: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-/// The `N` bytes that `text` spells in lower-case hexadecimal, or `None` when it spells another number of them or none.
+/// Decodes lower-case hexadecimal. Returns `None` unless `text` encodes exactly `N` bytes.
 pub fn decode_lower<const N: usize>(text: &str) -> Option<[u8; N]> {
     let (pairs, rest) = text.as_bytes().as_chunks::<2>();
     if pairs.len() != N || !rest.is_empty() {
@@ -71,7 +71,7 @@ pub(crate) fn digits(byte: u8) -> [u8; 2] {
     DIGITS.get(usize::from(byte)).copied().unwrap_or_default()
 }
 
-/// The byte that two lower-case digits spell.
+/// Decodes two lower-case digits.
 #[inline]
 pub(crate) fn lower_pair(pair: &[u8]) -> Option<u8> {
     let [high, low] = pair else {
@@ -82,7 +82,7 @@ pub(crate) fn lower_pair(pair: &[u8]) -> Option<u8> {
     ((high | low) < 16).then_some(high << 4 | low)
 }
 
-/// The bytes that `text` spells in hexadecimal of either case, or `None` when it spells none.
+/// Decodes hexadecimal in either case. Returns `None` if `text` is invalid.
 pub fn decode(text: &str) -> Option<Vec<u8>> {
     let (pairs, []) = text.as_bytes().as_chunks() else {
         return None;

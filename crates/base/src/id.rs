@@ -9,12 +9,12 @@ use crate::hex;
 
 /// The characters of a UUID (RFC 9562 §4).
 const UUID_LENGTH: usize = 36;
-/// Where its dashes stand.
+/// The offsets of the dashes in a UUID.
 const UUID_DASHES: [usize; 4] = [8, 13, 18, 23];
-/// Where the two digits of each byte stand.
+/// The offset of each byte's pair of digits in a UUID.
 const UUID_PAIRS: [usize; 16] = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
 
-/// Why a text is not the identifier it should be.
+/// The error for text that is not a valid identifier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidId;
 
@@ -23,7 +23,7 @@ pub struct InvalidId;
 pub struct AccountId([u8; 12]);
 
 impl AccountId {
-    /// The twelve digits.
+    /// Returns the twelve digits.
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.0).unwrap_or_default()
     }
@@ -42,7 +42,7 @@ impl FromStr for AccountId {
 }
 
 /// An AWS Region name such as `eu-west-1`: KMS API, RegionType: `^([a-z]+-){2,3}\d+$`, 1 to 32 characters.
-// Zeros fill the rest and are in no name, so that names are in the order of their texts.
+// The name is padded with zeros, which no name contains, so the derived order is that of the text.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Region {
     text: [u8; Self::LENGTH_MAX],
@@ -53,13 +53,13 @@ impl Region {
     /// The longest name, in characters.
     pub const LENGTH_MAX: usize = 32;
 
-    /// The name.
+    /// Returns the name.
     pub fn as_str(&self) -> &str {
         let text = self.text.get(..usize::from(self.length));
         std::str::from_utf8(text.unwrap_or_default()).unwrap_or_default()
     }
 
-    /// The partition this Region lies in, as ARNs name it.
+    /// Returns the Region's partition, as it appears in ARNs.
     pub fn partition(&self) -> &'static str {
         PARTITIONS
             .iter()
@@ -74,7 +74,7 @@ impl Hash for Region {
     }
 }
 
-/// The partitions besides `aws`, by how the names of their Regions begin.
+/// The partitions other than `aws`, by the prefix of their Region names.
 const PARTITIONS: &[(&str, &str)] = &[
     ("cn-", "aws-cn"),
     ("us-gov-", "aws-us-gov"),
@@ -109,16 +109,16 @@ impl FromStr for Region {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyId([u8; UUID_LENGTH]);
 
-/// What ids of multi-Region keys begin with; the digits behind it make them as long as a UUID.
+/// The prefix of multi-Region key ids. With its 32 digits, such an id is as long as a UUID.
 const MULTI_REGION: &str = "mrk-";
 
 impl KeyId {
-    /// A fresh random (version 4) key id of a single-Region key.
+    /// Generates the id of a single-Region key: a random (version 4) UUID.
     pub fn generate(random: &dyn Random) -> Self {
         Self(uuid_letters(&random_uuid(random)))
     }
 
-    /// A fresh random key id of a multi-Region key: `mrk-` and 32 hexadecimal digits.
+    /// Generates the id of a multi-Region key: `mrk-` and 32 hexadecimal digits.
     pub fn generate_multi_region(random: &dyn Random) -> Self {
         let digits = random_uuid(random).map(hex::digits);
         let letters = MULTI_REGION.bytes().chain(digits.into_iter().flatten());
@@ -129,12 +129,12 @@ impl KeyId {
         Self(id)
     }
 
-    /// Whether a multi-Region key has it.
+    /// Returns whether this is the id of a multi-Region key.
     pub fn is_multi_region(&self) -> bool {
         self.0.starts_with(MULTI_REGION.as_bytes())
     }
 
-    /// The id as clients write it.
+    /// Returns the id as clients write it.
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.0).unwrap_or_default()
     }
@@ -154,7 +154,8 @@ impl FromStr for KeyId {
     }
 }
 
-/// A fresh random UUID (RFC 9562 version 4), as request and event ids are. No secret: whoever sees it may know it.
+/// Returns a random UUID (RFC 9562 version 4), as used for request and event ids. Do not use it as
+/// a secret.
 pub fn uuid(random: &dyn Random) -> String {
     uuid_text(&random_uuid(random))
 }
@@ -165,12 +166,12 @@ fn random_uuid(random: &dyn Random) -> [u8; 16] {
     marked(bytes, 0x40)
 }
 
-/// A UUID (RFC 9562 version 8) that `bytes`, the start of a hash, decide.
+/// Returns the UUID (RFC 9562 version 8) for `bytes`, which are the first bytes of a hash.
 pub fn uuid_of_hash(bytes: [u8; 16]) -> String {
     uuid_text(&marked(bytes, 0x80))
 }
 
-/// The text of a UUID, in lower case.
+/// Formats a UUID in lower case.
 pub fn uuid_text(bytes: &[u8; 16]) -> String {
     String::from_utf8(uuid_letters(bytes).to_vec()).unwrap_or_default()
 }
@@ -185,7 +186,7 @@ fn uuid_letters(bytes: &[u8; 16]) -> [u8; UUID_LENGTH] {
     letters
 }
 
-/// The bytes of a UUID in the form of [`uuid_text`].
+/// Parses a UUID in the form of [`uuid_text`].
 pub fn uuid_bytes(text: &str) -> Result<[u8; 16], InvalidId> {
     let text: &[u8; UUID_LENGTH] = text.as_bytes().try_into().map_err(|_| InvalidId)?;
     if !UUID_DASHES.iter().all(|at| text.get(*at) == Some(&b'-')) {
@@ -199,7 +200,7 @@ pub fn uuid_bytes(text: &str) -> Result<[u8; 16], InvalidId> {
     Ok(bytes)
 }
 
-/// RFC 9562 §4: with its version and variant.
+/// Sets the version and variant bits (RFC 9562 §4).
 fn marked(mut bytes: [u8; 16], marked_version: u8) -> [u8; 16] {
     let [.., version, _, variant, _, _, _, _, _, _, _] = &mut bytes;
     *version = *version & 0x0f | marked_version;

@@ -1,6 +1,6 @@
-//! Tables that are written in parts and read as one.
+//! Concatenates constant slices at compile time, for tables that are declared in parts.
 
-/// How many items `parts` have together.
+/// Returns the total number of items in `parts`.
 pub const fn count<T>(parts: &[&[T]]) -> usize {
     let (mut count, mut parts) = (0, parts);
     while let [part, rest @ ..] = parts {
@@ -10,7 +10,7 @@ pub const fn count<T>(parts: &[&[T]]) -> usize {
     count
 }
 
-/// The items of all `parts`, of which the first must not be empty; `COUNT` is how many there are.
+/// Concatenates `parts`. The first part must not be empty, and `COUNT` must equal [`count`].
 #[expect(
     clippy::indexing_slicing,
     reason = "the compiler evaluates this function, and with it every index"

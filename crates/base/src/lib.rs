@@ -1,5 +1,5 @@
-//! What every other crate is given: secrets, identifiers, limits, and the environment (clock and
-//! randomness). Knows nothing of HTTP, storage or cryptography.
+//! The foundation of all other crates: secrets, identifiers, limits, and the environment (clock and
+//! randomness). It contains no HTTP, storage or cryptography.
 
 #[cfg_attr(windows, path = "access/windows.rs")]
 pub mod access;

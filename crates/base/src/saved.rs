@@ -1,31 +1,31 @@
-//! Files as people save them. Editors put a byte-order mark before a text or write it in UTF-16, and copying loses the line breaks of
-//! PEM. Where it is clear what is meant, it is read so.
+//! Reads text files as users save them. Editors add a byte-order mark or write UTF-16, and copying
+//! loses the line breaks of PEM. This module repairs such files if the intent is unambiguous.
 
 use std::io::{self, ErrorKind, Read};
 
 use crate::Secret;
 
 const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
-/// Reads a unit of UTF-16.
+/// Decodes a UTF-16 code unit in one byte order.
 type Unit = fn([u8; 2]) -> u16;
 const UTF16_MARKS: [(&[u8], Unit); 2] = [
     (b"\xff\xfe", u16::from_le_bytes),
     (b"\xfe\xff", u16::from_be_bytes),
 ];
-/// RFC 7468 §2: how the lines around a block begin, and end.
+/// The prefixes and the suffix of PEM boundary lines (RFC 7468 §2).
 const MARKERS: [&[u8]; 2] = [b"-----BEGIN ", b"-----END "];
 const DASHES: &[u8; 5] = b"-----";
-/// Longer labels are none.
+/// The limit on the length of a PEM label.
 const LABEL_BYTES_MAX: usize = 64;
-/// How much is read at one time.
+/// The size of the read buffer.
 const PIECE_BYTES: usize = 8 * 1024;
 
-/// What `source` has, as [`text`] has it: `bytes_max` bytes at most.
+/// Reads all of `source`, and converts it as [`text`] does.
 ///
 /// # Errors
-/// [`ErrorKind::FileTooLarge`], and those of `source`.
+/// [`ErrorKind::FileTooLarge`] if the result exceeds `bytes_max`, and any error of `source`.
 pub fn read(source: impl Read, bytes_max: u64) -> io::Result<Secret<Vec<u8>>> {
-    // In UTF-16 a text has up to twice the bytes that it has in UTF-8, and a mark.
+    // UTF-16 needs up to twice as many bytes as UTF-8, plus a byte-order mark.
     let longest = bytes_max.saturating_mul(2).saturating_add(4);
     let mut source = source.take(longest);
     let mut piece = Secret::new([0; PIECE_BYTES]);
@@ -45,20 +45,20 @@ pub fn read(source: impl Read, bytes_max: u64) -> io::Result<Secret<Vec<u8>>> {
     }
 }
 
-/// As [`read`], for what must be a text.
+/// Like [`read`], but returns a string.
 ///
 /// # Errors
-/// [`ErrorKind::InvalidData`] for what is none in UTF-8, and those of [`read`].
+/// [`ErrorKind::InvalidData`] if the result is not UTF-8 text, and the errors of [`read`].
 pub fn read_text(source: impl Read, bytes_max: u64) -> io::Result<Secret<String>> {
     let read = read(source, bytes_max)?;
     let text = std::str::from_utf8(read.expose()).ok();
-    // UTF-16 without a mark would pass for UTF-8 with a zero beside each letter.
+    // UTF-16 without a byte-order mark would be valid UTF-8, with a NUL beside each letter.
     let text = text.filter(|text| !text.contains('\0'));
     let text = text.ok_or(ErrorKind::InvalidData)?;
     Ok(Secret::new(text.to_owned()))
 }
 
-/// Appends `piece` without leaving a copy behind where there was too little room.
+/// Appends `piece`, and wipes the old allocation if the vector has to grow.
 fn append(whole: &mut Secret<Vec<u8>>, piece: &[u8]) {
     let known = whole.expose();
     let length = known.len().saturating_add(piece.len());
@@ -70,7 +70,8 @@ fn append(whole: &mut Secret<Vec<u8>>, piece: &[u8]) {
     whole.expose_mut().extend_from_slice(piece);
 }
 
-/// The same text in UTF-8 and without a byte-order mark. What no mark tells to be UTF-16 stays as it is.
+/// Removes a byte-order mark, and converts to UTF-8 if the mark indicates UTF-16. Other input is
+/// returned unchanged.
 pub fn text(saved: Secret<Vec<u8>>) -> Secret<Vec<u8>> {
     let bytes = saved.expose().as_slice();
     if let Some(text) = bytes.strip_prefix(UTF8_MARK) {
@@ -86,7 +87,8 @@ fn from_utf16(bytes: &[u8], unit: Unit) -> Option<Secret<Vec<u8>>> {
     let (units, []) = bytes.as_chunks::<2>() else {
         return None;
     };
-    // Room for all of it, so that growing leaves no copies: a unit has at most three bytes in UTF-8.
+    // Preallocated, because growing would leave unwiped copies. A code unit needs at most three
+    // bytes in UTF-8.
     let mut text = Secret::new(Vec::with_capacity(units.len().saturating_mul(3)));
     for character in char::decode_utf16(units.iter().map(|pair| unit(*pair))) {
         let mut encoded = Secret::new([0; 4]);
@@ -96,12 +98,13 @@ fn from_utf16(bytes: &[u8], unit: Unit) -> Option<Secret<Vec<u8>>> {
     Some(text)
 }
 
-/// The same PEM (RFC 7468), as [`text`] has it, with the markers on lines of their own: line breaks may have become spaces, `\n`, or
-/// nothing.
+/// Converts PEM (RFC 7468) as [`text`] does, and puts its markers on their own lines. Line breaks
+/// may have been removed, or replaced by spaces or a literal `\n`.
 pub fn pem(saved: Secret<Vec<u8>>) -> Secret<Vec<u8>> {
     let saved = text(saved);
     let mut rest = saved.expose().as_slice();
-    // Room for all of it: a marker, of more than eight bytes, gets two line breaks at most.
+    // Preallocated for the worst case: each marker is longer than eight bytes, and gains at most
+    // two line breaks.
     let room = rest.len().saturating_add(rest.len() / 4);
     let (mut lines, mut is_inside) = (Secret::new(Vec::with_capacity(room)), false);
     while let Some((first, others)) = rest.split_first() {
@@ -111,7 +114,7 @@ pub fn pem(saved: Secret<Vec<u8>>) -> Secret<Vec<u8>> {
             break_line(lines.expose_mut());
             is_inside = marker.starts_with(MARKERS[0]);
             rest = after;
-        } else if let Some(after) = written_out(rest).filter(|_| is_inside || ends_line(&lines)) {
+        } else if let Some(after) = strip_break(rest).filter(|_| is_inside || ends_line(&lines)) {
             break_line(lines.expose_mut());
             rest = after;
         } else if matches!(first, b'\r' | b'\n')
@@ -127,7 +130,7 @@ pub fn pem(saved: Secret<Vec<u8>>) -> Secret<Vec<u8>> {
     lines
 }
 
-/// The marker that `text` begins with, and what follows it.
+/// Splits a leading BEGIN or END marker from the rest of `text`.
 fn marker(text: &[u8]) -> Option<(&[u8], &[u8])> {
     let begins = |start: &&&[u8]| text.starts_with(start);
     let start = MARKERS.iter().find(begins)?.len();
@@ -136,8 +139,8 @@ fn marker(text: &[u8]) -> Option<(&[u8], &[u8])> {
     text.split_at_checked(start.checked_add(label)?.checked_add(DASHES.len())?)
 }
 
-/// What follows a line break that is written as `\n` or `\r`.
-fn written_out(text: &[u8]) -> Option<&[u8]> {
+/// Strips a leading literal `\n` or `\r` from `text`.
+fn strip_break(text: &[u8]) -> Option<&[u8]> {
     text.strip_prefix(br"\n")
         .or_else(|| text.strip_prefix(br"\r"))
 }

@@ -14,12 +14,12 @@ impl<T: Wipe> Secret<T> {
         Self(value)
     }
 
-    /// The secret itself.
+    /// Returns a reference to the secret value.
     pub fn expose(&self) -> &T {
         &self.0
     }
 
-    /// The secret itself, to be filled in place.
+    /// Returns a mutable reference, for filling the secret in place.
     pub fn expose_mut(&mut self) -> &mut T {
         &mut self.0
     }

@@ -1,27 +1,28 @@
-//! Waiting for somebody who is quick: a thread that looks for an answer some microseconds long has it sooner than one that is woken.
-//! Where that was in vain lately, it hardly costs anything.
+//! Adaptive busy-waiting. A thread that polls for a few microseconds gets a fast reply sooner than
+//! one that sleeps and must be woken. After repeated failures polling is mostly skipped, so it
+//! costs little.
 
 use std::time::Duration;
 
 use crate::Clock as _;
 use crate::env::SystemClock;
 
-/// After so many times in vain it is tried only now and then.
-const IN_VAIN_MAX: u8 = 4;
-/// Once in so many times.
-const NOW_AND_THEN: u8 = 16;
+/// After this many consecutive failures, polling is tried only occasionally.
+const FAILURES_MAX: u8 = 4;
+/// Polling is then tried once in this many calls.
+const RETRY_PERIOD: u8 = 16;
 
-/// What waiting awake has brought so far.
+/// A busy-wait that adapts to its recent results.
 #[derive(Debug)]
 pub struct Watch {
     longest: Duration,
     in_vain: u8,
-    /// How often it was not tried since the last time.
+    /// The number of calls that have skipped polling since the last attempt.
     passed: u8,
 }
 
 impl Watch {
-    /// One that looks for so long at most.
+    /// Creates a busy-wait that polls for at most `longest`.
     pub fn of(longest: Duration) -> Self {
         Self {
             longest,
@@ -30,11 +31,11 @@ impl Watch {
         }
     }
 
-    /// Calls `look` until it finds something. `None` means that it is time to sleep.
+    /// Polls `look` until it returns a value. Returns `None` if the caller should block instead.
     pub fn keep<T>(&mut self, mut look: impl FnMut() -> Option<T>) -> Option<T> {
-        if self.in_vain >= IN_VAIN_MAX {
+        if self.in_vain >= FAILURES_MAX {
             self.passed += 1;
-            if self.passed < NOW_AND_THEN {
+            if self.passed < RETRY_PERIOD {
                 return None;
             }
             self.passed = 0;
@@ -49,7 +50,7 @@ impl Watch {
                 self.in_vain = self.in_vain.saturating_add(1);
                 return None;
             }
-            // Whoever answers may wait for this very processor.
+            // The thread that replies may be waiting for this processor.
             std::thread::yield_now();
         }
     }
@@ -59,7 +60,7 @@ impl Watch {
 mod tests {
     use std::time::Duration;
 
-    use super::{IN_VAIN_MAX, NOW_AND_THEN, Watch};
+    use super::{FAILURES_MAX, RETRY_PERIOD, Watch};
 
     #[test]
     fn what_is_in_vain_is_seldom_tried() {
@@ -76,10 +77,10 @@ mod tests {
             }
             looked
         };
-        assert_eq!(tries(IN_VAIN_MAX, None), IN_VAIN_MAX);
-        assert_eq!(tries(2 * NOW_AND_THEN, None), 2);
+        assert_eq!(tries(FAILURES_MAX, None), FAILURES_MAX);
+        assert_eq!(tries(2 * RETRY_PERIOD, None), 2);
         // Once it is worth something again, it is always tried.
-        assert_eq!(tries(NOW_AND_THEN, Some(1)), 1);
+        assert_eq!(tries(RETRY_PERIOD, Some(1)), 1);
         assert_eq!(tries(10, Some(1)), 10);
     }
 }

@@ -1,5 +1,5 @@
-//! A key process without its work, for tests/it: enters the jail around the socket on standard
-//! input, then tries what its argument names. It must never be part of a release.
+//! A stub of the key process for tests/it. It enters the sandbox with the socket on standard input,
+//! then attempts the action that its argument names. It must never be part of a release.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
@@ -123,7 +123,7 @@ fn work(confined: Confined, scratch: Scratch, what: &str, parent: i64) {
     }
 }
 
-/// Tries it in a thread that was there before the filter was.
+/// Attempts the action in a thread that was started before the seccomp filter was applied.
 fn attempt_in_thread(confined: Confined, what: String, parent: i64) {
     let work = move || {
         wait_for_byte();
@@ -135,7 +135,7 @@ fn attempt_in_thread(confined: Confined, what: String, parent: i64) {
     threads::park_forever();
 }
 
-/// Takes more stack than there is.
+/// Overflows the stack.
 fn overflow(depth: u64) -> u64 {
     let frame = black_box([depth; 64]);
     match depth {
@@ -149,7 +149,7 @@ fn wait_for_byte() {
     rustix::io::read(channel(), &mut byte).unwrap();
 }
 
-/// What a key process does all day, to show that the filter allows it.
+/// Performs the normal work of a key process, to show that the filter allows it.
 fn ordinary_work(mut scratch: Scratch) -> String {
     let mut vectors: Vec<Vec<u8>> = (1..2000).map(|size| vec![1; size]).collect();
     vectors.retain(|vector| vector.len() % 3 == 0);
@@ -167,7 +167,7 @@ fn ordinary_work(mut scratch: Scratch) -> String {
 }
 
 thread_local! {
-    /// Lies where the stack of its thread does.
+    /// Stored with the stack of its thread.
     static LOCAL: Cell<u8> = const { Cell::new(0) };
 }
 
@@ -297,7 +297,7 @@ mod registers {
     pub(crate) fn load_and_wait(_bytes: &[u8; 32]) {}
 }
 
-/// Tries one thing that a key process has no business with, and says how it ended.
+/// Attempts an action that a key process must not perform, and returns the result.
 fn attempt(what: &str, parent: i64) -> String {
     match call(what, parent) {
         -1 => format!(

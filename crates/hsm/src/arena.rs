@@ -1,6 +1,6 @@
-//! The secret arena: the one region of memory that may hold plaintext keys, and the allocator that
+//! The secret arena: the only region of memory that may hold plaintext keys, and the allocator that
 //! keeps every allocation of the key process inside it. It must never hand out memory that still
-//! shows what an earlier owner wrote.
+//! contains an earlier owner's data.
 
 use std::fmt;
 use std::io;
@@ -35,8 +35,8 @@ use fallback::{FallbackMemory, RESERVE_BYTES};
 use kernel::Accounting;
 use mapping::Mapping;
 
-/// The unit in which the arena is given out, in bytes. The kernel's pages are as large, or several times as large:
-/// [`Arena::page_bytes`].
+/// The arena's allocation unit, in bytes. The kernel's page size, [`Arena::page_bytes`], is a
+/// multiple of it.
 pub(crate) const PAGE_BYTES: usize = 4096;
 
 /// The smallest arena a key process can work in, in bytes.
@@ -52,7 +52,7 @@ const SHARES_OF_USER_LIMIT: usize = 4;
 /// The least that such an arena requests beyond its minimum, for cached keys.
 const CACHE_BYTES_MIN: usize = 1 << 20;
 
-/// What the kernel made of a region that was meant to be secret.
+/// The kind of memory that the kernel provided for a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Memory {
     /// memfd_secret(2): out of the kernel's direct map, refused to ptrace, /proc/pid/mem and swap.
@@ -72,7 +72,7 @@ pub enum Source {
     Anonymous,
 }
 
-/// What protects a region, as the kernel confirmed it.
+/// The protections of a region, as confirmed by the kernel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shelter {
     /// The kind of memory.
@@ -85,14 +85,14 @@ pub struct Shelter {
     pub bytes: usize,
 }
 
-/// Why there is no arena.
+/// Why an arena cannot be created or entered.
 #[derive(Debug)]
 pub enum ArenaError {
     /// Not even [`ARENA_BYTES_MIN`] could be mapped and locked.
     TooSmall {
         /// The bytes that RLIMIT_MEMLOCK grants.
         granted: usize,
-        /// What the kernel said to the smallest attempt.
+        /// The kernel's error for the smallest attempt.
         cause: io::Error,
     },
     /// The heap allocates from an arena already.
@@ -174,10 +174,11 @@ impl Arena {
         Ok(Self::new(mapping.ok_or(io::ErrorKind::OutOfMemory)?))
     }
 
-    /// Ordinary memory for what is no secret: as much of `requested` as the kernel promises, taken when it is used.
+    /// Maps ordinary memory for data that is not secret: as much of `requested` as the kernel
+    /// allows. Pages are allocated on first use.
     ///
     /// # Errors
-    /// What the kernel says when it does not even promise [`ARENA_BYTES_MIN`].
+    /// The kernel's error if it cannot map even [`ARENA_BYTES_MIN`].
     pub fn ordinary(requested: usize) -> io::Result<Self> {
         let page_bytes = kernel_page_bytes();
         let mut bytes = requested.clamp(ARENA_BYTES_MIN, ARENA_BYTES_MAX) & !(page_bytes - 1);
@@ -212,12 +213,12 @@ impl Arena {
         self.shelter().bytes.min(limit.unwrap_or(usize::MAX))
     }
 
-    /// What protects it.
+    /// Returns the arena's protections.
     pub fn shelter(&self) -> Shelter {
         self.mapping.shelter()
     }
 
-    /// The size of the kernel's pages in bytes: what can be made inaccessible is a multiple of it.
+    /// Returns the kernel's page size in bytes, which is the granularity of guard pages.
     pub fn page_bytes(&self) -> usize {
         self.page_bytes
     }
@@ -261,8 +262,8 @@ fn largest(
     }
 }
 
-/// The next size to try: what the limit grants, then less and less of it, because some of the grant
-/// may be in use already.
+/// Returns the next size to try: first the limit, then ever smaller sizes, because part of the
+/// limit may already be in use.
 fn smaller(bytes: usize, granted: usize, page_bytes: usize) -> usize {
     let next = granted.min(bytes - bytes / 8);
     (next & !(page_bytes - 1)).max(ARENA_BYTES_MIN)

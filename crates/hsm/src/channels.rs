@@ -1,5 +1,5 @@
-//! The sockets that a key process serves: the one it starts with, and those that come through it before the jail shuts.
-//! Afterwards none can come: receiving descriptors is a call that the jail forbids.
+//! The sockets that a key process serves: the one that it inherits, and those that it receives over
+//! that one at start. The sandbox forbids receiving descriptors later.
 
 use std::io::{self, ErrorKind, IoSliceMut};
 use std::mem::MaybeUninit;
@@ -8,7 +8,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use strongroom_hsm_api::frame::CHANNELS_MAX;
 
-/// What is left for the first socket, which nobody sends.
+/// The most sockets that can be received in addition to the first.
 const MORE_MAX: usize = CHANNELS_MAX - 1;
 
 /// The sockets of a key process; at least one.
@@ -18,7 +18,7 @@ pub struct Channels {
 }
 
 impl Channels {
-    /// One socket, a SOCK_SEQPACKET end.
+    /// Wraps a single SOCK_SEQPACKET socket.
     pub fn one(first: BorrowedFd<'static>) -> Self {
         Self {
             first,
@@ -26,10 +26,10 @@ impl Channels {
         }
     }
 
-    /// `count` sockets: `first`, and those that the first message on it brings.
+    /// Returns `count` sockets: `first`, and those that its first message carries.
     ///
     /// # Errors
-    /// When the message does not bring all others, or cannot be received.
+    /// The message cannot be received, or carries the wrong number of sockets.
     pub fn receive(first: BorrowedFd<'static>, count: usize) -> io::Result<Self> {
         let more = match count.saturating_sub(1) {
             0 => Vec::new(),
@@ -38,17 +38,17 @@ impl Channels {
         Ok(Self { first, more })
     }
 
-    /// How many there are.
+    /// Returns the number of sockets.
     pub fn count(&self) -> usize {
         1 + self.more.len()
     }
 
-    /// Closes all but the first `count`: whoever holds their other ends sees that they are not served.
+    /// Closes all but the first `count` sockets, which shows their peers that they are not served.
     pub fn keep(&mut self, count: usize) {
         self.more.truncate(count.saturating_sub(1));
     }
 
-    /// All of them.
+    /// Returns all sockets.
     pub fn all(&self) -> Vec<BorrowedFd<'_>> {
         let more = self.more.iter().map(AsFd::as_fd);
         std::iter::once(self.first).chain(more).collect()

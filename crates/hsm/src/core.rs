@@ -1,5 +1,5 @@
-//! The key process as a state machine without I/O: frames in, frames out, randomness injected. It
-//! never returns plaintext key material, and never text.
+//! The key process as a state machine without I/O: it takes request frames and returns reply
+//! frames, with injected randomness. It never returns plaintext key material or error messages.
 
 mod anchor;
 mod checkpoints;
@@ -49,12 +49,12 @@ const SERVICE_SESSION: u32 = 0;
 /// Returns the protections of the process at the time of the call.
 pub type ProtectionReport = Box<dyn Fn() -> Vec<Protection> + Send + Sync>;
 
-/// What a core is started with.
+/// The arguments of [`Core::new`].
 pub struct Setup {
     /// The source of salts, nonces, keys and data keys.
     pub random: Arc<dyn Random>,
-    /// Tells which days signing keys may be derived for, until when wrapping keys are good, and when a
-    /// checkpoint was signed.
+    /// The clock that limits the dates of signing keys, expires wrapping keys, and timestamps
+    /// checkpoints.
     pub clock: Arc<dyn Clock>,
     /// Memory for Argon2id, handed out one passphrase at a time.
     pub working_memory: Box<dyn WorkingMemory>,
@@ -66,7 +66,7 @@ pub struct Setup {
     pub self_tests_passed: Option<u32>,
 }
 
-/// The key process without its process.
+/// The state and the commands of the key process, without threads or I/O.
 pub struct Core {
     random: Arc<dyn Random>,
     clock: Arc<dyn Clock>,
@@ -91,7 +91,7 @@ struct Opened {
     keys: KeyCache<Key>,
 }
 
-/// What changes only by control commands, one at a time.
+/// The state that only control commands change, one at a time.
 #[derive(Default)]
 struct Life {
     seal: Option<Arc<Seal>>,
@@ -110,14 +110,14 @@ struct Pending {
     seal: Seal,
     contents: Contents,
     shares: Vec<Vec<u8>>,
-    /// Where the store of a new domain starts.
+    /// The initial position of a new domain's store.
     first: Option<Position>,
 }
 
 type Outcome<T> = Result<T, Code>;
 
 impl Core {
-    /// A core without a domain.
+    /// Creates a core without a domain.
     pub fn new(setup: Setup) -> Self {
         Self {
             checkpoints: Checkpoints::new(&*setup.random),
@@ -140,7 +140,7 @@ impl Core {
         self.handle_with(request, &RsaPairs::of(&self.rsa), out);
     }
 
-    /// As [`Core::handle`], but only if it takes no longer than a lane may be kept.
+    /// As [`Core::handle`], but only if the request is quick enough to run on a lane.
     pub fn handle_in_lane(&self, request: &RequestFrame<'_>, out: &mut Vec<u8>) -> InLane {
         match Need::of(request) {
             Need::Nothing => {
@@ -159,8 +159,8 @@ impl Core {
         }
     }
 
-    /// Whether [`Core::make_spare`] has something to do: a size of RSA that was asked for has too few
-    /// spare key pairs.
+    /// Returns whether an RSA size that has been requested has too few spare key pairs, so that
+    /// [`Core::make_spare`] has work.
     pub fn wants_spare(&self) -> bool {
         self.rsa.wants_spare()
     }
@@ -280,17 +280,17 @@ impl Answers for Core {
     }
 }
 
-/// What makes a request take long.
+/// The cost of a request, which decides the thread that runs it.
 enum Need {
     Nothing,
-    /// For an operation with an RSA private key, or a signature of ML-DSA.
+    /// An RSA private-key operation or an ML-DSA signature.
     Milliseconds,
     RsaKeyPair(RsaKeySize),
     Time,
 }
 
 impl Need {
-    /// A body that cannot be decoded is refused at once.
+    /// Classifies `request`. A malformed body counts as quick, because it is rejected at once.
     fn of(request: &RequestFrame<'_>) -> Self {
         let spec = match request.command {
             api::Initialize::NUMBER
@@ -337,7 +337,7 @@ impl Need {
         }
     }
 
-    /// A key that signs the audit log is made once a month by nobody's call: no reason to keep spares.
+    /// Audit signing keys are generated monthly, with no client waiting, so they need no spares.
     fn of_new_key(body: &[u8]) -> Self {
         let Ok(command) = wire::decode::<api::GenerateKey<'_>>(body) else {
             return Self::Nothing;
@@ -351,7 +351,7 @@ impl Need {
         }
     }
 
-    /// The factors of a foreign RSA key are tested for primality.
+    /// Importing an RSA key is slow, because its factors are tested for primality.
     fn of_import(body: &[u8]) -> Self {
         let Ok(command) = wire::decode::<api::ImportKey<'_>>(body) else {
             return Self::Nothing;
@@ -364,7 +364,7 @@ impl Need {
         }
     }
 
-    /// By the scheme alone: a key that it does not fit is refused wherever it is looked at.
+    /// The scheme alone decides. A key that does not match it is rejected on any thread.
     fn of_signature(body: &[u8]) -> Self {
         let scheme = wire::decode::<api::Sign<'_>>(body).map(|command| command.scheme);
         match scheme {
@@ -410,7 +410,7 @@ impl<'r> Call<'_, 'r, '_> {
     }
 }
 
-/// What the commands share.
+/// Helpers for the commands.
 impl Core {
     fn life(&self) -> MutexGuard<'_, Life> {
         // A panic while the lock was held ends the process (threads abort), so poison cannot be seen.
@@ -433,12 +433,12 @@ impl Core {
             .clone()
     }
 
-    /// The domain, whether the store fits its anchor or not.
+    /// Returns the unsealed domain, whether or not the store matches its anchor.
     fn unsealed(&self) -> Outcome<Arc<Opened>> {
         self.opened().ok_or(Code::Sealed)
     }
 
-    /// The domain of a store that fits its anchor.
+    /// Returns the unsealed domain, but only if the store matches its anchor.
     fn open(&self) -> Outcome<Arc<Opened>> {
         let opened = self.unsealed()?;
         if self.anchor.is_compared() {
@@ -448,7 +448,7 @@ impl Core {
         }
     }
 
-    /// Lets the contents of the seal in `life` take effect.
+    /// Activates `contents`, which are those of the seal in `life`.
     fn publish(&self, life: &mut Life, contents: Contents) {
         let Contents {
             domain,
@@ -465,7 +465,8 @@ impl Core {
         *self.opened.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(opened));
     }
 
-    /// The unwrapped key of `token`, from the cache when exactly this token was opened before.
+    /// Returns the unwrapped key of `token`, from the cache if exactly this token was opened
+    /// before.
     fn key(&self, token: &[u8]) -> Outcome<Arc<Key>> {
         Self::key_under(&*self.open()?, token)
     }

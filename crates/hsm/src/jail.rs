@@ -1,5 +1,5 @@
-//! The jail of the key process: what it gives up before it sees the first secret. It is entered in
-//! two steps, because threads can be made only between them; nothing here can be undone.
+//! The sandbox (jail) that the key process enters before it sees any secret. It has two
+//! irreversible steps, and threads can be created only between them.
 
 use std::fmt;
 use std::io;
@@ -21,13 +21,13 @@ pub use protections::{Protection, Protections};
 /// Why the key process must not start.
 #[derive(Debug)]
 pub enum JailError {
-    /// There is more than one thread, and most of the jail binds only the calling one.
+    /// There is more than one thread, and most restrictions apply only to the calling thread.
     Threads,
     /// The process is still dumpable, so its user may trace it.
     Dumpable(io::Error),
     /// no_new_privs could not be set.
     NoNewPrivileges(io::Error),
-    /// Root could neither be left nor stripped of its capabilities.
+    /// The process could not drop its capabilities.
     Privileges(io::Error),
     /// The seccomp filter could not be built or applied.
     Seccomp(seccompiler::Error),
@@ -57,24 +57,25 @@ impl std::error::Error for JailError {
     }
 }
 
-/// Whom a key process talks with: what the jail allows besides depends on it.
+/// The peers of a key process, which determine the additional system calls that it may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contacts {
-    /// Its service alone, through the sockets that it was started with.
+    /// Only its service, through the sockets that it was started with.
     Service,
     /// Applications too, which connect to a socket that it was started with.
     Applications,
 }
 
-/// The first step is done: files, network and privileges are gone, threads can still be made.
+/// A process after the first step: it has lost files, network and privileges, but can still create
+/// threads.
 #[must_use = "without seal_off any system call is still allowed"]
 pub struct Confined {
     protections: Protections,
     contacts: Contacts,
 }
 
-/// Refuses ptrace and /proc/pid/mem to the process' own user. To be called before anything else: who
-/// has opened the memory keeps it open.
+/// Denies ptrace and /proc/pid/mem to the process's own user. Call it before anything else, because
+/// access that was opened earlier is not revoked.
 ///
 /// # Errors
 /// [`JailError::Dumpable`] when the kernel refuses.
@@ -82,9 +83,11 @@ pub fn forbid_dumping() -> Result<(), JailError> {
     privileges::forbid_dumping().map_err(JailError::Dumpable)
 }
 
-/// Takes everything from the process but `channels`, standard error, what its `contacts` need, and the ability to make
-/// threads. Call it with one thread, after the heap entered the arena that `shelter` describes. The order is
-/// docs/design/jail.md's.
+/// Enters the first step of the sandbox. The process keeps only `channels`, standard error, the
+/// resources for its `contacts`, and the ability to create threads.
+///
+/// Call it with one thread, after the heap has entered the arena that `shelter` describes.
+/// `docs/design/jail.md` gives the order of the restrictions.
 ///
 /// # Errors
 /// [`JailError`] when a mandatory protection does not hold; the process should end then.
@@ -96,7 +99,7 @@ pub fn confine(
     if privileges::is_multithreaded() {
         return Err(JailError::Threads);
     }
-    panics::tell_only_where();
+    panics::install_hook();
     signals::restore_defaults();
     let mut held = Protections::of_arena(shelter);
     held.set(
@@ -114,7 +117,7 @@ pub fn confine(
     held.set(Protection::NoNewPrivileges, true);
     landlock::deny_everything(&mut held);
     privileges::drop_all(&mut held).map_err(JailError::Privileges)?;
-    // Again: changing the user gave the process the system's default.
+    // Repeated, because changing the user reset the flag to the system's default.
     privileges::forbid_dumping().map_err(JailError::Dumpable)?;
     held.set(Protection::NotDumpable, true);
     Ok(Confined {
@@ -124,17 +127,17 @@ pub fn confine(
 }
 
 impl Confined {
-    /// What holds so far.
+    /// Returns the protections that are in effect so far.
     pub fn protections(&self) -> Protections {
         self.protections
     }
 
-    /// Binds every thread to the system calls of the filter. No thread can be made after this.
+    /// Applies the seccomp filter to every thread. No thread can be created afterwards.
     ///
     /// # Errors
     /// [`JailError::Seccomp`]; the process should end then.
     pub fn seal_off(self) -> Result<Protections, JailError> {
-        ask_the_kernel_once();
+        detect_cpu_features();
         seccomp::apply(self.contacts).map_err(JailError::Seccomp)?;
         let mut held = self.protections;
         held.set(Protection::Seccomp, true);
@@ -142,8 +145,8 @@ impl Confined {
     }
 }
 
-/// The libraries find out on first use which vector registers there are, with
-/// system calls that are not allowed later.
-fn ask_the_kernel_once() {
+/// Triggers the detection of vector registers. Libraries do that on first use, with system calls
+/// that the filter forbids.
+fn detect_cpu_features() {
     crate::threads::wipe_registers();
 }

@@ -1,5 +1,5 @@
-//! What every core has: a domain and its seal, a cache of opened keys, and spare RSA key pairs. What a key may be used for
-//! is for each core to say.
+//! The parts that all cores share: a domain and its seal, a cache of unwrapped keys, and spare RSA
+//! key pairs. Each core enforces its own rules on the use of keys.
 
 pub mod cache;
 pub mod domain;

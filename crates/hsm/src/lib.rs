@@ -1,6 +1,8 @@
-//! The key process: the only place where plaintext key material exists. A state machine without
-//! I/O (`core`), around it loops over sockets (`serve`), and around that the arena and the jail.
-//! An HSM for applications is another state machine in the same place: the crate `cloudhsm`.
+//! The key process: the only place where plaintext key material exists.
+//!
+//! `core` is a state machine without I/O. `serve` connects it to sockets, and both run inside the
+//! secret memory of `arena` and the sandbox of `jail`. The crate `cloudhsm` runs another state
+//! machine, the HSM for applications, on the same foundation.
 
 pub mod arena;
 pub mod channels;

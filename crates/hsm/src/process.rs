@@ -1,5 +1,6 @@
-//! `strongroom hsm`: from a fresh process to lanes that serve, in the order of `docs/design/jail.md`, whatever its role is.
-//! Nothing secret may exist before the last step.
+//! Starts `strongroom hsm` in any role: takes a new process through the steps of
+//! `docs/design/jail.md`, until its lanes (the threads that serve sockets) are running. No secret
+//! may exist before the last step.
 
 mod failure;
 mod memory;
@@ -31,46 +32,47 @@ use crate::threads::{self, park_forever, thread_arena_bytes, wipe_registers};
 
 pub use failure::StartError;
 
-/// What the arena holds besides lanes and keys: the crypto library's state, frames that wait for the
-/// slow worker, spare RSA key pairs, control blocks.
+/// The arena memory for everything but lanes and keys: the crypto library's state, frames queued
+/// for the slow worker, spare RSA key pairs, and control blocks.
 const ARENA_BASE_BYTES: usize = 3 << 20;
 /// The part of [`ARENA_BASE_BYTES`] that an unsealed, idle process uses.
 const IDLE_BYTES: usize = 768 << 10;
-/// How much those who work long give way to lanes, of 19. More would spare an Encrypt beside them some waiting, but it
-/// holds against every process of the machine: beside threads that always have something to do they get a tenth of a
-/// processor, and who signs must not starve.
+/// The nice value, out of 19, of the threads that run long operations. A higher value would lower
+/// the latency of a concurrent Encrypt, but it applies against every process on the machine. At
+/// this value they get a tenth of a processor beside busy threads, and signing must not starve.
 const NICENESS: i32 = 10;
-/// One for each socket that there can be.
+/// One lane for each possible socket.
 const LANES_MAX: usize = CHANNELS_MAX;
 /// Cached keys take at most this fraction of the memory limit, which all processes share.
 const KEY_CACHE_LIMIT_DIVISOR: usize = 32;
 
-/// What a key process is for. Everything else of it is the same for all.
+/// The purpose of a key process. All roles share the same startup, arena and sandbox.
 pub trait Role: Send + Sync + Sized + 'static {
-    /// Whom it talks with.
+    /// The peers that the process serves.
     const CONTACTS: Contacts;
-    /// How many lanes it cannot do without.
+    /// The minimum number of lanes.
     const LANES_MIN: usize;
-    /// How much ordinary memory it may use, for what is no secret; 0 for none.
+    /// The ordinary memory for data that is not secret, in bytes, or 0 for none.
     const ORDINARY_BYTES: usize;
-    /// How much its pool gives way to lanes, and to every other process of the machine, of 19; nothing if it does not.
+    /// The nice value of the pool's threads, out of 19, or `None` to keep their priority. It
+    /// applies against the lanes and against every other process on the machine.
     const POOL_NICENESS: Option<i32>;
     /// Its sockets, ready for use.
     type Sockets: Send + 'static;
 
-    /// Does with its sockets what the jail forbids later.
+    /// Prepares the sockets, with system calls that the seccomp filter later forbids.
     ///
     /// # Errors
-    /// When it was not given what it needs; the process ends then.
+    /// The sockets do not suit the role. The process then ends.
     fn prepare(sockets: Vec<BorrowedFd<'static>>) -> io::Result<Self::Sockets>;
 
-    /// Begins, in the jail. Everything that it allocates comes from `heap`.
+    /// Creates the role's state inside the sandbox. All its allocations come from `heap`.
     fn begin(sockets: Self::Sockets, setup: Setup, heap: &'static Heap) -> Self;
 
-    /// Runs a lane until there is nobody left to serve. `before_waiting` runs whenever it is about to wait.
+    /// Runs a lane until its peers are gone. `before_waiting` runs before each wait.
     fn run_lane(&self, lane: usize, before_waiting: fn()) -> Ended;
 
-    /// Runs a thread of the pool, for what takes milliseconds.
+    /// Runs a thread of the pool, which handles commands that take milliseconds.
     fn run_pooled(&self, before_waiting: fn()) -> Ended;
 
     /// Runs the slow worker.
@@ -116,9 +118,10 @@ pub struct Start {
     pub secret_memory: SecretMemory,
 }
 
-/// Enters the arena and the jail, runs the self-tests and plays its role until a socket ends, which ends
-/// the process. Sockets that there are no lanes for are closed before the first command is answered.
-/// Returns only when it cannot start. Must be called with a single thread.
+/// Enters the arena and the sandbox, runs the self-tests, and serves as `R` until a socket closes,
+/// which ends the process. Sockets without a lane are closed before the first command is answered.
+///
+/// Call it while the process has one thread. It returns only if the process cannot start.
 pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     let Start {
         heap,
@@ -149,19 +152,19 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     }
     heap.enter_arena(arena).map_err(StartError::Arena)?;
     arena::shelter_crypto_library().map_err(|_| StartError::Allocator)?;
-    // The library's first draw asks the kernel for things that the jail forbids later.
+    // The library's first use of randomness makes system calls that the sandbox forbids.
     BackendRandom.fill(&mut [0; 32]);
-    // Nor may a clock find out later where it is read.
+    // Likewise, the clock must initialize before the sandbox is entered.
     SystemClock.now();
     let confined =
         jail::confine(&channels.all(), shelter, R::CONTACTS).map_err(StartError::Jail)?;
     let sockets = R::prepare(channels.all()).map_err(StartError::Sockets)?;
 
-    // A quarter stays free: what the crypto library allocates does not fill its pages.
+    // A quarter stays free, because the crypto library's allocations do not fill their pages.
     let key_cache_bytes = key_cache_bytes_max.min((budget_bytes - crew.arena_bytes()) / 4 * 3);
     let stage = Arc::new(Stage::<R>::default());
-    let run_slow = |role: &R| role.run_slow(leave_nothing);
-    spawn_behind(heap, "slow", &stage, || give_way(NICENESS), run_slow)?;
+    let run_slow = |role: &R| role.run_slow(wipe_thread_state);
+    spawn_worker(heap, "slow", &stage, || give_way(NICENESS), run_slow)?;
     for number in 0..crew.pooled {
         let name = format!("pool{}", number + 1);
         let settle = move || {
@@ -171,8 +174,8 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
             // The kernel lets two threads of low priority share a processor while another is idle.
             affinity::pin(number, crew.pooled);
         };
-        let run_pooled = |role: &R| role.run_pooled(leave_nothing);
-        spawn_behind(heap, &name, &stage, settle, run_pooled)?;
+        let run_pooled = |role: &R| role.run_pooled(wipe_thread_state);
+        spawn_worker(heap, &name, &stage, settle, run_pooled)?;
     }
     let begin = move |protections: Protections| {
         let granted = memory::Granted {
@@ -194,18 +197,19 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     for lane in 0..crew.lanes {
         let (stage, begin) = (Arc::clone(&stage), begin.take());
         let settle = move || {
-            // It shares the processor of its worker, so that neither has to wake another one.
+            // A lane shares its worker's processor, so that neither has to wake another processor.
             if let Some(worker) = lane.checked_sub(1) {
                 affinity::pin(worker, workers);
             }
         };
         let serve = move || {
-            // The first lane, and not the slow worker, which gives way: everybody waits for it.
+            // The first lane creates the role. All threads wait for that, so it must not run on the
+            // low-priority slow worker.
             if let Some(begin) = begin {
                 let protections = stage.jailed.wait();
                 stage.role.get_or_init(|| begin(*protections));
             }
-            end(stage.role.wait().run_lane(lane, leave_nothing))
+            end(stage.role.wait().run_lane(lane, wipe_thread_state))
         };
         spawn_settled(heap, &format!("lane{}", lane + 1), settle, serve)?;
     }
@@ -215,22 +219,23 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     park_forever()
 }
 
-/// What a thread does before it waits.
-fn leave_nothing() {
+/// Wipes this thread's buffered random bytes and vector registers before it waits.
+fn wipe_thread_state() {
     random::forget();
     wipe_registers();
 }
 
-/// How many threads there are of each kind, beside the slow worker.
+/// The number of threads of each kind, in addition to the slow worker.
 struct Crew {
     lanes: usize,
     pooled: usize,
-    /// What the stack of each takes of the arena.
+    /// The arena memory for each thread's stack.
     stack_bytes: usize,
 }
 
 impl Crew {
-    /// `lanes`, and one of each other kind, where the kernel's pages have `page_bytes`.
+    /// Returns the minimum: `lanes` lanes and one pool thread, for a kernel page size of
+    /// `page_bytes`.
     fn smallest(page_bytes: usize, lanes: usize) -> Self {
         Self {
             lanes,
@@ -239,12 +244,13 @@ impl Crew {
         }
     }
 
-    /// A lane for each socket and a thread of the pool for each processor, no fewer lanes than those, as far as the arena
-    /// has room: half of it is for keys, but for one of each.
+    /// Adds threads as far as the arena has room: a pool thread per processor, and a lane per
+    /// socket or per processor, whichever is more. Half of the arena beyond the minimum is left for
+    /// keys.
     fn grown_within(mut self, arena_bytes: usize, sockets: usize) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let room = arena_bytes.saturating_sub(self.arena_bytes());
-        // A quarter of the half.
+        // The pool gets at most a quarter of the threads' half.
         let more_pooled = (processors - 1).min(room / 8 / self.stack_bytes);
         let beside_keys = room / 2 - more_pooled * self.stack_bytes;
         let wanted = processors.max(sockets).min(LANES_MAX);
@@ -254,7 +260,7 @@ impl Crew {
         self
     }
 
-    /// What a lane takes of the arena: its stack, and a buffer for each direction.
+    /// Returns the arena memory of one lane: its stack, and a buffer for each direction.
     fn lane_bytes(&self) -> usize {
         self.stack_bytes + 2 * MESSAGE_LENGTH_MAX
     }
@@ -264,15 +270,15 @@ impl Crew {
         self.arena_bytes() - ARENA_BASE_BYTES + IDLE_BYTES
     }
 
-    /// What the arena holds besides keys.
+    /// Returns the arena memory that is needed for everything but keys.
     fn arena_bytes(&self) -> usize {
-        // And the slow worker.
+        // The additional stack is the slow worker's.
         let stacks = (self.pooled + 1) * self.stack_bytes;
         ARENA_BASE_BYTES + self.lanes * self.lane_bytes() + stacks
     }
 }
 
-/// What the threads wait for: the jail, then whoever plays the role.
+/// The two startup events that threads wait for: the completed sandbox, then the role's state.
 struct Stage<R> {
     jailed: OnceLock<Protections>,
     role: OnceLock<R>,
@@ -287,8 +293,9 @@ impl<R> Default for Stage<R> {
     }
 }
 
-/// Starts a thread beside the lanes; it does `settle` before the jail shuts, and `run` in it.
-fn spawn_behind<R: Role>(
+/// Starts a thread other than a lane. It calls `settle` before the seccomp filter is applied, and
+/// `run` afterwards.
+fn spawn_worker<R: Role>(
     heap: &'static Heap,
     name: &str,
     stage: &Arc<Stage<R>>,
@@ -299,7 +306,7 @@ fn spawn_behind<R: Role>(
     spawn_settled(heap, name, settle, move || end(run(stage.role.wait())))
 }
 
-/// Starts a thread that does `settle` and then `work`, and returns between the two.
+/// Starts a thread that calls `settle` and then `work`. Returns once `settle` has finished.
 fn spawn_settled(
     heap: &'static Heap,
     name: &str,
@@ -314,14 +321,14 @@ fn spawn_settled(
         work();
     };
     threads::spawn(heap, name, work).map_err(StartError::Thread)?;
-    // The jail forbids what it does first.
+    // `settle` makes system calls that the seccomp filter forbids, so wait for it.
     calmed.wait();
     Ok(())
 }
 
-/// Lowers the priority of this thread: on Linux a priority is one of a thread.
+/// Lowers the priority of the calling thread. On Linux, each thread has its own nice value.
 fn give_way(niceness: i32) {
-    // Where it is refused, the thread competes with the lanes, and nothing else is lost.
+    // If this fails, the thread merely competes with the lanes.
     let _lowered = setpriority_process(None, niceness);
 }
 
@@ -341,7 +348,7 @@ fn described(mut current: Vec<Protection>, at_start: Protections) -> Vec<Protect
     current
 }
 
-/// Nobody is left to serve; memory goes with the process.
+/// Ends the process when its peers are gone, which also releases its memory.
 fn end(Ended: Ended) {
     threads::end_process()
 }

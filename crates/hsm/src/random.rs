@@ -1,20 +1,21 @@
-//! The kernel's randomness, drawn once for all commands of a message: a call of the kernel costs more than a salt. Never
-//! kept while a thread waits: a machine that was copied then, memory and all, would use the same salts and nonces twice.
+//! Buffers the kernel's random bytes across the commands of one message, because a system call
+//! costs more than a salt. The buffer is wiped before a thread waits. Otherwise a machine that is
+//! cloned with its memory would reuse salts and nonces.
 
 use std::cell::RefCell;
 
 use strongroom_base::Random;
 use strongroom_base::env::Drawn;
 
-/// Four salts with their nonces: as many as a message has commands on a server that is busy.
+/// Enough for four salts and nonces, the usual number of commands in a message on a busy server.
 const DRAWN_BYTES: usize = 128;
 
 thread_local! {
-    // In the arena, where the stack of the thread is.
+    // Thread-local storage lies in the arena, with the thread's stack.
     static DRAWN: RefCell<Drawn<DRAWN_BYTES>> = const { RefCell::new(Drawn::nothing()) };
 }
 
-/// Draws for more than one use. Whoever uses it calls [`forget`] before the thread waits.
+/// A buffered source of randomness. A thread that uses it must call [`forget`] before it waits.
 pub(crate) struct DrawnTogether;
 
 impl Random for DrawnTogether {
@@ -23,7 +24,7 @@ impl Random for DrawnTogether {
     }
 }
 
-/// Wipes what this thread drew and did not use.
+/// Wipes this thread's unused random bytes.
 pub(crate) fn forget() {
     DRAWN.with_borrow_mut(Drawn::forget);
 }

@@ -1,7 +1,9 @@
-//! The loops around the core. Lanes receive a message, carry out its frames and send one message of replies where it came
-//! from. What would keep a lane goes to others: private-key operations of milliseconds to a pool, so that they have every
-//! processor that is free; Argon2 and RSA generation to one slow worker. What nobody waits for, spare RSA key pairs, that
-//! one makes only while it has nothing else to do.
+//! The threads that serve the core.
+//!
+//! A lane is a thread that receives a message, runs its frames, and sends the replies on the same
+//! socket. It delegates commands that would block it. Private-key operations that take milliseconds
+//! go to a pool, which can use every free processor. Argon2 and RSA key generation go to one slow
+//! worker, which also generates spare RSA key pairs when it is idle.
 
 pub mod connections;
 pub mod queue;
@@ -26,16 +28,16 @@ pub trait Answers: Sync {
     /// Carries out one request, which may take seconds, and appends its reply.
     fn handle(&self, request: &RequestFrame<'_>, out: &mut Vec<u8>);
 
-    /// The same, but only if it takes no longer than a lane may be kept.
+    /// As [`Answers::handle`], but only if the request is quick enough to run on a lane.
     fn handle_in_lane(&self, request: &RequestFrame<'_>, out: &mut Vec<u8>) -> InLane;
 
-    /// Whether [`Answers::make_spare`] has something to do.
+    /// Returns whether [`Answers::make_spare`] has work.
     fn wants_spare(&self) -> bool;
 
-    /// Makes something ahead of time, for which the slow worker has nothing else to do.
+    /// Precomputes one spare. The slow worker calls it when it is idle.
     fn make_spare(&self);
 
-    /// Whether it has answered for the last time: the process ends then.
+    /// Returns whether the last request has been answered, which ends the process.
     fn is_over(&self) -> bool {
         false
     }
@@ -63,31 +65,32 @@ impl<A: Answers + Send> Answers for Arc<A> {
     }
 }
 
-/// What a lane made of a request.
+/// The result of offering a request to a lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InLane {
-    /// It is answered.
+    /// The request was answered.
     Done,
-    /// It is answered, with a spare that [`Answers::make_spare`] may replace.
+    /// The request was answered with a spare, which [`Answers::make_spare`] may replace.
     DoneWithSpare,
-    /// It takes a millisecond, or a few; nothing was done.
+    /// The request was not run, because it takes one or a few milliseconds.
     TakesMilliseconds,
-    /// It takes a tenth of a second or more; nothing was done.
+    /// The request was not run, because it takes a tenth of a second or more.
     TakesLong,
 }
 
-/// The most commands that may wait for the pool: of RSA-4096 as many as two processors do in two seconds.
+/// The most commands in the pool's queue: two seconds of RSA-4096 work for two processors.
 const POOLED_WAITING_MAX: usize = 1024;
-/// What they may take of the arena.
+/// The most arena memory for the pool's queue.
 const POOLED_WAITING_BYTES_MAX: usize = 1 << 20;
 /// The most commands that may wait for the slow worker.
 const SLOW_WAITING_MAX: usize = 64;
-/// What they may take of the arena.
+/// The most arena memory for the slow worker's queue.
 const SLOW_WAITING_BYTES_MAX: usize = 512 << 10;
 /// The longest command that may wait: an encryption context, two tokens of RSA-4096 keys, and a ciphertext or a recipient.
 const WAITING_BODY_BYTES_MAX: usize = CONTEXT_LENGTH_MAX + (8 << 10);
 
-/// Replies are sent when this many bytes have gathered: the rest of a message, the longest reply included.
+/// Replies are sent once they reach this size. The rest of the message has room for the longest
+/// reply.
 const REPLIES_SENT_AT: usize = MESSAGE_LENGTH_MAX / 2;
 
 /// A core behind its sockets.
@@ -110,7 +113,7 @@ impl Bytes for Waiting<'_> {
     }
 }
 
-/// A socket closed, or what came through it cannot be framed: there is nobody left to serve.
+/// Serving has ended, because a socket closed or delivered invalid framing.
 pub struct Ended;
 
 impl<'s, C: Answers> Server<'s, C> {
@@ -154,7 +157,8 @@ impl<'s, C: Answers> Server<'s, C> {
         }
     }
 
-    /// Runs a thread of the pool; it has no end of its own. `before_waiting` as for a lane.
+    /// Runs a thread of the pool until a reply cannot be sent. `before_waiting` runs before each
+    /// wait.
     pub fn run_pooled(&self, before_waiting: impl Fn()) -> Ended {
         let mut reply = Vec::new();
         loop {
@@ -167,7 +171,7 @@ impl<'s, C: Answers> Server<'s, C> {
         }
     }
 
-    /// Runs the slow worker; it has no end of its own. `before_waiting` as for a lane.
+    /// Runs the slow worker until a reply cannot be sent. `before_waiting` runs before each wait.
     pub fn run_slow(&self, before_waiting: impl Fn()) -> Ended {
         let mut reply = Vec::new();
         loop {
@@ -198,13 +202,13 @@ impl<'s, C: Answers> Server<'s, C> {
         replies: &mut Vec<u8>,
     ) -> Result<(), Ended> {
         for frame in frames::<RequestFrame<'_>>(batch) {
-            // Frames that cannot be told apart cannot be answered either.
+            // After a framing error, no reply can be matched to a request.
             let request = frame.map_err(|_| Ended)?;
             match self.core.handle_in_lane(&request, replies) {
                 InLane::Done => {}
                 InLane::DoneWithSpare => self.slow.wake(),
-                InLane::TakesMilliseconds => hand_on(&self.pooled, socket, &request, replies),
-                InLane::TakesLong => hand_on(&self.slow, socket, &request, replies),
+                InLane::TakesMilliseconds => delegate(&self.pooled, socket, &request, replies),
+                InLane::TakesLong => delegate(&self.slow, socket, &request, replies),
             }
             if replies.len() >= REPLIES_SENT_AT {
                 send(socket, replies)?;
@@ -218,8 +222,9 @@ impl<'s, C: Answers> Server<'s, C> {
     }
 }
 
-/// Leaves a request to whoever takes from `queue`; one that cannot wait there is refused.
-fn hand_on<'s>(
+/// Queues `request` for another thread. Appends an error reply if it is too long or the queue is
+/// full.
+fn delegate<'s>(
     queue: &Queue<Waiting<'s>>,
     socket: BorrowedFd<'s>,
     request: &RequestFrame<'_>,
@@ -247,7 +252,7 @@ fn send(socket: BorrowedFd<'_>, replies: &mut Vec<u8>) -> Result<(), Ended> {
             other => break other,
         }
     };
-    // Replies carry plaintexts. What lies beyond their end was wiped when it was shorter.
+    // Replies carry plaintexts. The spare capacity was already wiped after earlier replies.
     replies.as_mut_slice().wipe();
     replies.clear();
     sent.map(|_| ()).map_err(|_| Ended)

@@ -21,12 +21,12 @@ pub struct UnsealShare {
     pub value: Secret<[u8; VALUE_LENGTH]>,
 }
 
-/// A share that is not one: mistyped, cut, or something else altogether.
+/// The error for an invalid share: mistyped, truncated, or not a share at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotAShare;
 
 impl UnsealShare {
-    /// The bytes that travel: domain, number, value, digest of these.
+    /// Encodes the share: domain, number, value, and a digest of these.
     pub fn to_bytes(&self) -> Secret<Vec<u8>> {
         let mut bytes = Vec::with_capacity(BODY_LENGTH + DIGEST_LENGTH);
         bytes.extend_from_slice(&self.domain);
@@ -53,7 +53,7 @@ impl UnsealShare {
         })
     }
 
-    /// The text an operator keeps.
+    /// Returns the text form that an operator keeps.
     pub fn to_text(&self) -> Secret<String> {
         Secret::new(format!(
             "{TEXT_PREFIX}{}",

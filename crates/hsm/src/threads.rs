@@ -23,7 +23,7 @@ pub use registers::wipe_registers;
 /// The stack of a worker thread, in bytes, with its thread control block and without its guard page.
 pub const STACK_BYTES: usize = 256 << 10;
 
-/// What one thread takes of the arena, in bytes, where the kernel's pages have `page_bytes`.
+/// Returns the arena memory of one thread in bytes, for a kernel page size of `page_bytes`.
 pub const fn thread_arena_bytes(page_bytes: usize) -> usize {
     STACK_BYTES + page_bytes
 }
@@ -61,13 +61,15 @@ impl std::error::Error for SpawnError {
     }
 }
 
-/// Starts a thread `name` (15 bytes of it count) that runs `work` on a stack in the arena of
-/// `heap`, and returns when it runs: from then on it makes no system call of its own accord, so the
-/// seccomp filter may be applied. The thread is never joined; when `work` returns it sleeps for
-/// ever, and when `work` panics the process aborts.
+/// Starts a thread that runs `work` on a stack in the arena of `heap`. Its name is the first 15
+/// bytes of `name`.
+///
+/// Returns once the thread is running. From then on only `work` makes system calls, so the seccomp
+/// filter can be applied. The thread is never joined: it sleeps forever if `work` returns, and the
+/// process aborts if `work` panics.
 ///
 /// # Errors
-/// [`SpawnError`]; the stack is given back.
+/// [`SpawnError`]; the stack is freed.
 pub fn spawn(
     heap: &Heap,
     name: &str,
@@ -91,15 +93,15 @@ pub fn spawn(
     Ok(())
 }
 
-/// Ends the process at once. Not through exit(3), which lets one thread run handlers and parks the
-/// others in a system call that the jail ends the process for.
+/// Ends the process at once. It avoids exit(3), which lets one thread run the handlers and parks
+/// the others in a system call that the sandbox forbids.
 pub fn end_process() -> ! {
     // SAFETY: _exit takes a number and does not return.
     unsafe { libc::_exit(0) }
 }
 
-/// Sleeps for ever: what a thread does that has nothing left to do. Leaving would make the kernel
-/// wake joiners through a shared futex in secret memory, which it cannot.
+/// Blocks forever, for a thread that has finished its work. If the thread exited, the kernel would
+/// have to wake joiners through a shared futex in secret memory, which it cannot do.
 pub fn park_forever() -> ! {
     let word = AtomicU32::new(0);
     loop {
@@ -153,7 +155,7 @@ impl<'a> Stack<'a> {
 impl Drop for Stack<'_> {
     fn drop(&mut self) {
         let access = MprotectFlags::READ | MprotectFlags::WRITE;
-        // A page that cannot be opened again cannot be wiped either: rather lose the stack.
+        // If the guard page cannot be made writable, it cannot be wiped, so the stack is leaked.
         if let (Ok(()), Ok(layout)) = (self.guard(access), Self::layout(self.guard_bytes)) {
             // SAFETY: `allocate` took it from this heap with this layout, and no thread runs on it.
             unsafe { self.heap.dealloc(self.base.as_ptr(), layout) };

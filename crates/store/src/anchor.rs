@@ -1,5 +1,6 @@
-//! What ties a store to a place outside of it: identities of rows, the root of a whole store, and whom an engine asks
-//! for a statement of it. Knows no statement's content, and never says that two stores are one.
+//! Rollback protection for a store: row identities, the root over all rows, and the [`Anchor`] that
+//! issues statements about that root. This module treats statements as opaque, and never decides
+//! whether two stores are the same.
 
 use std::io;
 use std::num::NonZero;
@@ -11,20 +12,24 @@ use strongroom_crypto::hmac::HmacSha256;
 
 use crate::engine::StoreError;
 
-/// The longest statement.
+/// The maximum length of a statement.
 pub const STATEMENT_BYTES_MAX: usize = 1024;
 
-/// How much of a value tells it from every other of its key: format and salt.
+/// The length of a sealed value's format and salt, which distinguish it from every other value of
+/// its key.
 pub(crate) const HEAD_BYTES: usize = 25;
 
-/// Names one content of one key: SHA-256(key ‖ version (u64, big endian) ‖ the value's first 25 bytes), truncated to
-/// 128 bits. Of a value that is shorter, as no sealed one is, SHA-256(key) takes the place of the key: the row of a longer
-/// key could have the same bytes. None is zero, so that an optional one takes no more room.
+/// Identifies the content of a row: SHA-256(key ‖ version (u64, big endian) ‖ the value's first 25
+/// bytes), truncated to 128 bits.
+///
+/// For a shorter value, which is never a sealed one, SHA-256(key) replaces the key, because a row
+/// with a longer key could otherwise hash the same bytes. An identity is never zero, so an `Option`
+/// of it needs no extra space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Identity(NonZero<u128>);
 
 impl Identity {
-    /// The identity of `value`, or of its first 25 bytes, at `version` of `key`.
+    /// Returns the identity of a row. `value` may be truncated to its first 25 bytes.
     pub(crate) fn of(key: &[u8], version: u64, value: &[u8]) -> Self {
         let version = version.to_be_bytes();
         let [half @ .., _, _, _, _, _, _, _, _, _, _, _, _, _, _, _, _] =
@@ -35,24 +40,24 @@ impl Identity {
         Self(NonZero::new(u128::from_be_bytes(half)).unwrap_or(NonZero::<u128>::MAX))
     }
 
-    /// Its 16 bytes, big endian.
+    /// Returns the identity in big-endian order.
     pub(crate) fn to_bytes(self) -> [u8; 16] {
         self.0.get().to_be_bytes()
     }
 
-    /// The one with these bytes; none has zeros only.
+    /// Reverses [`Self::to_bytes`]. Returns `None` if all bytes are zero.
     pub(crate) fn from_bytes(bytes: [u8; 16]) -> Option<Self> {
         NonZero::new(u128::from_be_bytes(bytes)).map(Self)
     }
 }
 
-/// Stands for all rows of a store: the sum, in four lanes modulo 2^64, of HMAC-SHA-256(anchor key, identity). Of an
-/// empty store 0.
+/// A keyed digest of all rows of a store: the sum of HMAC-SHA-256(anchor key, identity), in four
+/// lanes modulo 2^64. The root of an empty store is zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Root([u64; 4]);
 
 impl Root {
-    /// Its 32 bytes, each lane big endian.
+    /// Returns the four lanes, each in big-endian order.
     pub fn to_bytes(self) -> [u8; 32] {
         let mut bytes = [0; 32];
         for (out, lane) in bytes.as_chunks_mut().0.iter_mut().zip(self.0) {
@@ -61,7 +66,7 @@ impl Root {
         bytes
     }
 
-    /// The root with these bytes.
+    /// Reverses [`Self::to_bytes`].
     pub(crate) fn from_bytes(bytes: &[u8; 32]) -> Self {
         let mut root = Self::default();
         for (lane, bytes) in root.0.iter_mut().zip(bytes.as_chunks::<8>().0) {
@@ -70,7 +75,7 @@ impl Root {
         root
     }
 
-    /// Takes in what `other` stands for.
+    /// Adds the rows that `other` covers.
     pub(crate) fn add(&mut self, other: Self) {
         self.combine(other, u64::wrapping_add);
     }
@@ -82,26 +87,26 @@ impl Root {
     }
 }
 
-/// A root, and the key that moves it.
+/// A root, with the key that is needed to update it.
 pub(crate) struct Rooted {
     pub(crate) key: HmacSha256,
     pub(crate) root: Root,
 }
 
 impl Rooted {
-    /// A root that is known already.
+    /// Pairs `key` with a known root.
     pub(crate) fn at(key: &Secret<[u8; 32]>, root: Root) -> Self {
         let key = HmacSha256::new(key.expose());
         Self { key, root }
     }
 
-    /// The root of rows with these identities.
+    /// Computes the root of the rows with these identities.
     pub(crate) fn of(
         key: &Secret<[u8; 32]>,
         identities: impl Iterator<Item = Identity> + Clone + Send,
     ) -> Self {
         let mut rooted = Self::at(key, Root::default());
-        // Two threads halve the time that the start of a large store waits for this.
+        // The start of a large store waits for this, and two threads halve the time.
         rooted.root = std::thread::scope(|scope| {
             let odd = identities.clone().skip(1).step_by(2);
             let odd = scope.spawn(|| rooted.sum(odd));
@@ -112,7 +117,7 @@ impl Rooted {
         rooted
     }
 
-    /// The same again, for another thread.
+    /// Returns a copy for another thread.
     pub(crate) fn another(&self) -> Self {
         Self {
             key: self.key.begun([]),
@@ -128,7 +133,7 @@ impl Rooted {
         root
     }
 
-    /// Where the root goes when each pair's first row becomes its second.
+    /// Returns the root after `changes`, each of which is a row's identity before and after.
     pub(crate) fn moved(
         &self,
         changes: impl Iterator<Item = (Option<Identity>, Option<Identity>)>,
@@ -145,40 +150,40 @@ impl Rooted {
         root
     }
 
-    /// What one of many, an identity or the hash of a key, adds to the root of them all.
+    /// Returns the term that one identity or key hash contributes to a root.
     pub(crate) fn share(&self, one: [u8; 16]) -> Root {
         Root::from_bytes(&self.key.sign(&[&one]))
     }
 }
 
-/// What the key process says of a store.
+/// The key process's authenticated statement of a store's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Statement {
-    /// Its sequence.
+    /// The sequence number of the statement.
     pub sequence: u64,
-    /// All of it: at most [`STATEMENT_BYTES_MAX`].
+    /// The encoded statement, at most [`STATEMENT_BYTES_MAX`] long.
     pub bytes: Vec<u8>,
 }
 
-/// Where a store is anchored. Its calls may block, and are made by the one thread that writes.
+/// The rollback anchor of a store. Its methods may block, and only the writer thread calls them.
 pub trait Anchor: Send + Sync {
-    /// A statement of a store with this `root` that follows the statement of sequence `base`. An error is what the
-    /// commits are answered, of which then nothing happened.
+    /// Returns a statement for `root` that succeeds the statement with the sequence `base`. On an
+    /// error, the pending commits have no effect and fail with that error.
     fn advance(&self, base: u64, root: &Root) -> Result<Statement, StoreError>;
 
-    /// Makes `statement` durable in the other place. It may be there already. After an error nobody knows what is there:
-    /// the engine ends the process.
+    /// Writes `statement` durably to the anchor, which may already hold it. After an error the
+    /// anchor's content is unknown, so the engine ends the process.
     fn publish(&self, statement: &Statement) -> io::Result<()>;
 }
 
-/// What a store holds.
+/// The state of a store, for comparison with its anchor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Measured {
     /// The root of its rows.
     pub root: Root,
-    /// The statement that lies in it, if one does.
+    /// The statement that is saved in the store, if any.
     pub statement: Option<Vec<u8>>,
-    /// How many rows it has.
+    /// The number of rows.
     pub rows: u64,
 }
 

@@ -1,10 +1,11 @@
-//! A backup: one file with the rows of a store and the files beside it, each as sealed as it lies in its data folder. Knows
-//! how they are written, not which files there are.
+//! The backup format: one file with the rows of a store and the files beside it, all still
+//! encrypted as in the data folder. The caller chooses which files to include.
 //!
-//! `SRBACKUP` ‖ format u16, then frames: kind u8 ‖ length u32 ‖ payload ‖ check (16). Integers are big endian. The check
-//! is the first half of the frame's link, SHA-256(link before ‖ kind ‖ length ‖ payload), that before the first being
-//! fixed by the format: so no frame can be changed, left out or taken from another backup by accident. One who does it on purpose is
-//! found when the store is compared with its statement. The payloads, in their order:
+//! A backup is `SRBACKUP` ‖ format u16, then frames: kind u8 ‖ length u32 ‖ payload ‖ check (16).
+//! Integers are big endian. The check is the first half of the frame's link, SHA-256(previous link
+//! ‖ kind ‖ length ‖ payload), and the format determines the initial link. This detects a frame
+//! that was accidentally changed, omitted or taken from another backup. Deliberate changes are
+//! detected when the store is compared with its statement. The payloads, in order:
 //!
 //! | kind | payload |
 //! |---|---|
@@ -39,38 +40,38 @@ const TITLE: [u8; 8] = *b"SRBACKUP";
 const TITLE_BYTES: usize = TITLE.len() + 2;
 const FRAME_HEAD_BYTES: usize = 1 + 4;
 const CHECK_BYTES: usize = 16;
-/// A file and its name, of which the length is one byte, fit.
+/// Large enough for a file, its name and the name's length byte.
 const PAYLOAD_BYTES_MAX: usize = FILE_BYTES_MAX + 256;
 
-/// What a backup says of itself.
+/// The metadata at the start of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// When it was made.
+    /// The creation time.
     pub made: UnixMillis,
     /// The version of the program that made it, at most 255 bytes.
     pub program: String,
-    /// What its store holds.
+    /// The summary of the store.
     pub store: Inventory,
 }
 
 /// Why a backup cannot be used.
 #[derive(Debug)]
 pub enum BackupFault {
-    /// It does not begin as one.
+    /// The file does not begin with a backup's header.
     NotABackup,
     /// Its format is newer than [`StoreVersion::NEWEST`].
     Newer {
         /// The format it states.
         found: u16,
     },
-    /// It ends too early.
+    /// The backup is truncated.
     Cut {
         /// Its length in bytes.
         length: u64,
     },
-    /// It is not what was written.
+    /// The backup is corrupt.
     Damaged {
-        /// Where what is damaged begins, in bytes.
+        /// The byte offset of the damaged part.
         offset: u64,
     },
     /// It cannot be read.
@@ -108,7 +109,7 @@ impl std::error::Error for BackupFault {
     }
 }
 
-/// What a frame holds.
+/// The type of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Head,
@@ -136,7 +137,7 @@ impl Kind {
     }
 }
 
-/// Ties each frame to those before it.
+/// The hash chain over the frames.
 struct Chain([u8; 32]);
 
 impl Chain {
@@ -148,7 +149,7 @@ impl Chain {
         }
     }
 
-    /// The check of the next frame.
+    /// Advances the chain by one frame, and returns that frame's check.
     fn next(&mut self, head: &[u8; FRAME_HEAD_BYTES], payload: &[u8]) -> [u8; CHECK_BYTES] {
         self.0 = sha256(&[&self.0, head, payload]);
         let [check @ .., _, _, _, _, _, _, _, _, _, _, _, _, _, _, _, _] = self.0;
@@ -193,7 +194,7 @@ impl Head {
     }
 }
 
-/// Appends what is at most 255 bytes long, its length first.
+/// Appends `bytes` after a one-byte length. Fails if there are more than 255.
 fn put_short(out: &mut Vec<u8>, bytes: &[u8]) -> io::Result<()> {
     let length = u8::try_from(bytes.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
     out.push(length);
@@ -201,7 +202,7 @@ fn put_short(out: &mut Vec<u8>, bytes: &[u8]) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes a payload apart.
+/// A cursor over the fields of a payload.
 struct Fields<'f>(&'f [u8]);
 
 impl<'f> Fields<'f> {
@@ -217,7 +218,7 @@ impl<'f> Fields<'f> {
         Some(*bytes)
     }
 
-    /// What [`put_short`] wrote.
+    /// Reads a field that [`put_short`] wrote.
     fn short(&mut self) -> Option<&'f [u8]> {
         let [length] = self.array()?;
         self.bytes(length.into())

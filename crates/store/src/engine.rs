@@ -1,5 +1,6 @@
-//! The contract of an engine: bytes under versioned keys, changed only by commits that state what
-//! they rely on. An engine must never answer "absent" for a key that a commit it acknowledged put.
+//! The contract of a storage engine: values under versioned keys, changed only by commits that
+//! state their preconditions. An engine must never report a key as absent if an acknowledged commit
+//! put it.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -18,35 +19,35 @@ use crate::replay::Replay;
 pub const KEY_BYTES_MAX: usize = 128;
 /// The longest value.
 pub const VALUE_BYTES_MAX: usize = 256 * 1024;
-/// The most writes in one commit: all that goes with a key, 50 aliases among it, fits.
+/// The most writes in one commit: enough for all records of a KMS key, including 50 aliases.
 pub const COMMIT_WRITES_MAX: usize = 256;
 /// The most reads that one commit may rely on.
 pub const COMMIT_READS_MAX: usize = 64;
-/// The most commits that wait to be written; one more is answered [`StoreError::Busy`].
+/// The most queued commits. Further commits fail with [`StoreError::Busy`].
 pub const QUEUE_COMMITS_MAX: usize = 1024;
-/// The most bytes of keys and values that wait to be written; more is answered
+/// The most bytes of keys and values in queued commits. Further commits fail with
 /// [`StoreError::Busy`].
 pub const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The most entries a scan returns; a larger limit is cut to this.
 pub const SCAN_ENTRIES_MAX: usize = 1000;
 
-/// Why the store did not do what it was asked. A commit answered with any of these changed nothing,
-/// except for [`StoreError::Uncertain`].
+/// Why a store operation failed. A commit that fails has changed nothing, unless the error is
+/// [`StoreError::Uncertain`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreError {
     /// The disk is full, or has less than the reserve left.
     Full,
-    /// What the disk holds is not what was written there.
+    /// The data on disk differs from the data that was written.
     Damaged,
-    /// More commits or reads wait than the engine queues; try again later.
+    /// Too many commits or reads are waiting. Try again later.
     Busy,
     /// A key, value or commit exceeds its limit.
     TooLarge,
     /// The engine is shutting down.
     Closed,
-    /// The anchor made no statement of what the store would be.
+    /// The anchor issued no statement for the store's new state.
     Unanchored,
-    /// Another node makes the changes, or none does.
+    /// Another node is the leader, or there is no leader.
     NotLeader,
     /// The shared store is out of space.
     SharedFull,
@@ -77,19 +78,19 @@ impl std::fmt::Display for StoreError {
 
 impl std::error::Error for StoreError {}
 
-/// What a commit relies on finding under a key.
+/// A commit's precondition on a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Expect {
-    /// Nothing.
+    /// The key is absent.
     #[n(0)]
     Absent,
-    /// Exactly this version.
+    /// The key has exactly this version.
     #[n(1)]
     At(#[n(0)] u64),
 }
 
 impl Expect {
-    /// Whether a key that is at `version`, or absent, is as expected.
+    /// Returns whether a key at `version` meets the precondition. `None` means an absent key.
     pub fn holds(self, version: Option<u64>) -> bool {
         match self {
             Self::Absent => version.is_none(),
@@ -97,7 +98,7 @@ impl Expect {
         }
     }
 
-    /// The version a put makes of what it replaces, or `None` when versions are used up.
+    /// Returns the version that a put with this precondition creates, or `None` on overflow.
     pub fn next_version(self) -> Option<u64> {
         match self {
             Self::Absent => Some(1),
@@ -106,7 +107,7 @@ impl Expect {
     }
 }
 
-/// A value and how often it was put since the key was last absent: the first put makes version 1.
+/// A value and its version, which counts the puts since the key was last absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// The version, at least 1.
@@ -124,7 +125,7 @@ pub struct Page<E = Entry> {
     pub more: bool,
 }
 
-/// What becomes of a key.
+/// The change that a write makes to its key.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Change {
     /// The key gets this value and its next version.
@@ -135,25 +136,25 @@ pub enum Change {
     Delete,
 }
 
-/// One change, and what it replaces.
+/// A change to one key, with its precondition.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Write {
     /// The key.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub key: Vec<u8>,
-    /// What must be there before.
+    /// The required state of the key before the change.
     #[n(1)]
     pub expect: Expect,
-    /// What is there afterwards.
+    /// The change to make.
     #[n(2)]
     pub change: Change,
 }
 
-/// Changes that happen together, and only if everything they rely on is as expected. A key may be
-/// written once in a commit; a second write of it is a conflict.
+/// Changes that apply atomically, and only if all preconditions hold. A second write of the same
+/// key in one commit is a conflict.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Commit {
-    /// Keys that are relied on without being written.
+    /// Preconditions on keys that the commit does not write.
     #[n(0)]
     pub reads: Vec<(Vec<u8>, Expect)>,
     /// The changes.
@@ -162,7 +163,7 @@ pub struct Commit {
 }
 
 impl Commit {
-    /// Refuses what exceeds a limit.
+    /// Fails with [`StoreError::TooLarge`] if a key, a value or a count exceeds its limit.
     pub fn check_limits(&self) -> Result<(), StoreError> {
         let keys_fit = self.keys().all(|key| key.len() <= KEY_BYTES_MAX);
         let values_fit = self.writes.iter().all(|write| match &write.change {
@@ -178,7 +179,8 @@ impl Commit {
         }
     }
 
-    /// The first key that is not as expected when `version_of` tells what is there now.
+    /// Returns the first key that fails its precondition or is written twice. `version_of` returns
+    /// the current version of a key.
     pub fn find_conflict<E>(
         &self,
         mut version_of: impl FnMut(&[u8]) -> Result<Option<u64>, E>,
@@ -210,7 +212,7 @@ impl Commit {
         affects(self, other) || affects(other, self)
     }
 
-    /// The bytes this commit holds while it waits.
+    /// Returns the total size of the keys and values, in bytes.
     pub fn size(&self) -> usize {
         let values = self.writes.iter().map(|write| match &write.change {
             Change::Put(value) => value.len(),
@@ -237,12 +239,12 @@ pub(crate) enum Room {
 /// How a commit ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// All of it is durable.
+    /// The whole commit is durable.
     Committed {
-        /// Counts the commits that wrote something; a later commit has a larger one.
+        /// The number of commits so far that wrote something. It increases with each of them.
         sequence: u64,
     },
-    /// None of it happened.
+    /// The commit had no effect.
     Conflict {
         /// The first key that was not as expected.
         key: Vec<u8>,
@@ -258,12 +260,13 @@ enum State {
 }
 
 impl Pending {
-    /// A commit that has already ended.
+    /// Creates a commit that has already ended with `result`.
     pub fn ready(result: Result<Outcome, StoreError>) -> Self {
         Self(State::Ready(result))
     }
 
-    /// A commit that ends when the sender is used; `Closed` if it is dropped instead.
+    /// Creates a commit whose result arrives on `receiver`. It fails with `Closed` if the sender is
+    /// dropped.
     pub fn waiting(receiver: oneshot::Receiver<Result<Outcome, StoreError>>) -> Self {
         Self(State::Waiting(receiver))
     }
@@ -290,16 +293,17 @@ impl Future for Pending {
     }
 }
 
-/// What an engine can still promise.
+/// The guarantees that an engine currently provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Health {
-    /// Whether "absent" can be told from "lost". If not, every miss and every scan is
-    /// [`StoreError::Damaged`].
+    /// Whether the engine can distinguish an absent key from a lost one. If not, every miss and
+    /// every scan fails with [`StoreError::Damaged`].
     pub absence_proved: bool,
     /// Whether changes are accepted. If not, every commit with writes is
     /// [`StoreError::Damaged`].
     pub writable: bool,
-    /// Whether all of the store was read since it was opened. If not, it is still taken for what it was when it was closed.
+    /// Whether the whole store has been read since it was opened. Until then, the engine assumes
+    /// that it did not change while it was closed.
     pub surveyed: bool,
 }
 
@@ -315,13 +319,13 @@ impl Health {
 /// Keys with their new entries, or with `None` if they become absent. Reading may block.
 pub type Overwrites = Box<dyn Iterator<Item = Result<(Vec<u8>, Option<Entry>), StoreError>> + Send>;
 
-/// Where bytes are kept. Reads block for microseconds; commits are awaited.
+/// A key-value storage engine. Reads block for microseconds; commits are awaited.
 pub trait Engine: Send + Sync {
-    /// What the last commit left under `key`.
+    /// Returns the committed entry of `key`, if any.
     fn get(&self, key: &[u8]) -> Result<Option<Entry>, StoreError>;
 
-    /// Entries whose key starts with `prefix` and is greater than `after`: at most `limit` of them
-    /// and at most [`SCAN_ENTRIES_MAX`].
+    /// Returns the entries whose keys start with `prefix` and are greater than `after`: at most
+    /// `limit`, and at most [`SCAN_ENTRIES_MAX`].
     fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Result<Page, StoreError>;
 
     /// As [`Engine::scan`], but a damaged row whose key is intact has `None` as its entry.
@@ -370,7 +374,7 @@ pub trait Engine: Send + Sync {
     /// Lists all later anchored transactions in `log`, if this engine can be backed up.
     fn log_changes(&self, _log: Arc<ChangeLog>) {}
 
-    /// What the engine can still promise.
+    /// Returns the guarantees that the engine currently provides.
     fn health(&self) -> Health;
 
     /// Returns whether the disk has too little free space for an ordinary commit.
@@ -378,26 +382,31 @@ pub trait Engine: Send + Sync {
         false
     }
 
-    /// What the store holds, its root under `key`. Blocks: the first time an HMAC for each row, or as long as it takes to
-    /// read what was noted of them when the store was closed; later until the commit under way has ended. One engine is measured under one key.
+    /// Returns the store's root under `key`, its statement and its number of rows. Every call on an
+    /// engine must pass the same key.
+    ///
+    /// The first call blocks while it computes an HMAC for each row, or reads the manifest that was
+    /// written when the store was closed. Later calls block until the current commit has ended.
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError>;
 
-    /// Anchors the store, which was measured, and has `statement` for its last: made durable here, then there. Every
-    /// later commit follows it.
+    /// Attaches a measured store to `anchor`, with `statement` as its latest statement. The
+    /// statement becomes durable in the store first, then in the anchor. Every later commit
+    /// advances it.
     fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending;
 
-    /// Notifies whoever waits when the store turns out to hold something else than [`Engine::measure`] told, which may
-    /// be long after. It then takes no change until it is measured and fastened again.
+    /// Returns a notification that fires if the store turns out to differ from the result of
+    /// [`Engine::measure`], which can be much later. The store then rejects changes until it is
+    /// measured and fastened again.
     fn alarm(&self) -> Arc<Notify> {
         Arc::default()
     }
 
-    /// Has a new statement made of the same rows, if the store is anchored: of what else a statement tells.
+    /// Obtains a new statement for the same rows, to update the statement's other fields. Does
+    /// nothing if the store is not anchored.
     fn restate(&self) -> Pending;
 }
 
-/// The least key that is greater than every key starting with `prefix`, or `None` when there is
-/// no such key.
+/// Returns the least key that is greater than every key starting with `prefix`, if there is one.
 pub(crate) fn end_of_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {

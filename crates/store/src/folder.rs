@@ -1,5 +1,5 @@
-//! The data folder: who may use it, which version wrote it, and how its files are replaced. Never
-//! changes a folder that it did not make or that another process uses.
+//! The data folder: its lock, its format version, and the replacement of its files. This module
+//! never changes a folder that it did not create or that another process is using.
 
 mod draft;
 
@@ -26,7 +26,7 @@ const FORMAT_TITLE: &str = "strongroom-data";
 /// Exists at the root of every ext4 volume, even an empty one.
 pub const LOST_AND_FOUND: &str = "lost+found";
 
-/// What made a folder; neither opens the other's.
+/// The kind of server that created a folder. Neither kind opens the other's folders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// `strongroom dev`: unseals itself.
@@ -62,18 +62,18 @@ pub enum FolderError {
     },
     /// The folder was made for the other kind of server.
     OtherKind {
-        /// What the folder is.
+        /// The folder's actual kind.
         found: Kind,
     },
     /// The folder has no `format` file.
     NoFormat,
     /// The `format` file is not one that any strongroom writes.
     UnknownFormat,
-    /// To be created, but it already holds something.
+    /// The folder cannot be created, because it exists and is not empty.
     NotEmpty,
     /// There is no such folder.
     Missing,
-    /// The operating system refused.
+    /// An I/O operation failed.
     Io(io::Error),
 }
 
@@ -147,8 +147,8 @@ pub(crate) struct Lock(File);
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // Closing is not enough: a process that is just being forked still holds the file. If
-        // unlocking fails, the lock goes with that process.
+        // Closing is not enough, because a child that is being forked shares the open file. If
+        // unlocking fails, the lock ends when that child closes it.
         let _ = flock(&self.0, FlockOperation::Unlock);
     }
 }
@@ -162,7 +162,7 @@ impl Folder {
         Ok(Self::locked(path, lock))
     }
 
-    /// Checks that the folder at `path` was made for `kind`, and leaves it to whoever uses it.
+    /// Checks that the folder at `path` was created for `kind`, without locking or changing it.
     pub fn check(path: &Path, kind: Kind) -> Result<(), FolderError> {
         if !path.try_exists()? {
             return Err(FolderError::Missing);
@@ -172,7 +172,7 @@ impl Folder {
 
     /// Opens the folder at `path`, which must have been made for `kind`.
     pub fn open(path: &Path, kind: Kind) -> Result<Self, FolderError> {
-        // Before the lock, so that a folder that is none of ours is left untouched.
+        // Checked before locking, so that no lock file is created in an unrelated folder.
         Self::check(path, kind)?;
         let lock = take_lock(path)?;
         check_format(path, kind)?;
@@ -191,7 +191,7 @@ impl Folder {
         Self::open(path, kind)
     }
 
-    /// Empties a folder that holds only what [`Folder::create`] puts there; any other stays as it is.
+    /// Empties the folder if it holds only the files of [`Folder::create`]. Otherwise does nothing.
     pub fn clear_unused(self) -> io::Result<()> {
         for file in fs::read_dir(&self.path)? {
             let name = file?.file_name();
@@ -203,7 +203,7 @@ impl Folder {
         fs::remove_file(self.path.join(LOCK_FILE))
     }
 
-    /// Where the folder is.
+    /// Returns the path of the folder.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -213,9 +213,9 @@ impl Folder {
         replace_file(&self.path, name, bytes)
     }
 
-    /// Replaces the file `name`, which every start makes anew, in this folder (mode 0600): whoever reads it meanwhile
-    /// finds the old one or the new one, but a power failure may leave neither. No disk is waited for.
-    /// On a full disk, the old file is overwritten in place instead.
+    /// Replaces the file `name` (mode 0600) without syncing it. Use it for files that every start
+    /// recreates. A concurrent reader sees the old or the new file, but a power failure may leave
+    /// neither. On a full disk, the old file is overwritten in place instead.
     pub fn remake_file(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         let mut draft = Draft::in_folder(&self.path, name)?;
         match draft.write_all(bytes) {
@@ -230,8 +230,8 @@ impl Folder {
         }
     }
 
-    /// The content of the file `name`, or `None` when there is none; an error when it is longer
-    /// than `bytes_max`.
+    /// Returns the content of the file `name`, or `None` if it does not exist. Fails if it is
+    /// longer than `bytes_max`.
     pub fn read_file(&self, name: &str, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
         read_file(&self.path.join(name), bytes_max)
     }
@@ -249,13 +249,12 @@ impl Folder {
     }
 }
 
-/// Where what becomes the file `name` is written.
+/// Returns the temporary path of a draft of the file `name`.
 pub(crate) fn unfinished(folder: &Path, name: &str) -> PathBuf {
     folder.join(format!("{name}{DRAFT_SUFFIX}"))
 }
 
-/// Makes `folder` with mode 0700 unless it is there; once this returns its name is durable. The folder above it must
-/// be there.
+/// Creates `folder` durably with mode 0700, unless it exists. Its parent must exist.
 pub fn make_folder(folder: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(FOLDER_MODE).create(folder) {
         Ok(()) => sync_folder(folder_of(folder)),
@@ -264,7 +263,7 @@ pub fn make_folder(folder: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes a file that only its owner may read, and that must not exist.
+/// Creates a file that only its owner can access. Fails if it exists.
 pub(crate) fn create_file(path: &Path) -> io::Result<File> {
     OpenOptions::new()
         .read(true)
@@ -296,7 +295,7 @@ fn claim(path: &Path) -> Result<Lock, FolderError> {
         return Err(FolderError::NotEmpty);
     }
     let lock = take_lock(path)?;
-    // Another process may have made the folder between the look and the lock.
+    // Another process may have initialized the folder between the check and the lock.
     if !is_fresh(path)? {
         return Err(FolderError::NotEmpty);
     }
@@ -304,13 +303,14 @@ fn claim(path: &Path) -> Result<Lock, FolderError> {
     Ok(lock)
 }
 
-/// Makes the folder at `path` one that servers open.
+/// Writes the `format` file, which marks the folder at `path` as a data folder.
 fn write_format(path: &Path, kind: Kind) -> io::Result<()> {
     let text = format!("{FORMAT_TITLE} {} {FORMAT_VERSION}\n", kind.word());
     replace_file(path, FORMAT_FILE, text.as_bytes())
 }
 
-/// The content of the file at `path`, or `None` when there is none; an error when it is longer than `bytes_max`.
+/// Returns the content of the file at `path`, or `None` if it does not exist. Fails if it is longer
+/// than `bytes_max`.
 pub fn read_file(path: &Path, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
     let file = match File::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -326,7 +326,7 @@ pub fn read_file(path: &Path, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// Whether the folder holds nothing, or only what is left behind when its making is cut short.
+/// Returns whether the folder is empty, apart from the remains of an interrupted creation.
 fn is_fresh(path: &Path) -> io::Result<bool> {
     let unfinished = format!("{FORMAT_FILE}{DRAFT_SUFFIX}");
     let ignored = [LOCK_FILE, &unfinished, draft::FOLDER, LOST_AND_FOUND];
@@ -355,7 +355,8 @@ fn take_lock(path: &Path) -> Result<Lock, FolderError> {
         .mode(FILE_MODE)
         .open(path.join(LOCK_FILE))?;
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-        // Whoever cleared the folder meanwhile has removed this file, and others may lock another one.
+        // Another process has cleared the folder and removed this file, so others could lock a new
+        // one.
         Ok(()) if !is_at(&file, &path.join(LOCK_FILE)) => Err(FolderError::InUse),
         Ok(()) => Ok(Lock(file)),
         Err(rustix::io::Errno::WOULDBLOCK) => Err(FolderError::InUse),
@@ -385,7 +386,7 @@ fn check_format(path: &Path, kind: Kind) -> Result<(), FolderError> {
     }
 }
 
-/// The kind, if it is one we know, and the version. A newer version may add words and kinds.
+/// Returns the kind, if it is known, and the version. A newer version may add words and kinds.
 fn parse_format(text: &str) -> Option<(Option<Kind>, u32)> {
     let mut words = text.strip_suffix('\n')?.split(' ');
     if words.next()? != FORMAT_TITLE {

@@ -1,5 +1,6 @@
-//! The store: optimistic commits of bytes ([`Engine`]), and sealed records above them
-//! ([`SealedStore`]). Knows nothing of what a record means, and never writes a clear name or value.
+//! The store: optimistic commits of bytes ([`Engine`]), and encrypted records on top of them
+//! ([`SealedStore`]). It does not interpret records, and never writes a name or a value in
+//! plaintext.
 
 mod anchor;
 mod backup;

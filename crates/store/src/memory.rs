@@ -13,7 +13,7 @@ use crate::engine::{
     StoreError, Write,
 };
 
-/// A store that forgets.
+/// An engine that keeps its rows only in memory.
 #[derive(Default)]
 pub struct Memory(Mutex<State>);
 
@@ -24,12 +24,12 @@ struct State {
     rooted: Option<Rooted>,
     statement: Option<Statement>,
     anchor: Option<Arc<dyn Anchor>>,
-    /// Nobody knows what the anchor holds: this stands for the end of the process.
+    /// Set when a write to the anchor fails, where a real engine would end the process.
     is_closed: bool,
 }
 
 impl Memory {
-    /// An empty store.
+    /// Creates an empty store.
     pub fn new() -> Self {
         Self::default()
     }
@@ -167,7 +167,7 @@ impl State {
         Ok(self.committed())
     }
 
-    /// The root that `changes` lead to, and a statement of it, if the store is anchored.
+    /// Returns the root after `changes` and a statement of it, if the store is anchored.
     fn advance(
         &self,
         changes: &BTreeMap<Vec<u8>, Option<Entry>>,

@@ -38,10 +38,10 @@ use terms::Terms;
 /// The number of a node. No two nodes of one history ever have the same.
 pub type NodeId = u32;
 
-/// Tells one use of a shared store from all others, also from those of the same domain.
+/// Identifies one use of a shared store, even among uses by the same domain.
 pub type HistoryId = [u8; 16];
 
-/// What a replica is made of.
+/// The arguments of [`Replica::open`].
 pub struct ReplicaParts {
     /// The local copy, already anchored. Only the replica may change it.
     pub copy: Arc<dyn Engine>,
@@ -51,7 +51,7 @@ pub struct ReplicaParts {
     pub history: HistoryId,
     /// This node.
     pub node: NodeId,
-    /// Its lease, with which the waits for the shared store scale.
+    /// The node's lease duration, which scales the timeouts for the shared store.
     pub lease: Duration,
     /// The keys of the records.
     pub keys: StoreKeys,
@@ -83,7 +83,7 @@ impl Applied<'_> {
 /// Called after each change of the copy, before [`Replica::progress`] shows it.
 pub type Observer = Box<dyn Fn(&Applied<'_>) + Send + Sync>;
 
-/// How far a copy is.
+/// The replication progress of a copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// Its last commit.
@@ -135,7 +135,7 @@ pub struct Replica {
     observer: std::sync::OnceLock<Observer>,
 }
 
-/// What the copy holds of the history.
+/// The copy's view of the history.
 #[derive(Default)]
 struct Held {
     head: Option<Arc<Head>>,
@@ -197,7 +197,7 @@ impl Replica {
         self.history
     }
 
-    /// Returns how far the copy is.
+    /// Returns the copy's replication progress.
     pub fn progress(&self) -> Progress {
         *self.progress.borrow()
     }
@@ -309,7 +309,7 @@ impl Replica {
         self.announce(head, revision, Some(&tables))
     }
 
-    /// Tells the observer, and then everyone else, that the copy has reached `head`.
+    /// Notifies the observer, and then the subscribers, that the copy has reached `head`.
     fn announce(
         &self,
         head: Head,

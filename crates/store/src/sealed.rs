@@ -1,5 +1,5 @@
-//! Records under names, above any engine: names become keys of a pseudo-random function, values are
-//! sealed. The engine below must never see a name or a value in clear.
+//! Encrypted, named records on top of any engine. A pseudo-random function turns names into keys,
+//! and values are encrypted. The engine must never see a name or a value in plaintext.
 
 use std::fmt;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ const SALT_BYTES: usize = 24;
 const TAG_BYTES: usize = 16;
 const LABEL: &[u8] = b"strongroom record v1";
 const VALUE_LABEL: &[u8] = b"strongroom value v1";
-/// Every record has a key of its own, made from its salt, so the nonce never repeats under a key.
+/// Each record has its own key, derived from its salt, so no key uses the nonce twice.
 const NONCE: [u8; 12] = [0; 12];
 
 macro_rules! tables {
@@ -65,7 +65,8 @@ macro_rules! tables {
 /// A table that only one service reads and writes.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ServiceTable {
-    /// It is stored, so it never changes. A test of the server checks that it is unique.
+    /// The first byte of the table's keys. It is stored, so it must never change. A test of the
+    /// server checks that it is unique.
     pub number: u8,
     /// Its name in reports of damage.
     pub name: &'static str,
@@ -89,7 +90,7 @@ tables! {
     Accounts = 6,
     /// Access key id -> its owner and secret.
     AccessKeys = 7,
-    /// Account, Region, key id -> what happens when.
+    /// Account, Region, key id -> timer of a key.
     Timers = 8,
     /// Nothing -> domain time.
     Clock = 9,
@@ -101,7 +102,7 @@ tables! {
     RetirableGrants = 12,
     /// Account, Region, key id, name and terms of a grant -> grant id.
     NamedGrants = 13,
-    /// Account, Region, key id -> how many grants there are.
+    /// Account, Region, key id -> number of grants.
     GrantCounts = 14,
     /// Account, Region, key id -> the last use of a key.
     KeyUsage = 15,
@@ -115,21 +116,22 @@ tables! {
     ManagedPolicies = 19,
     /// Unique id -> the user, group, role or managed policy that has it.
     Entities = 20,
-    /// Account, Region, key id, grantee, grant id -> key and grant id; nothing -> that no grant is missing.
+    /// Account, Region, key id, grantee, grant id -> key and grant id. The empty name marks this
+    /// index as complete.
     GranteeGrants = 21,
     /// Id of a key -> a key that signs the audit log.
     AuditKeys = 22,
     /// Account, home Region, name -> trail.
     Trails = 23,
-    /// Account, home Region, name of a trail, source Region -> how far its delivery is.
+    /// Account, home Region, name of a trail, source Region -> delivery progress.
     TrailDeliveries = 24,
-    /// Account, Region, series, hour or day -> what the series measured in it.
+    /// Account, Region, series, hour or day -> samples of that period.
     Samples = 25,
-    /// Account, Region, series -> when the series measured something.
+    /// Account, Region, series -> the times for which the series has samples.
     Series = 26,
-    /// Nothing -> how far the stream of events to the syslog receiver is.
+    /// Nothing -> progress of the event stream to the syslog receiver.
     Stream = 27,
-    /// Account, host and path of an identity provider -> what the account says of it.
+    /// Account, host and path of an identity provider -> the account's settings for the provider.
     OidcProviders = 40,
     /// Issuer, discovery URL -> the public keys that were last fetched from an identity provider.
     OidcKeySets = 160,
@@ -137,7 +139,7 @@ tables! {
     AddedProviders = 161,
     /// Account, name in lower case -> instance profile.
     InstanceProfiles = 28,
-    /// Unique id of a user -> what the password is compared with.
+    /// Unique id of a user -> password verifier.
     LoginProfiles = 29,
     /// Unique id of a user, or id of an account for its root; certificate id -> signing certificate.
     SigningCertificates = 30,
@@ -149,23 +151,23 @@ tables! {
     AccountAliases = 33,
     /// Name -> bucket of S3.
     Buckets = 41,
-    /// Account, name of a bucket -> that the account has it.
+    /// Account, name of a bucket -> marker that the account owns the bucket.
     OwnedBuckets = 42,
     /// Principal of a service -> the key that it owns.
     ServiceKeys = 43,
-    /// Account, path and name -> device for a second factor.
+    /// Account, path and name -> MFA device.
     MfaDevices = 36,
-    /// Unique id of a user, path and name of a device -> that the user has it.
+    /// Unique id of a user, path and name of a device -> marker that the user has the device.
     UserMfaDevices = 37,
-    /// What HSMs of a cluster keep, number of a record -> the record.
+    /// Storage id of an HSM cluster, record number -> record.
     HsmRecords = 51,
-    /// What HSMs of a cluster keep -> the head of the records.
+    /// Storage id of an HSM cluster -> head of its records.
     HsmHeads = 52,
     /// Account, Region, id -> cluster of HSMs.
     HsmClusters = 53,
     /// Account, Region, id -> backup of a cluster of HSMs.
     HsmBackups = 54,
-    /// Content of backups, part -> what HSMs kept.
+    /// Content of HSM backups, part -> backed-up records.
     HsmBackupParts = 55,
     /// Nothing -> the object store that the S3 gateways of all nodes use.
     ObjectStore = 56,
@@ -189,7 +191,7 @@ SpaceShares = 64,
     DiscardedSecretValues = 83,
     /// Account, Region, id -> custom key store.
     KeyStores = 90,
-    /// Account, Region, key store, key or external key -> that a KMS key is in the store.
+    /// Account, Region, key store, key or external key -> marker that a KMS key is in the store.
     KeyStoreKeys = 91,
     /// Account, Region, key store, key -> an HSM key that is still to be destroyed.
     DiscardedHsmKeys = 92,
@@ -197,7 +199,8 @@ SpaceShares = 64,
     DeletedAccessKeys = 100,
     /// Access key id, or unique id of a role -> its last use.
     CredentialUsage = 101,
-    /// Unique id of a user, or access key id of a session -> that the sessions it started have ended.
+    /// Unique id of a user, or access key id of a session -> marker that the sessions it started
+    /// have ended.
     EndedSessions = 102,
     /// Account, Region, name -> CloudWatch alarm.
     Alarms = 110,
@@ -247,7 +250,7 @@ SpaceShares = 64,
     Restores = 141,
     /// Nothing -> the writers of the backup journal, and whether a standby has ended it.
     Journal = 142,
-    /// Random id -> that key material was committed before the journal had it.
+    /// Random id -> marker that key material was committed before the journal had it.
     Uncopied = 143,
     /// Nothing -> the audit logs of present and former nodes.
     AuditLogs = 150,
@@ -255,7 +258,7 @@ SpaceShares = 64,
     Standbys = 151,
     /// Cluster id -> the token label of a restored HSM cluster.
     HsmLabels = 200,
-    /// Account, ARN of a resource, ARN of a key -> that the resource has data under that key.
+    /// Account, ARN of a resource, ARN of a key -> marker that the resource has data under the key.
     UsedKeys = 230,
     /// ARN of a key -> the accounts whose live data needed it when it was pending deletion.
     NeededKeys = 231,
@@ -265,7 +268,7 @@ SpaceShares = 64,
     ExpiredKeys = 240,
 }
 
-/// What a record is stored under, in clear.
+/// The plaintext name of a record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name {
     table: Table,
@@ -273,8 +276,8 @@ pub struct Name {
 }
 
 impl Name {
-    /// A name in `table`. With more than [`COMPONENTS_MAX`] components it is
-    /// [`StoreError::TooLarge`] wherever it is used.
+    /// Creates a name in `table`. If it has more than [`COMPONENTS_MAX`] components, every use of
+    /// it fails with [`StoreError::TooLarge`].
     pub fn new(table: Table, components: &[&[u8]]) -> Self {
         Self {
             table,
@@ -295,13 +298,13 @@ impl Name {
 
 /// The keys of a sealed store.
 pub struct StoreKeys {
-    /// Seals values.
+    /// The key from which the encryption keys of values are derived.
     pub seal: Secret<[u8; 32]>,
-    /// Hides names.
+    /// The HMAC key that hides names.
     pub name: Secret<[u8; 32]>,
 }
 
-/// A record as it was put.
+/// A decrypted record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     /// Its version, at least 1.
@@ -315,33 +318,33 @@ pub struct Record {
 pub struct Cursor(Vec<u8>);
 
 impl Cursor {
-    /// A cursor that [`Cursor::as_bytes`] gave. Any other bytes start the scan somewhere, and are
-    /// harmless.
+    /// Restores a cursor from [`Cursor::as_bytes`]. Other bytes are harmless: they start the scan
+    /// at an arbitrary position.
     pub fn from_bytes(bytes: &[u8]) -> Self {
         Self(bytes.to_vec())
     }
 
-    /// The cursor, to be kept elsewhere.
+    /// Returns the cursor's serialized form.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }
 }
 
-/// Part of a scan, in an order without meaning that stays the same.
+/// One page of a scan. The order of records is arbitrary but stable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordPage {
     /// The records.
     pub records: Vec<Record>,
-    /// Where the rest starts, if there is a rest.
+    /// The cursor of the next page, if there is one.
     pub next: Option<Cursor>,
 }
 
-/// Part of a scan that passes over what is damaged.
+/// One page of a scan that reports damaged records individually.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EachPage {
-    /// The records, or why they cannot be read, with the keys they are stored under.
+    /// The stored key of each record, with the record or its error.
     pub records: Vec<(Cursor, Result<Record, StoreError>)>,
-    /// Where the rest starts, if there is a rest.
+    /// The cursor of the next page, if there is one.
     pub next: Option<Cursor>,
 }
 
@@ -354,24 +357,24 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    /// No changes yet.
+    /// Creates an empty transaction.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Relies on `name` being as expected.
+    /// Adds the precondition `expect` on `name`, without writing it.
     pub fn read(mut self, name: Name, expect: Expect) -> Self {
         self.reads.push((name, expect));
         self
     }
 
-    /// Replaces what is expected under `name` by `bytes`.
+    /// Writes `bytes` under `name`, with the precondition `expect`.
     pub fn put(mut self, name: Name, expect: Expect, bytes: Vec<u8>) -> Self {
         self.writes.push((name, expect, Some(bytes)));
         self
     }
 
-    /// Removes what is expected under `name`.
+    /// Deletes the record under `name`, with the precondition `expect`.
     pub fn delete(mut self, name: Name, expect: Expect) -> Self {
         self.writes.push((name, expect, None));
         self
@@ -435,7 +438,8 @@ pub struct SealedStore {
 }
 
 impl SealedStore {
-    /// Seals with `keys` what goes into `engine`; salts come from `random`.
+    /// Creates a store that encrypts records with `keys` and keeps them in `engine`. Salts come
+    /// from `random`.
     pub fn new(engine: Arc<dyn Engine>, keys: &StoreKeys, random: Arc<dyn Random>) -> Self {
         Self {
             engine,
@@ -445,12 +449,12 @@ impl SealedStore {
         }
     }
 
-    /// The record under `name`.
+    /// Returns the record under `name`, if any.
     pub fn get(&self, name: &Name) -> Result<Option<Record>, StoreError> {
         self.get_stored(&self.store_key(name)?)
     }
 
-    /// Returns what a write must expect to replace `name`, even if its record does not decrypt.
+    /// Returns the precondition for replacing `name`, even if its record does not decrypt.
     pub fn expect_current(&self, name: &Name) -> Result<Expect, StoreError> {
         let entry = self.engine.get(&self.store_key(name)?)?;
         Ok(entry.map_or(Expect::Absent, |entry| Expect::At(entry.version)))
@@ -487,8 +491,9 @@ impl SealedStore {
             .map(Some)
     }
 
-    /// The records of `table` whose name starts with the components `leading`, from `after` on. One
-    /// damaged record makes the page [`StoreError::Damaged`]: a list must not leave it out.
+    /// Returns the records of `table` whose names start with the components `leading`, after the
+    /// cursor `after`. One damaged record fails the page with [`StoreError::Damaged`], because a
+    /// list must not silently omit it.
     pub fn scan(
         &self,
         table: Table,
@@ -504,8 +509,8 @@ impl SealedStore {
         })
     }
 
-    /// Like [`SealedStore::scan`], for whoever can pass over what is damaged: each record or its error, with its
-    /// stored key.
+    /// Like [`SealedStore::scan`], for callers that can skip damaged records. Returns each record
+    /// or its error, with its stored key.
     pub fn scan_each(
         &self,
         table: Table,
@@ -548,8 +553,9 @@ impl SealedStore {
         self.engine.commit_with_reserve(commit, note)
     }
 
-    /// Deletes all records but those of the tables `kept`, in as many commits as it takes, after every commit that was started
-    /// before. Whoever calls sees to it that no other is started meanwhile: it would be [`StoreError::Busy`], or stay.
+    /// Deletes all records outside the tables `kept`, in as many commits as necessary, after all
+    /// earlier commits have ended. The caller must prevent concurrent commits: they would cause
+    /// [`StoreError::Busy`], or their records would survive.
     pub async fn clear(&self, kept: &[Table]) -> Result<(), StoreError> {
         self.engine.commit(Commit::default()).await?;
         let is_kept = |key: &[u8]| {
@@ -579,12 +585,12 @@ impl SealedStore {
         }
     }
 
-    /// Has a new statement made of the same records, see [`Engine::restate`].
+    /// Obtains a new statement for the same records; see [`Engine::restate`].
     pub fn restate(&self) -> Pending {
         self.engine.restate()
     }
 
-    /// What the engine can still promise.
+    /// Returns the guarantees that the engine currently provides.
     pub fn health(&self) -> Health {
         self.engine.health()
     }
@@ -594,26 +600,28 @@ impl SealedStore {
         self.engine.is_full()
     }
 
-    /// Returns a number that no other copy of the store draws.
+    /// Returns a random number, which in practice no other copy of the store draws.
     pub fn random_id(&self) -> u64 {
         let mut id = [0; 8];
         self.random.fill(&mut id);
         u64::from_be_bytes(id)
     }
 
-    /// Seals `value` for others to keep: format (1) ‖ salt (24) ‖ AES-256-GCM(KBKDF(seal key, label of
-    /// values, salt), zero nonce, value) ‖ tag, associated data: `purpose`. No two are the same.
+    /// Encrypts `value` for keeping outside the store: format (1) ‖ salt (24) ‖
+    /// AES-256-GCM(KBKDF(seal key, label of values, salt), zero nonce, value) ‖ tag, with `purpose`
+    /// as associated data. Every call returns different bytes.
     pub fn seal_value(&self, purpose: &[u8], value: &[u8]) -> Vec<u8> {
         self.seal_bytes(VALUE_LABEL, purpose, value)
     }
 
-    /// What [`SealedStore::seal_value`] of this store sealed for this purpose; `None` of any other bytes.
+    /// Decrypts a result of [`SealedStore::seal_value`]. Returns `None` unless this store sealed it
+    /// for the same `purpose`.
     pub fn open_value(&self, purpose: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
         self.open_bytes(VALUE_LABEL, purpose, sealed).ok()
     }
 
-    /// What the engine sees of `name`: table (1) ‖ for each component 16 bytes of HMAC-SHA-256(name
-    /// key, table ‖ position ‖ component).
+    /// Returns the engine's key for `name`: table (1) ‖ for each component 16 bytes of
+    /// HMAC-SHA-256(name key, table ‖ position ‖ component).
     pub fn store_key(&self, name: &Name) -> Result<Vec<u8>, StoreError> {
         if name.components.len() > COMPONENTS_MAX {
             return Err(StoreError::TooLarge);

@@ -142,7 +142,7 @@ pub trait SharedStore: Send + Sync {
     /// Returns how much space the store uses.
     fn usage(&self) -> SharedCall<'_, SharedUsage>;
 
-    /// Returns what is known to need an operator besides a failed call, without any I/O.
+    /// Returns known problems that need an operator, other than failed calls. Does no I/O.
     fn health(&self) -> Vec<Finding> {
         Vec::new()
     }

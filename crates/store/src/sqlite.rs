@@ -1,5 +1,5 @@
-//! The embedded engine: one SQLite file, one writer thread with group commit, a few readers.
-//! Must never acknowledge a commit that is not on disk, nor call a key absent that it lost.
+//! The embedded engine: one SQLite file, one writer thread with group commit, and a few readers. It
+//! must never acknowledge a commit that is not on disk, nor report a lost key as absent.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -51,7 +51,7 @@ use writer::{Request, Task, Writer};
 /// With less free space than this, ordinary changes are refused before they start, so that
 /// checkpoints, the audit log and an operator still have room to work in.
 pub const FREE_BYTES_RESERVE: u64 = 16 * 1024 * 1024;
-/// Fewer rows are read in less time than anybody notices.
+/// A store with fewer rows is read so quickly that it needs no manifest.
 const MANIFEST_ROWS_MIN: usize = 1 << 16;
 /// 256 MiB.
 const SURVEYED_PAGES_MAX: u32 = 1 << 16;
@@ -60,7 +60,7 @@ const STORE_FILE: &str = "store.db";
 const WAL_FILE: &str = "store.db-wal";
 const MARK_FILE: &str = "store.mark";
 
-/// What a test may want different.
+/// The settings of a [`Sqlite`] engine.
 #[derive(Clone, Copy)]
 pub struct SqliteOptions {
     /// Free bytes below which ordinary changes are refused.
@@ -68,12 +68,13 @@ pub struct SqliteOptions {
     /// Bytes that stay allocated for [`Engine::commit_with_reserve`], at most
     /// [`LOG_BYTES_RESERVE`]. None by default.
     pub log_bytes_reserve: u64,
-    /// With fewer rows no manifest is left for the next start.
+    /// The fewest rows for which closing the store writes a manifest.
     pub manifest_rows_min: usize,
-    /// The first survey of a store, which keeps the write-ahead log from being moved, ends when that holds so many pages.
+    /// The length of the write-ahead log, in pages, at which the first survey is cancelled. A
+    /// running survey blocks checkpoints.
     pub surveyed_pages_max: u32,
-    /// Called when a write or flush failed, with what failed and nothing of the data. What is on
-    /// disk is then unknown, so the process has to end and recover.
+    /// Called when a write or flush fails, with a description that contains no stored data. The
+    /// state on disk is then unknown, so the process must end and recover.
     pub fatal: fn(&str) -> !,
 }
 
@@ -103,47 +104,48 @@ pub struct Sqlite {
     _lock: Arc<Lock>,
 }
 
-/// What the writer tells the readers.
+/// The state that the writer and the readers share.
 struct Shared {
     folder: PathBuf,
     /// The keys that exist, as of the last commit.
     keys: RwLock<KeySet>,
-    /// Whether they are known; before, there is a manifest that nobody had a key for yet.
+    /// Whether `keys` is loaded. It is not while a manifest awaits the key that decrypts it.
     is_listed: AtomicBool,
     /// Whether all rows were read since the store was opened.
     is_surveyed: AtomicBool,
-    /// Ends the survey under way before it has read everything.
+    /// Set to cancel the running survey.
     survey_ends: Arc<AtomicBool>,
     /// See [`Engine::alarm`].
     alarm: Arc<Notify>,
-    /// Held while a commit becomes visible, so that its holder sees file and `keys` agree.
+    /// Held while a commit becomes visible. Any other holder sees the file and `keys` agree.
     settling: Mutex<()>,
     /// Held by the writer through all of a transaction.
     anchorage: Mutex<Anchorage>,
-    /// Bytes of the commits that wait.
+    /// The total size of the queued commits.
     queued_bytes: AtomicUsize,
     /// See [`Engine::log_changes`].
     change_log: OnceLock<Arc<ChangeLog>>,
 }
 
-/// How the store is tied to what lies outside of it. A store that was measured changes only while it is anchored.
+/// The store's connection to its rollback anchor. Once measured, a store accepts changes only while
+/// it is anchored.
 struct Anchorage {
     /// The statement in the file.
     statement: Option<Vec<u8>>,
     rooted: Option<Rooted>,
-    /// Whether `rooted` is what was told last: nothing else may be fastened.
+    /// Whether `rooted` is the root that `measure` last reported. Fastening requires that.
     is_told: bool,
     fastened: Option<Fastened>,
     unread: Option<Unread>,
 }
 
-/// How far a store is that was not read when it was opened.
+/// The state of a store whose rows were not read when it was opened.
 enum Unread {
-    /// The manifest of its rows was not opened yet.
+    /// A manifest lists the rows, but has not been decrypted yet.
     Told(Manifest),
-    /// It holds other rows than were told.
+    /// The manifest is unusable or does not match the rows, so they must be read.
     Doubted,
-    /// These are its rows. Nobody is shown any before it is fastened with them.
+    /// The rows were read. Readers cannot see them until the store is fastened.
     Read(KeySet),
 }
 
@@ -154,7 +156,7 @@ struct Fastened {
 }
 
 impl Anchorage {
-    /// A statement of a store with this `root`; none is needed of one that was never measured.
+    /// Obtains a statement for `root`. Returns `None` if the store was never measured.
     fn advance(&self, root: impl FnOnce(&Rooted) -> Root) -> Result<Option<Stated>, StoreError> {
         let Some(rooted) = &self.rooted else {
             return Ok(None);
@@ -166,7 +168,7 @@ impl Anchorage {
     }
 }
 
-/// What is said of a store.
+/// A root and its statement.
 struct Stated {
     root: Root,
     statement: Statement,
@@ -188,8 +190,8 @@ impl Shared {
         self.is_listed.store(true, Ordering::Release);
     }
 
-    /// Compares the store with what its manifest told.
-    fn look_through(&self, survey: Survey) {
+    /// Runs `survey`, which compares the store with its manifest, and records the result.
+    fn run_survey(&self, survey: Survey) {
         match survey.finish(&self.survey_ends) {
             Finding::Same => self.is_surveyed.store(true, Ordering::Relaxed),
             Finding::Unfinished => {}
@@ -197,8 +199,9 @@ impl Shared {
         }
     }
 
-    /// Until the store is measured again, all of it counts as damaged, and until it is fastened as that, nothing is changed: what
-    /// lies there now would be taken for genuine, and get a statement with the next change.
+    /// Treats the whole store as damaged until it is measured again, and rejects changes until it
+    /// is fastened again. Otherwise the next change would obtain a statement for the altered rows,
+    /// and make them look genuine.
     fn doubt(&self) {
         let mut anchorage = self.anchorage();
         anchorage.fastened = None;
@@ -211,8 +214,8 @@ impl Shared {
 }
 
 impl Sqlite {
-    /// Opens the store of `folder`, or makes an empty one if the folder never had one. Stays open
-    /// in part when the file is damaged in part; see [`Sqlite::health`].
+    /// Opens the store in `folder`, or creates an empty one if the folder never had one. A partly
+    /// damaged file remains partly usable; see [`Sqlite::health`].
     pub fn open(folder: &Folder, options: SqliteOptions) -> Result<Self, OpenError> {
         let is_full =
             statvfs(folder.path()).is_ok_and(|disk| free_bytes(&disk) < options.free_bytes_reserve);
@@ -269,7 +272,7 @@ impl Sqlite {
         })
     }
 
-    /// Sees to it that the rows are known, to those who never measure the store, too.
+    /// Loads the key set if necessary, for callers that never measure the store.
     fn list(&self) -> Result<(), StoreError> {
         if self.shared.is_listed.load(Ordering::Acquire) {
             return Ok(());
@@ -283,7 +286,8 @@ impl Sqlite {
         Ok(())
     }
 
-    /// Takes the rows from their manifest, or reads them. After an error they are still to be read.
+    /// Loads the key set from the manifest, or else from the file. After an error, the next call
+    /// reads the file again.
     fn take_stock(
         &self,
         unread: Unread,

@@ -1,5 +1,5 @@
-//! A wall clock that a file beside the running binary moves, for tests that let the clock of whole processes jump. Never
-//! part of a build that anyone ships: only builds with debug assertions have it.
+//! Lets tests shift the wall clock of whole processes through a file beside the running binary.
+//! Only builds with debug assertions contain this module, so it is never shipped.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -11,27 +11,28 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use rustix::mm::{MapFlags, ProtFlags, mmap};
 
-/// What the file's name has beyond the binary's.
+/// Appended to the binary's path to form the path of the clock file.
 const SUFFIX: &str = ".clock";
-/// Two numbers of 64 bits, of the machine's byte order.
+/// The size of the clock file: two 64-bit integers in native byte order.
 pub const BYTES: usize = 16;
 
-/// What the file says: milliseconds to add; the time that is told instead, unless it is 0.
-type Said = [AtomicI64; 2];
+/// The content of the clock file, in milliseconds: an offset to add, and a fixed time that replaces
+/// the clock unless it is 0.
+type ClockFile = [AtomicI64; 2];
 
-/// What moves the clock of this process, once it was looked for.
-static SAID: OnceLock<Option<&'static Said>> = OnceLock::new();
+/// The mapped clock file, or `None` if there was none at the first use of the clock.
+static CLOCK_FILE: OnceLock<Option<&'static ClockFile>> = OnceLock::new();
 
-/// The file that moves the clock of the binary at `program`.
+/// Returns the path of the clock file for the binary at `program`.
 pub fn file_of(program: &Path) -> PathBuf {
     let mut name = OsString::from(program);
     name.push(SUFFIX);
     name.into()
 }
 
-/// The time that is told when it is `millis`. The first call looks for the file, later ones make no system call.
+/// Applies the clock file to the real time `millis`. Only the first call makes system calls.
 pub(super) fn moved(millis: i64) -> i64 {
-    let Some([ahead, instead]) = SAID.get_or_init(attach) else {
+    let Some([ahead, instead]) = CLOCK_FILE.get_or_init(attach) else {
         return millis;
     };
     match instead.load(Ordering::SeqCst) {
@@ -41,7 +42,7 @@ pub(super) fn moved(millis: i64) -> i64 {
 }
 
 /// Maps the file, if there is one.
-fn attach() -> Option<&'static Said> {
+fn attach() -> Option<&'static ClockFile> {
     let file = File::open(file_of(&std::env::current_exe().ok()?)).ok()?;
     if file.metadata().ok()?.len() < BYTES as u64 {
         return None;
@@ -57,8 +58,8 @@ fn attach() -> Option<&'static Said> {
             0,
         )
     };
-    let mapped = mapped.ok()?.cast::<Said>();
-    // SAFETY: the mapping is as long as `Said`, begins at a page, and is never unmapped; others write it only as a
-    // test does, word by word.
+    let mapped = mapped.ok()?.cast::<ClockFile>();
+    // SAFETY: the mapping has the size of the type, is page-aligned, and is never unmapped. Only
+    // tests write to the file, one word at a time.
     Some(unsafe { &*mapped })
 }

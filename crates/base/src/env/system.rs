@@ -1,4 +1,4 @@
-//! The clock and the randomness of the machine we run on.
+//! The clocks and the random number generator of Linux.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -41,13 +41,13 @@ fn clock_gettime(clock: libc::clockid_t) -> libc::timespec {
     time
 }
 
-/// The wall clock's time as it is told, which is as it is.
+/// Returns the time unchanged: release builds have no clock file.
 #[cfg(not(debug_assertions))]
 fn moved(millis: i64) -> UnixMillis {
     UnixMillis(millis)
 }
 
-/// The wall clock's time as it is told where a test moves it.
+/// Returns the time as adjusted by a test's clock file, if there is one.
 #[cfg(debug_assertions)]
 fn moved(millis: i64) -> UnixMillis {
     UnixMillis(super::moved_clock::moved(millis))
@@ -77,22 +77,23 @@ impl Random for SystemRandom {
     }
 }
 
-/// The bytes that a thread draws at once for ids: a call of the kernel costs more than all else about an id.
+/// The size of each thread's buffer of random bytes for ids. A system call would otherwise dominate
+/// the cost of an id.
 const DRAWN_BYTES: usize = 512;
 
 thread_local! {
-    // A process that forks does nothing but begin another program, so no two share what was drawn.
+    // A forked child only executes another program, so no two processes use the same bytes.
     static DRAWN: RefCell<Drawn<DRAWN_BYTES>> = const { RefCell::new(Drawn::nothing()) };
 }
 
-/// Up to `N` bytes that were drawn from the kernel and not given out yet.
+/// A buffer of up to `N` unused random bytes from the kernel.
 pub struct Drawn<const N: usize> {
     bytes: [u8; N],
     left: usize,
 }
 
 impl<const N: usize> Drawn<N> {
-    /// Nothing is drawn before it is needed.
+    /// Creates an empty buffer, which is filled at its first use.
     pub const fn nothing() -> Self {
         Self {
             bytes: [0; N],
@@ -100,7 +101,7 @@ impl<const N: usize> Drawn<N> {
         }
     }
 
-    /// Gives out bytes that nobody got before, and keeps none of them.
+    /// Fills `out` with unused bytes, and wipes them from the buffer.
     pub fn fill(&mut self, out: &mut [u8]) {
         if out.len() > N {
             return SystemRandom.fill(out);
@@ -116,7 +117,7 @@ impl<const N: usize> Drawn<N> {
         self.left = start;
     }
 
-    /// Wipes what was drawn.
+    /// Wipes the unused bytes.
     pub fn forget(&mut self) {
         if self.left > 0 {
             self.bytes.zeroize();

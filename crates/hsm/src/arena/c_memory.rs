@@ -10,11 +10,11 @@ use strongroom_crypto::memory::{Allocator, NotInstalled, danger_install_allocato
 /// The header, in bytes: one size, padded so that what follows is aligned for every C type.
 const HEADER_BYTES: usize = 16;
 
-/// Makes the crypto library keep its objects in memory from the functions below. To be called with a
-/// single thread, before anything else calls the library.
+/// Makes the crypto library allocate through the functions below. Call it while the process has one
+/// thread, and before any other use of the library.
 ///
 /// # Errors
-/// [`NotInstalled`] when the library has another allocator already.
+/// [`NotInstalled`] if the library already has another allocator.
 pub fn shelter_crypto_library() -> Result<(), NotInstalled> {
     let allocator = Allocator {
         malloc,
@@ -27,9 +27,9 @@ pub fn shelter_crypto_library() -> Result<(), NotInstalled> {
     unsafe { danger_install_allocator(allocator) }
 }
 
-/// Gives all threads one C heap. The library keeps its table of threads and its error state there, no
-/// secrets; but for a heap of its own the ninth thread's first malloc would look up the number of
-/// processors in a file, and the jail ends who opens files.
+/// Makes all threads share one C heap, where the library keeps its thread table and error state,
+/// but no secrets. Otherwise the ninth thread's first malloc would read the number of processors
+/// from a file, and the sandbox kills a process that opens files.
 #[cfg(target_env = "gnu")]
 fn keep_one_c_heap() {
     // SAFETY: mallopt takes two numbers, and the process has one thread.

@@ -1,5 +1,5 @@
-//! Which block size serves which request: four steps per doubling, so rounding wastes at most a
-//! fifth of a block.
+//! The allocator's size classes. There are four per doubling, so rounding wastes at most a fifth of
+//! a block.
 
 use std::alloc::Layout;
 
@@ -54,7 +54,7 @@ const BLOCK_BYTES_MAX: usize = 2048;
 pub(super) enum Fit {
     /// A block of the class with this number.
     Block(usize),
-    /// So many whole pages, the first of them aligned to so many.
+    /// A run of whole pages.
     Pages {
         /// Number of pages.
         count: usize,
@@ -63,7 +63,8 @@ pub(super) enum Fit {
     },
 }
 
-/// How `layout` is served: a pure function, so that freeing finds what allocating chose.
+/// Returns how `layout` is served. The function is pure, so deallocation gets the same result as
+/// allocation.
 pub(super) fn fit(layout: Layout) -> Fit {
     let bytes = block_bytes(layout);
     if bytes <= BLOCK_BYTES_MAX {
@@ -75,8 +76,9 @@ pub(super) fn fit(layout: Layout) -> Fit {
     }
 }
 
-/// Blocks are multiples of 16 and lie at multiples of their size from a page boundary, so a power
-/// of two gives every larger alignment.
+/// Returns the block size that `layout` needs. Blocks are multiples of 16 and lie at multiples of
+/// their size from a page boundary, so rounding up to a power of two satisfies any larger
+/// alignment.
 fn block_bytes(layout: Layout) -> usize {
     let bytes = layout.size().max(1);
     if layout.align() <= 16 || bytes > BLOCK_BYTES_MAX {

@@ -1,5 +1,5 @@
-//! The global allocator of the whole binary. What is freed is zero before anyone else can get it,
-//! in every process; in the key process everything new comes from the arena.
+//! The global allocator of the whole binary. In every process, freed memory is zeroed before it is
+//! reused. In the key process, all new allocations come from the arena.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -12,27 +12,27 @@ use super::space::Space;
 use super::{Arena, ArenaError, wipe};
 
 thread_local! {
-    /// Whether this thread keeps something that is no secret.
+    /// Whether this thread is inside [`Heap::in_ordinary`].
     static IS_ORDINARY: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The heap: another allocator's until [`Heap::enter_arena`], then the arena's.
+/// An allocator that delegates to another until [`Heap::enter_arena`], and then uses the arena.
 pub struct Heap {
     outside: &'static (dyn GlobalAlloc + Sync),
     space: OnceLock<Space>,
     /// Serves the allocations for which the kernel refuses pages of `space`.
     fallback: OnceLock<Fallback>,
-    /// Ordinary memory, for what is no secret and too much for the arena.
+    /// Ordinary memory, for data that is not secret and too large for the arena.
     ordinary: OnceLock<Space>,
 }
 
 impl Heap {
-    /// A heap on the system's allocator.
+    /// Creates a heap that delegates to the system allocator.
     pub const fn new() -> Self {
         Self::over(&System)
     }
 
-    /// A heap on another allocator.
+    /// Creates a heap that delegates to `outside`.
     pub const fn over(outside: &'static (dyn GlobalAlloc + Sync)) -> Self {
         Self {
             outside,
@@ -73,9 +73,10 @@ impl Heap {
             .map_err(|_| ArenaError::AlreadyEntered)
     }
 
-    /// Does `work`, whose allocations lie in ordinary memory where there is any: no secret may be among them.
+    /// Runs `work` with its allocations in ordinary memory, if any was added. They must not hold
+    /// secrets.
     pub fn in_ordinary<T>(&self, work: impl FnOnce() -> T) -> T {
-        /// Puts back what was, also when `work` panics.
+        /// Restores the flag, even if `work` panics.
         struct Before(bool);
         impl Drop for Before {
             fn drop(&mut self) {
@@ -86,7 +87,7 @@ impl Heap {
         work()
     }
 
-    /// How much of the ordinary memory is free; as much as there can be where it has no bound.
+    /// Returns the free ordinary memory in bytes, or `usize::MAX` if none was added.
     pub fn free_ordinary_bytes(&self) -> usize {
         self.ordinary.get().map_or(usize::MAX, Space::free_bytes)
     }
@@ -111,7 +112,8 @@ impl Heap {
         start
     }
 
-    /// Which of the spaces of a key process, whose arena this is, has an allocation. One from before the arena lies in none.
+    /// Returns the space that contains `address`, or `None` for an allocation that predates the
+    /// arena.
     fn space_of<'s>(&'s self, arena: &'s Space, address: *const u8) -> Option<&'s Space> {
         if arena.contains(address) {
             return Some(arena);
@@ -125,7 +127,7 @@ impl Heap {
         self.fallback.get()?.space_of(address)
     }
 
-    /// Whether `address` lies in the arena.
+    /// Returns whether `address` is in the arena or its fallback.
     pub fn contains(&self, address: *const u8) -> bool {
         self.space().is_some_and(|space| space.contains(address))
             || self.fallback_of(address).is_some()
@@ -139,8 +141,8 @@ impl Heap {
             .unwrap_or_default()
     }
 
-    /// How much of the arena is free for anything: whoever keeps what others send must refuse in time, as an allocation that
-    /// fails ends the process. Without an arena there is no such bound.
+    /// Returns the free memory of the arena in bytes, or `usize::MAX` without an arena. A failed
+    /// allocation ends the process, so code that retains client data must reject it in time.
     pub fn free_bytes(&self) -> usize {
         let free = self.space().map_or(usize::MAX, Space::free_bytes);
         // The fallback is as large as the arena, so it alone can supply this much.
@@ -157,7 +159,7 @@ impl Heap {
         guaranteed.map_or(usize::MAX, Space::unfragmented_bytes)
     }
 
-    /// As [`Arena::page_bytes`]; nothing before there is an arena.
+    /// Returns [`Arena::page_bytes`], or `None` before the arena is entered.
     pub(crate) fn kernel_page_bytes(&self) -> Option<usize> {
         self.space().map(Space::kernel_page_bytes)
     }
@@ -207,7 +209,8 @@ unsafe impl GlobalAlloc for Heap {
         match self.space_of(arena, start) {
             // SAFETY: the address lies in this space, so it gave it for this layout.
             Some(space) => unsafe { space.release(start, layout) },
-            // Kept: giving memory back may take calls that the jail forbids.
+            // The block is leaked, because freeing it may need system calls that the sandbox
+            // forbids.
             // SAFETY: the caller gives the bytes up, so no one else uses them.
             None => unsafe { wipe(start, layout.size()) },
         }

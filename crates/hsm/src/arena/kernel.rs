@@ -140,11 +140,11 @@ pub(crate) fn raise_lock_limit() {
     }
 }
 
-/// The size of the kernel's pages in bytes: 4 KiB, or 16 or 64 on some machines with ARM processors.
+/// Returns the kernel's page size in bytes: 4 KiB, or 16 or 64 KiB on some ARM machines.
 pub(crate) fn kernel_page_bytes() -> usize {
-    // SAFETY: sysconf takes a number and answers one.
+    // SAFETY: sysconf takes and returns only integers.
     let bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
-    // Linux has no smaller ones, and always knows.
+    // On Linux the call cannot fail, and no page is smaller.
     usize::try_from(bytes).unwrap_or(0).max(PAGE_BYTES)
 }
 

@@ -9,7 +9,7 @@ const FREE: u32 = 0;
 const HELD: u32 = 1;
 const AWAITED: u32 = 2;
 
-/// How often a thread looks again before it sleeps: the critical sections are tens of nanoseconds.
+/// How often a thread spins before it sleeps. Critical sections take tens of nanoseconds.
 const SPINS_MAX: u32 = 100;
 
 pub(super) struct Lock(AtomicU32);

@@ -1,5 +1,5 @@
-//! Memory from the kernel: memfd_secret where it is to be had, else anonymous and locked. A mapping
-//! says what it is and never claims more.
+//! Memory mappings: memfd_secret if it is available, otherwise locked anonymous memory. A mapping
+//! reports only the protections that it really has.
 
 use std::io;
 use std::ptr::NonNull;
@@ -51,7 +51,7 @@ impl Mapping {
         Ok(mapping)
     }
 
-    /// Maps `bytes` of anonymous memory that the kernel need not have yet.
+    /// Maps `bytes` of anonymous memory without reserving it.
     pub(super) fn ordinary(kernel: &'static dyn Kernel, bytes: usize) -> io::Result<Self> {
         Self::anonymous(kernel, bytes, MapFlags::NORESERVE)
     }
@@ -174,8 +174,8 @@ impl Mapping {
 
 impl Drop for Mapping {
     fn drop(&mut self) {
-        // SAFETY: `base` came from mmap with exactly this length, and whoever borrowed the bytes
-        // borrowed them from `self`, which ends here.
+        // SAFETY: `base` came from mmap with exactly this length, and no borrow of the bytes
+        // outlives `self`.
         unsafe { self.kernel.unmap(self.base.as_ptr(), self.shelter.bytes) };
     }
 }

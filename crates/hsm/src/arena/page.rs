@@ -1,5 +1,5 @@
-//! What the allocator knows of a page. It lies in ordinary memory: it holds no secret, and an
-//! overflow inside the arena cannot reach it.
+//! The allocator's metadata for each page. It is kept in ordinary memory: it holds no secret, and a
+//! buffer overflow inside the arena cannot reach it.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
@@ -29,10 +29,10 @@ impl Link {
     }
 }
 
-/// One page. All fields but `head` mean something only on the first page of a span or run, and
-/// change only under the lock of their class.
+/// The metadata of one page. All fields but `head` are meaningful only on the first page of a span
+/// or run, and change only under the lock of their class.
 ///
-/// Atomics without ordering: the lock orders them, and safe code needs no proof.
+/// The fields are relaxed atomics: the lock orders the accesses, and atomics avoid unsafe code.
 pub(super) struct Page {
     /// The first page of the span or run that this page belongs to.
     pub(super) head: Link,
@@ -46,11 +46,11 @@ pub(super) struct Page {
 }
 
 impl Page {
-    /// So many pages that nobody has used yet. They are taken from the kernel as they are written: most of a large arena
-    /// never is.
+    /// Returns the metadata for `count` unused pages. The kernel allocates it on first write, which
+    /// for most of a large arena never happens.
     pub(super) fn fresh(count: usize) -> Box<[Self]> {
         let pages = Box::new_zeroed_slice(count);
-        // SAFETY: a page is integers, for which zero is a value.
+        // SAFETY: a `Page` consists of integers, for which zero is valid.
         unsafe { pages.assume_init() }
     }
 
@@ -71,7 +71,7 @@ impl Page {
         self.blocks.store(narrow(count), Ordering::Relaxed);
     }
 
-    /// The class of its span, as it was begun.
+    /// Returns the size class of the span.
     pub(super) fn class(&self) -> u32 {
         self.class.load(Ordering::Relaxed)
     }
@@ -94,7 +94,7 @@ impl Page {
         None
     }
 
-    /// Gives a block back; false when it is not in use.
+    /// Frees a block. Returns false if it was not in use.
     pub(super) fn give_block(&self, block: usize) -> bool {
         let Some(word) = self.free.get(block / 64) else {
             return false;

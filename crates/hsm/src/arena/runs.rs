@@ -56,7 +56,7 @@ impl Runs {
         self.mark(start, start + count, Bit::Free);
     }
 
-    /// How many pages are free, give or take those that others take or give back meanwhile.
+    /// Returns the number of free pages, which other threads may change at any time.
     pub(super) fn free(&self) -> usize {
         self.pages - self.used_pages.load(Ordering::Relaxed)
     }

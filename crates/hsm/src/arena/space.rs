@@ -1,6 +1,6 @@
 //! The allocator inside the arena: spans of equal blocks, and runs of whole pages. Free memory is
-//! zero, always; the lists of free blocks lie elsewhere. A free that matches no allocation ends the
-//! process.
+//! always zero, because the free lists are kept elsewhere. Freeing memory that matches no
+//! allocation ends the process.
 
 use std::alloc::Layout;
 use std::mem::ManuallyDrop;
@@ -28,7 +28,8 @@ struct Spans {
 }
 
 impl Space {
-    /// Takes over `mapping` for good. Its tables come from the global allocator, so from outside.
+    /// Takes permanent ownership of `mapping`. The tables come from the global allocator, so they
+    /// lie outside the mapping.
     pub(super) fn new(mapping: Mapping, kernel_page_bytes: usize) -> Self {
         let length = mapping.shelter().bytes;
         let pages = length / PAGE_BYTES;
@@ -55,7 +56,7 @@ impl Space {
         self.kernel_page_bytes
     }
 
-    /// What lies in pages that nobody uses.
+    /// Returns the total size of the unused pages.
     pub(super) fn free_bytes(&self) -> usize {
         self.runs.free() * PAGE_BYTES
     }
@@ -98,7 +99,7 @@ impl Space {
         }
     }
 
-    /// Whether an allocation of `old` also serves `new`, where it lies.
+    /// Returns whether an allocation of `old` can be resized to `new` without moving.
     pub(super) fn fits_in_place(old: Layout, new: Layout) -> bool {
         fit(old) == fit(new)
     }

@@ -1,5 +1,6 @@
-//! How far the store is, as far as this life knows: nothing until it was compared with its anchor. No sequence is given
-//! twice, and no position before the last that stands is gone back to.
+//! Tracks the store's position during this run of the key process. The position is unknown until
+//! the store has been compared with its anchor. No sequence is issued twice, and the store cannot
+//! return to a position before the last confirmed one.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -12,18 +13,18 @@ use strongroom_hsm_api::wire::{decode, encode};
 use super::Outcome;
 use crate::keys::domain::Domain;
 
-/// The positions of this life.
+/// The positions that this process has issued and confirmed.
 #[derive(Default)]
 pub(super) struct Anchor(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// Whether the store was found to fit.
+    /// Whether the store was found to match its anchor.
     is_compared: bool,
     last: Option<Last>,
 }
 
-/// Positions given in this life: one at or after `standing` stands, and none after `given` exists.
+/// The bounds of the store's sequence: `standing` is confirmed, and `given` is the highest issued.
 #[derive(Clone, Copy)]
 struct Last {
     epoch: u32,
@@ -31,7 +32,7 @@ struct Last {
     given: u64,
 }
 
-/// Where a store of this root starts.
+/// Returns the initial position of a store with `root`.
 pub(super) fn first_of(root: [u8; 32], seal: u64) -> Position {
     Position {
         epoch: 0,
@@ -42,14 +43,15 @@ pub(super) fn first_of(root: [u8; 32], seal: u64) -> Position {
     }
 }
 
-/// What is genuine of what was found.
+/// The store's root, and the positions in those statements of the store and the anchor that are
+/// authentic.
 pub(super) struct Genuine {
     root: [u8; 32],
     store: Option<Position>,
     anchor: Option<Position>,
 }
 
-/// Makes statements of one domain, and knows its own.
+/// Issues and verifies the statements of one domain.
 pub(super) struct Scribe {
     domain: [u8; 16],
     key: HmacSha256,
@@ -73,7 +75,7 @@ impl Scribe {
         })
     }
 
-    /// The position that `bytes` state, if they are a statement of this domain.
+    /// Returns the position in `bytes`, if they are an authentic statement of this domain.
     pub(super) fn read(&self, bytes: &[u8]) -> Option<Position> {
         let statement: Statement = decode(bytes).ok()?;
         let signed = Statement::signed_bytes(&statement.domain, &statement.position);
@@ -94,7 +96,7 @@ impl Scribe {
 }
 
 impl Genuine {
-    /// How they go together, under a seal of this version.
+    /// Compares the store with the anchor, and both with the version `seal` of the current seal.
     pub(super) fn fit(&self, seal: u64) -> Fit {
         let fit = match (&self.store, &self.anchor) {
             (_, None) => Fit::AnchorMissing,
@@ -108,7 +110,7 @@ impl Genuine {
         }
     }
 
-    /// A store without a statement never had a commit.
+    /// A store without a statement matches only if it never had a commit.
     fn fit_first(&self, anchor: &Position) -> Fit {
         if anchor.sequence == 0 && self.root == anchor.root {
             Fit::Fits
@@ -145,12 +147,12 @@ impl Genuine {
         }
     }
 
-    /// The sequence of the store's statement, 0 without one.
+    /// Returns the sequence of the store's statement, or 0 if it has none.
     pub(super) fn store_sequence(&self) -> u64 {
         self.store.map_or(0, |store| store.sequence)
     }
 
-    /// Where the store is, if it fits.
+    /// Returns the store's position. It is meaningful only if the store matches its anchor.
     pub(super) fn position(&self) -> Option<Position> {
         self.store.or(self.anchor)
     }
@@ -161,12 +163,13 @@ impl Genuine {
 }
 
 impl Anchor {
-    /// Whether commands on tokens may be answered.
+    /// Returns whether the store matches its anchor, which commands on tokens require.
     pub(super) fn is_compared(&self) -> bool {
         self.state().is_compared
     }
 
-    /// How `genuine` goes together with itself and with what this life knows. What fits is where the store goes on.
+    /// Compares the store with its anchor, and with the positions that this process has issued. If
+    /// they match, the store continues from its position.
     pub(super) fn compare(&self, genuine: &Genuine, seal: u64) -> Fit {
         let mut state = self.state();
         let fit = match genuine.fit(seal) {
@@ -180,7 +183,7 @@ impl Anchor {
         fit
     }
 
-    /// The position after `base`.
+    /// Confirms the sequence `base`, and issues the next position.
     pub(super) fn advance(&self, base: u64, root: [u8; 32], seal: u64) -> Outcome<Position> {
         let mut state = self.state();
         if !state.is_compared {
@@ -201,7 +204,7 @@ impl Anchor {
         })
     }
 
-    /// A position of the next epoch, beyond all that are known.
+    /// Issues a position in a new epoch, later than all known positions.
     pub(super) fn accept(&self, genuine: &Genuine, seal: u64) -> Outcome<Position> {
         let mut state = self.state();
         if state.is_compared {
@@ -222,7 +225,7 @@ impl Anchor {
         Ok(position)
     }
 
-    /// Goes on from `position`, which this life made.
+    /// Continues from `position`, which this process created.
     pub(super) fn begin(&self, position: &Position) {
         let mut state = self.state();
         state.stand(position);
@@ -235,7 +238,8 @@ impl Anchor {
 }
 
 impl State {
-    /// In one life the store never goes back behind what stands, nor to what was not given.
+    /// Within one run, the store's sequence must lie between the confirmed and the highest issued
+    /// one.
     fn fit(&self, genuine: &Genuine) -> Fit {
         let (Some(last), Some(store)) = (self.last, genuine.position()) else {
             return Fit::Fits;

@@ -1,5 +1,5 @@
-//! How far the audit log was signed in this life of the key process. It never goes back: nothing but the end
-//! of the process resets it, and then the boot is another.
+//! Tracks the last signed position of each audit log. A position never decreases. Only a restart of
+//! the key process resets it, and that changes the boot id.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -8,17 +8,17 @@ use strongroom_hsm_api::Code;
 
 use super::Outcome;
 
-/// The most logs of one life. A server begins another only when it finds that its log was reverted.
+/// The most logs in one run. A server begins another only when it finds that its log was reverted.
 pub(super) const LOGS_MAX: usize = 8;
 
-/// Where a log stands.
+/// A position in one writer's log.
 #[derive(Clone, Copy)]
 pub(super) struct Position {
     pub(super) writer: [u8; 16],
     pub(super) sequence: u64,
 }
 
-/// The checkpoints of this life.
+/// The last checkpoint of each log in this run of the key process.
 pub(super) struct Checkpoints {
     boot: [u8; 16],
     last: Mutex<Vec<Position>>,
@@ -34,12 +34,13 @@ impl Checkpoints {
         }
     }
 
-    /// Names this life.
+    /// Returns the random id of this run.
     pub(super) fn boot(&self) -> [u8; 16] {
         self.boot
     }
 
-    /// Takes `next` as the last position of its log, if it is the first or after the last.
+    /// Records `next` as the last position of its log. Fails unless it advances a known log, or
+    /// begins a new one within the limit.
     pub(super) fn advance(&self, next: Position) -> Outcome<()> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let has_room = last.len() < LOGS_MAX;

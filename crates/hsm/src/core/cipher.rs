@@ -26,7 +26,7 @@ struct Derived {
 }
 
 impl MessageKey {
-    /// The key that `material` is under `identity`.
+    /// Prepares `material` for key derivation, bound to `identity`.
     pub(super) fn new(material: &[u8], identity: &[u8]) -> Self {
         let material = HmacSha256::new(material);
         let material_id = derive_material_id(&material, identity);
@@ -88,7 +88,7 @@ pub(super) fn seal(
     ciphertext
 }
 
-/// Decrypts; every reason to refuse is the same [`Unauthentic`].
+/// Decrypts `ciphertext`. Every failure is the same [`Unauthentic`].
 pub(super) fn open(
     key: &MessageKey,
     context: &[u8],

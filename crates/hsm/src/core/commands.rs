@@ -1,5 +1,5 @@
-//! What each command does, one file a subject. Every command decides for itself whether the key it is
-//! given may be used so.
+//! The command handlers, with one file per subject. Each handler checks for itself that its key
+//! permits the operation.
 
 mod agreement;
 mod anchor;

@@ -6,14 +6,14 @@ use strongroom_base::UnixMillis;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
-/// How far back signatures still count: a URL of S3 is good for a week.
+/// How many past days are accepted. A presigned S3 URL is valid for up to a week.
 const DAYS_BACK: i64 = 8;
 
-/// Whether `label` is the UTC date, as `yyyymmdd`, of a day from eight days ago to tomorrow: clocks of clients differ by
-/// minutes, so tomorrow's keys are wanted around midnight.
+/// Returns whether `label` is a UTC date, as `yyyymmdd`, from eight days ago to tomorrow. Client
+/// clocks differ by minutes, so tomorrow's keys are needed around midnight.
 pub(super) fn is_near(label: &[u8], now: UnixMillis) -> bool {
     let is_of = |time: UnixMillis| time.date().as_bytes() == label;
-    // Nearly all are of today.
+    // Today is checked first, because nearly all requests are for today.
     let before = |days: i64| UnixMillis(now.0.saturating_sub(days * DAY_MILLIS));
     (0..=DAYS_BACK).any(|days| is_of(before(days))) || is_of(now.plus(DAY))
 }

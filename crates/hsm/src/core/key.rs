@@ -1,4 +1,5 @@
-//! A key ready for use: material of a token, parsed once. What it may do is decided where it is used.
+//! A key that is ready for use: the material of a token, parsed once. The commands check its state
+//! and usage.
 
 use strongroom_base::Secret;
 use strongroom_crypto::hmac::HmacKey;
@@ -23,8 +24,8 @@ pub(super) struct Key {
     pub(super) form: Form,
 }
 
-/// The key as its algorithm wants it. RSA has two forms: the crypto library keeps keys that sign and keys
-/// that decrypt apart, and a key has one usage.
+/// The parsed key, by algorithm. RSA has two variants, because the crypto library has separate
+/// types for signing and decryption, and a key has only one usage.
 pub(super) enum Form {
     Symmetric(MessageKey),
     SigningSecret(Secret<Vec<u8>>),
@@ -41,7 +42,7 @@ pub(super) enum Form {
 }
 
 impl Key {
-    /// Parses unwrapped material. Material that its own spec refuses counts as a bad token.
+    /// Parses unwrapped material. Material that is invalid for its spec counts as a bad token.
     pub(super) fn load(
         attributes: &Attributes<'_>,
         material: &Secret<Vec<u8>>,
@@ -67,7 +68,7 @@ impl Key {
         }
     }
 
-    /// The key as one that encrypts messages.
+    /// Returns the symmetric encryption key, or fails if this is another kind of key.
     pub(super) fn symmetric(&self) -> Result<&MessageKey, Code> {
         match &self.form {
             Form::Symmetric(key) => Ok(key),

@@ -1,5 +1,5 @@
-//! What a spec is in the terms of the crypto crate, and which usages it may have: the one table that
-//! decides whether a key may be made at all.
+//! Maps key specs to the types of the crypto crate, and lists the usages that each allows. This
+//! table alone decides which keys can be created.
 
 use strongroom_crypto::hmac::HmacHash;
 use strongroom_crypto::ml_kem::MlKemSize;
@@ -50,7 +50,7 @@ impl Kind {
         }
     }
 
-    /// Whether a key of this kind may be used so.
+    /// Returns whether a key of this kind may have `usage`.
     pub(super) fn allows(self, usage: Usage) -> bool {
         match usage {
             Usage::EncryptDecrypt => matches!(self, Self::Symmetric | Self::Rsa(_) | Self::Sm2),
@@ -72,7 +72,7 @@ impl Kind {
         }
     }
 
-    /// Whether material may come in under a wrapping key of this kind in this way.
+    /// Returns whether a wrapping key of this kind supports `scheme`.
     pub(super) fn unwraps_by(self, scheme: WrappingScheme) -> bool {
         match scheme {
             WrappingScheme::OaepSha1

@@ -1,5 +1,5 @@
-//! Key material as a token holds it: made, taken in, named. One key has one encoding here, so that equal
-//! keys have equal identifiers however they came.
+//! Generates, imports and identifies the key material in tokens. Each key has one canonical
+//! encoding, so equal keys have equal identifiers regardless of their origin.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::{HmacHash, HmacSha256};
@@ -17,7 +17,7 @@ use crate::keys::rsa_pool::RsaPairs;
 
 /// The length of symmetric material, in bytes.
 const SYMMETRIC_BYTES: usize = 32;
-/// The longest signing secret that is taken in, in bytes.
+/// The longest signing secret that can be imported, in bytes.
 const SECRET_BYTES_MAX: usize = 128;
 
 const MATERIAL_ID_LABEL: &[u8] = b"strongroom material id v1";
@@ -27,8 +27,8 @@ const HMAC_MATERIAL_LABEL: &[u8] = b"strongroom hmac material v1";
 const SECRET_ALPHABET: &[u8; 64] =
     b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/// Fresh material: raw bytes, a seed, or PKCS#8. `None` of what is shown when it is made, which commands of
-/// their own do.
+/// Generates material: raw bytes, a seed, or PKCS#8. Returns `None` for secrets that are revealed
+/// on creation, which have their own commands.
 pub(super) fn generate(
     spec: Spec,
     random: &dyn Random,
@@ -37,7 +37,7 @@ pub(super) fn generate(
     match Kind::of(spec) {
         Kind::Symmetric => Some(random_bytes(random, SYMMETRIC_BYTES)),
         Kind::Hmac(hash) => Some(random_bytes(random, hash.tag_bytes())),
-        // FIPS 204 §6.1 and FIPS 203 §7.1: every seed is one of a key pair.
+        // FIPS 204 §6.1 and FIPS 203 §7.1: every seed yields a valid key pair.
         Kind::MlDsa(_) => Some(random_bytes(random, ML_DSA_SEED_BYTES)),
         Kind::MlKem(_) => Some(random_bytes(random, ml_kem::SEED_BYTES)),
         Kind::Rsa(size) => Some(rsa.pair(size).to_pkcs8()),
@@ -56,7 +56,7 @@ pub(super) struct DataKeyPair {
     pub(super) public: Vec<u8>,
 }
 
-/// A fresh key pair, unless `spec` is none that callers get.
+/// Generates a key pair. Returns `None` if `spec` is not asymmetric.
 pub(super) fn generate_data_key_pair(spec: Spec, rsa: &RsaPairs<'_>) -> Option<DataKeyPair> {
     macro_rules! halves {
         ($pair:expr) => {{
@@ -78,8 +78,8 @@ pub(super) fn generate_data_key_pair(spec: Spec, rsa: &RsaPairs<'_>) -> Option<D
     }
 }
 
-/// Material that came from outside, in our encoding, or `None` when it is not of `spec`. PKCS#8 may be BER;
-/// of ML-DSA it is the seed.
+/// Converts imported material to the canonical encoding. Returns `None` if it does not match
+/// `spec`. PKCS#8 may be BER, and an ML-DSA key is imported as its seed.
 pub(super) fn import(spec: Spec, bytes: &Secret<Vec<u8>>) -> Option<Secret<Vec<u8>>> {
     match Kind::of(spec) {
         Kind::Symmetric if transit::Material::parse(bytes.expose()).is_some() => {
@@ -126,8 +126,8 @@ fn raw(bytes: &Secret<Vec<u8>>, least: usize, most: usize) -> Option<Secret<Vec<
         .then(|| bytes.clone().into())
 }
 
-/// The block of the hash (FIPS 180-4 §1, figure 1): HMAC hashes longer keys first (RFC 2104 §2), which
-/// makes two keys of one.
+/// Returns the block size of the hash (FIPS 180-4 §1, figure 1). HMAC hashes a longer key first
+/// (RFC 2104 §2), so that key and its hash would be equivalent.
 fn block_bytes(hash: HmacHash) -> usize {
     match hash {
         HmacHash::Sha224 | HmacHash::Sha256 => 64,
@@ -157,8 +157,8 @@ pub(super) fn random_bytes(random: &dyn Random, length: usize) -> Secret<Vec<u8>
 /// The identifier of `material` under `identity`.
 pub(super) fn material_id(spec: Spec, material: &[u8], identity: &[u8]) -> MaterialId {
     match Kind::of(spec) {
-        // What is derived is named by a hash of the material instead: the material itself is the key of
-        // HMACs that callers ask for, and HMAC takes a long key for the hash of it.
+        // The identifier is derived from a labelled hash of the material, because callers can
+        // request HMACs under the material itself. HMAC treats a long key as its plain hash.
         Kind::Hmac(_) => {
             let hashed = Secret::new(digest::sha256(&[HMAC_MATERIAL_LABEL, material]));
             derive_material_id(&HmacSha256::new(hashed.expose()), identity)

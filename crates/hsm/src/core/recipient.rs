@@ -1,5 +1,5 @@
-//! For whom a plaintext is: the caller, or the holder of a key that the caller names. What a recipient is
-//! to have never leaves in the clear.
+//! The recipient of a plaintext: the caller, or the holder of a public key that the caller
+//! supplies. A plaintext for such a holder never leaves the key process unencrypted.
 
 use strongroom_base::Secret;
 use strongroom_crypto::cms;
@@ -15,7 +15,8 @@ pub(super) enum Recipient<'a> {
 }
 
 impl<'a> Recipient<'a> {
-    /// Reads the `recipient` of a command; before the command does any work, because some of it is long.
+    /// Validates the `recipient` of a command. Call it before the command's work, which can be
+    /// slow.
     pub(super) fn read(recipient: &'a [u8]) -> Result<Self, Code> {
         if recipient.is_empty() {
             return Ok(Self::Caller);
@@ -27,7 +28,8 @@ impl<'a> Recipient<'a> {
         Ok(Self::Holder(recipient))
     }
 
-    /// `plaintext` as the reply may hold it.
+    /// Returns `plaintext` for the reply: unchanged for the caller, or as a CMS envelope for a key
+    /// holder.
     pub(super) fn address(self, plaintext: Secret<Vec<u8>>) -> Result<Secret<Vec<u8>>, Code> {
         match self {
             Self::Caller => Ok(plaintext),

@@ -16,7 +16,7 @@ pub struct DomainKeys {
     pub epochs: Vec<Secret<[u8; 32]>>,
 }
 
-/// The keys around one exported key token.
+/// The keys that belong to one exported key token.
 pub struct TokenKeys {
     /// The key material: raw bytes, a text, a seed, or PKCS#8.
     pub material: Secret<Vec<u8>>,
@@ -46,7 +46,7 @@ impl Core {
         })
     }
 
-    /// The key that seals the root key, when a key file of these bytes does.
+    /// Returns the key-encryption key that is derived from the bytes of `key_file`.
     ///
     /// # Errors
     /// [`Code::Sealed`] when there is no seal.
@@ -59,7 +59,7 @@ impl Core {
         seal.danger_key_encryption_key(key_file)
     }
 
-    /// The keys around `token`.
+    /// Returns the material of `token`, and the key that wraps it.
     ///
     /// # Errors
     /// Those of opening a token.

@@ -1,4 +1,4 @@
-//! Closes what the service may have left open.
+//! Closes file descriptors that were inherited from the service.
 
 use std::os::fd::{AsRawFd, BorrowedFd};
 

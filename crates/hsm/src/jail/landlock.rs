@@ -1,5 +1,5 @@
-//! Landlock without any rule: every file, every TCP port, and what lies outside in signals and
-//! abstract sockets is denied, should a system call ever pass the seccomp filter.
+//! A second defence behind the seccomp filter: an empty Landlock ruleset. It denies all files and
+//! TCP ports, and signals and abstract sockets that reach outside the sandbox.
 
 use ::landlock::{
     ABI, Access, AccessFs, AccessNet, CompatLevel, Compatible, LandlockStatus, RestrictionStatus,
@@ -8,13 +8,13 @@ use ::landlock::{
 
 use super::{Protection, Protections};
 
-/// The newest ABI that the library knows; the kernel takes what it can of it.
+/// The newest ABI that the library knows. An older kernel enforces the part that it supports.
 const NEWEST: ABI = ABI::V9;
 
-/// Binds this thread and those it makes later, and records what the kernel accepted.
+/// Restricts this thread and its future threads, and records which restrictions are enforced.
 pub(super) fn deny_everything(held: &mut Protections) {
     let level = restrict().map_or(0, |status| enforced_level(&status));
-    // The ABI numbers in which the kernel learned each of them.
+    // The ABI version that introduced each restriction.
     held.set(Protection::LandlockFiles, level >= 1);
     held.set(Protection::LandlockNetwork, level >= 4);
     held.set(Protection::LandlockScope, level >= 6);

@@ -6,18 +6,18 @@ use strongroom_hsm_api::frame::CHANNELS_MAX;
 use super::Contacts;
 use crate::serve::connections::CONNECTIONS_MAX;
 
-/// The channels, standard error, and one short-lived memory descriptor at a time; lower numbers than
-/// this are free because the rest was closed.
+/// Enough for the channels, standard error, and one short-lived memory descriptor at a time. Low
+/// descriptor numbers are free, because all other descriptors were closed.
 const DESCRIPTORS_MAX: u64 = CHANNELS_MAX as u64 + 2;
-/// The same with connections of applications, and what they are watched with.
+/// As above, plus the connections of applications and their epoll descriptor.
 const DESCRIPTORS_WITH_APPLICATIONS_MAX: u64 = DESCRIPTORS_MAX + CONNECTIONS_MAX as u64 + 1;
 
-/// Sets RLIMIT_CORE to zero; false when it is not.
+/// Sets RLIMIT_CORE to zero. Returns whether that succeeded.
 pub(super) fn forbid_core_dumps() -> bool {
     lower(Resource::Core, 0)
 }
 
-/// Sets RLIMIT_NOFILE to what is needed; false when it is not.
+/// Lowers RLIMIT_NOFILE to the number that `contacts` needs. Returns whether that succeeded.
 pub(super) fn limit_descriptors(contacts: Contacts) -> bool {
     let most = match contacts {
         Contacts::Service => DESCRIPTORS_MAX,

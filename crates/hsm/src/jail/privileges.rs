@@ -10,12 +10,12 @@ use super::{Protection, Protections};
 /// The user and group that a key process started by root becomes: unused by distributions, and never the owner of a file.
 const OWN_ID: u32 = 64646;
 
-/// Whether there may be a second thread: yes when /proc does not tell.
+/// Returns whether the process has several threads. Assumes so if /proc cannot be read.
 pub(super) fn is_multithreaded() -> bool {
     std::fs::read_dir("/proc/self/task").map_or(true, |tasks| tasks.count() > 1)
 }
 
-/// Makes /proc/self root's and refuses ptrace to the process' own user.
+/// Makes root the owner of /proc/self, and denies ptrace to the process's own user.
 pub(super) fn forbid_dumping() -> io::Result<()> {
     rustix::process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     match rustix::process::dumpable_behavior()? {
@@ -36,7 +36,7 @@ pub(super) fn forbid_new_privileges() -> io::Result<()> {
 /// Empties the bounding set, leaves root and its groups, and drops every capability.
 ///
 /// # Errors
-/// When a capability is left, because it could undo the rest.
+/// Fails if a capability remains, because it could undo the other restrictions.
 pub(super) fn drop_all(held: &mut Protections) -> io::Result<()> {
     // First, because it needs CAP_SETPCAP.
     held.set(Protection::EmptyBoundingSet, empty_bounding_set());
@@ -70,7 +70,7 @@ fn become_own_user() -> bool {
         return false;
     }
     let (uid, gid) = (Uid::from_raw(OWN_ID), Gid::from_raw(OWN_ID));
-    // The user last: without it the process may not change its groups.
+    // The user changes last, because only root may change the groups.
     rustix::thread::set_thread_groups(&[]).is_ok()
         && rustix::thread::set_thread_res_gid(gid, gid, gid).is_ok()
         && rustix::thread::set_thread_res_uid(uid, uid, uid).is_ok()

@@ -1,4 +1,4 @@
-//! The list of protections and which of them hold, so that none is missing in silence.
+//! Lists the protections and records which are in effect, so that a missing one is reported.
 
 use strongroom_hsm_api::launch::SECRET_MEMORY;
 
@@ -32,7 +32,7 @@ pub enum Protection {
     LandlockNetwork,
     /// Landlock denies signals and abstract sockets to the outside.
     LandlockScope,
-    /// The process runs under a user of its own, so another user's than the service's.
+    /// The process runs as a dedicated user, different from the service's.
     OwnUser,
     /// The process has no capability.
     NoCapabilities,
@@ -63,7 +63,7 @@ impl Protection {
         Self::Seccomp,
     ];
 
-    /// Its name in reports.
+    /// Returns its name in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Self::SecretMemory => SECRET_MEMORY,
@@ -98,7 +98,7 @@ pub struct Protections {
 }
 
 impl Protections {
-    /// What the arena itself brings.
+    /// Starts with the protections that the arena itself provides.
     pub(super) fn of_arena(arena: Shelter) -> Self {
         let mut held = Self { bits: 0, arena };
         held.set(Protection::SecretMemory, arena.memory == Memory::Secretmem);
@@ -115,7 +115,7 @@ impl Protections {
         }
     }
 
-    /// Whether `protection` holds.
+    /// Returns whether `protection` is in effect.
     pub fn holds(self, protection: Protection) -> bool {
         self.bits & protection.bit() != 0
     }
@@ -125,7 +125,7 @@ impl Protections {
         self.bits
     }
 
-    /// The arena, as the kernel gave it.
+    /// Returns the size and the protections of the arena.
     pub fn arena(self) -> Shelter {
         self.arena
     }

@@ -1,5 +1,5 @@
-//! The system calls that a key process may make once it is sealed off. Anything else ends it: no
-//! call of the list makes a process, opens a file or a socket, or maps executable memory.
+//! The system calls that a sandboxed key process may make. Any other call kills it. No allowed call
+//! creates a process, opens a file, creates a socket, or maps executable memory.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use seccompiler::{
 use super::Contacts;
 
 /// Calls that are allowed with any arguments.
-const FREELY: &[c_long] = &[
+const UNRESTRICTED: &[c_long] = &[
     // The channel. Not recvmsg and sendmsg: all they add is the passing of descriptors.
     libc::SYS_read,
     libc::SYS_recvfrom,
@@ -32,7 +32,7 @@ const FREELY: &[c_long] = &[
     libc::SYS_getpid,
     libc::SYS_gettid,
     libc::SYS_rt_sigprocmask,
-    // Returning from, and removing the stack of, the handler that tells a stack overflow.
+    // Needed to return from the stack overflow handler, and to remove its stack.
     libc::SYS_rt_sigreturn,
     libc::SYS_sigaltstack,
     // The kernel's own way to resume a wait after SIGSTOP and SIGCONT.
@@ -40,15 +40,15 @@ const FREELY: &[c_long] = &[
     libc::SYS_exit_group,
 ];
 
-/// What a process needs besides that applications connect to. It still makes no socket, connects to none, and receives no
-/// descriptor.
+/// Additional calls for a process that accepts connections from applications. It still cannot
+/// create or connect a socket, or receive a descriptor.
 const FOR_APPLICATIONS: &[c_long] = &[
     libc::SYS_accept4,
     libc::SYS_epoll_pwait,
     libc::SYS_epoll_ctl,
 ];
 
-/// Binds all threads of the process.
+/// Applies the filter to all threads of the process.
 pub(super) fn apply(contacts: Contacts) -> Result<(), Error> {
     seccompiler::apply_filter_all_threads(&program(contacts)?)
 }
@@ -69,7 +69,7 @@ fn rules(contacts: Contacts) -> Result<BTreeMap<i64, Vec<SeccompRule>>, BackendE
         Contacts::Service => &[],
         Contacts::Applications => FOR_APPLICATIONS,
     };
-    let freely = FREELY.iter().chain(besides);
+    let freely = UNRESTRICTED.iter().chain(besides);
     let mut rules: BTreeMap<i64, Vec<SeccompRule>> =
         freely.map(|call| (*call, Vec::new())).collect();
     rules.insert(libc::SYS_mmap, vec![not_executable()?]);
@@ -78,7 +78,7 @@ fn rules(contacts: Contacts) -> Result<BTreeMap<i64, Vec<SeccompRule>>, BackendE
     rules.insert(libc::SYS_futex, vec![private_futex()?]);
     rules.insert(libc::SYS_sendto, vec![to_its_peer()?]);
     rules.insert(libc::SYS_ftruncate, vec![not_standard_error()?]);
-    rules.insert(libc::SYS_fcntl, vec![look_at_descriptor()?]);
+    rules.insert(libc::SYS_fcntl, vec![get_descriptor_flags()?]);
     rules.insert(libc::SYS_tgkill, vec![abort_itself()?]);
     Ok(rules)
 }
@@ -89,8 +89,8 @@ fn not_executable() -> Result<SeccompRule, BackendError> {
     SeccompRule::new(vec![word(2, SeccompCmpOp::MaskedEq(executable), 0)?])
 }
 
-/// What allocators and scratch memory say of their pages; not MADV_DODUMP or MADV_KEEPONFORK, which
-/// would take a protection back.
+/// Allows the advice that allocators and scratch memory need. MADV_DODUMP and MADV_KEEPONFORK are
+/// excluded, because they would remove a protection.
 fn advices() -> Result<Vec<SeccompRule>, BackendError> {
     [
         libc::MADV_DONTNEED,
@@ -121,13 +121,13 @@ fn to_its_peer() -> Result<SeccompRule, BackendError> {
     )?])
 }
 
-/// Sizes scratch memory; standard error may be a log file, whose past is not ours to cut.
+/// Allows sizing scratch memory, but not truncating standard error, which may be a log file.
 fn not_standard_error() -> Result<SeccompRule, BackendError> {
     SeccompRule::new(vec![word(0, SeccompCmpOp::Ne, 2)?])
 }
 
 /// The standard library asserts that a descriptor is open before it closes it.
-fn look_at_descriptor() -> Result<SeccompRule, BackendError> {
+fn get_descriptor_flags() -> Result<SeccompRule, BackendError> {
     SeccompRule::new(vec![word(1, SeccompCmpOp::Eq, mask(libc::F_GETFD))?])
 }
 

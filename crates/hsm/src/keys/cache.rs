@@ -1,4 +1,5 @@
-//! Unwrapped keys, kept within a bound of memory. A key is found only by the very token that it came in.
+//! A cache of unwrapped keys with a memory limit. A lookup must present the exact token from which
+//! the key was unwrapped.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -8,14 +9,14 @@ use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use strongroom_hsm_api::key::SALT_LENGTH;
 
-/// An opened key, as a cache needs it.
+/// A key that can report its size to the cache.
 pub trait Weigh {
-    /// The memory that it takes in the arena besides its token: its place there, the parsed key, and what the crypto
-    /// library makes of it at the first use.
+    /// Returns the arena memory that the key uses without its token: its cache entry, the parsed
+    /// key, and the state that the crypto library adds on first use.
     fn bytes(&self) -> usize;
 }
 
-/// More than there are lanes, so that they seldom meet.
+/// More shards than lanes, so that lanes rarely contend.
 const SHARDS: usize = 32;
 
 /// A full cache admits one in this many small keys. Replacing an entry costs about as much as
@@ -45,7 +46,7 @@ impl<K> Clone for Bytes<K> {
     }
 }
 
-/// The least that a key takes besides its token: its place in the cache and in the heap.
+/// The minimum size of a key without its token: its cache entry and its heap allocation.
 pub const PLACE_BYTES: usize = 832;
 
 impl<K: Weigh> Weighter<[u8; SALT_LENGTH], Arc<Entry<K>>> for Bytes<K> {
@@ -56,9 +57,10 @@ impl<K: Weigh> Weighter<[u8; SALT_LENGTH], Arc<Entry<K>>> for Bytes<K> {
 }
 
 impl<K: Weigh> KeyCache<K> {
-    /// A cache whose keys take at most about `bytes_max`.
+    /// Creates a cache whose keys take at most about `bytes_max`.
     pub fn new(bytes_max: usize) -> Self {
-        // Shards are told, not found out: the jail forbids to look how many processors there are.
+        // The number of shards is explicit, because the sandbox forbids querying the number of
+        // processors.
         let options = OptionsBuilder::new()
             .shards(SHARDS)
             .estimated_items_capacity(bytes_max / PLACE_BYTES)
@@ -81,7 +83,7 @@ impl<K: Weigh> KeyCache<K> {
         }
     }
 
-    /// The key, if this very token was opened before: a token that differs in any byte is another one.
+    /// Returns the cached key, if its token equals `token` in every byte.
     pub fn get(&self, salt: &[u8; SALT_LENGTH], token: &[u8]) -> Option<Arc<K>> {
         self.entries
             .get(salt)
@@ -95,7 +97,7 @@ impl<K: Weigh> KeyCache<K> {
         self.small_offered.store(0, Ordering::Relaxed);
     }
 
-    /// Offers `key`, which came in `token`. If it is kept, others may have to go.
+    /// Offers `key`, unwrapped from `token`, to the cache. Admitting it may evict other keys.
     pub fn insert(&self, salt: [u8; SALT_LENGTH], token: &[u8], key: &Arc<K>) {
         if key.bytes() <= PLACE_BYTES {
             let offered = self.small_offered.fetch_add(1, Ordering::Relaxed);

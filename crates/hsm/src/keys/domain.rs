@@ -39,7 +39,7 @@ impl DomainKey {
 }
 
 impl Domain {
-    /// A new domain with one epoch.
+    /// Generates a new domain with one epoch.
     pub fn generate(random: &dyn Random) -> Self {
         let mut id = [0; 16];
         random.fill(&mut id);
@@ -52,7 +52,7 @@ impl Domain {
         )
     }
 
-    /// A domain from its sealed parts; `ring` is what [`Domain::ring_bytes`] made.
+    /// Rebuilds a domain from the contents of a seal. `ring` comes from [`Domain::ring_bytes`].
     pub(super) fn restore(
         id: [u8; 16],
         root: Secret<[u8; 32]>,
@@ -123,14 +123,14 @@ impl Domain {
         Some(self.with_ring(ring, (epoch, key)))
     }
 
-    /// The same domain without `epoch`, or `None` when that is the current or an unknown one.
+    /// Returns the domain without `epoch`, or `None` if that epoch is current or unknown.
     pub fn without_epoch(&self, epoch: u32) -> Option<Self> {
         let mut ring = self.ring.clone();
         ring.remove(&epoch).filter(|_| epoch != self.current.0)?;
         Some(self.with_ring(ring, (self.current.0, Arc::clone(&self.current.1))))
     }
 
-    /// What tells it from others.
+    /// Returns the domain's random identifier.
     pub fn id(&self) -> [u8; 16] {
         self.id
     }
@@ -151,7 +151,7 @@ impl Domain {
         self.current.0
     }
 
-    /// The epochs whose keys it has.
+    /// Returns the epochs in the ring, in ascending order.
     pub fn epochs(&self) -> Vec<u32> {
         self.ring.keys().copied().collect()
     }
@@ -161,17 +161,18 @@ impl Domain {
         (self.current.0, &self.current.1.kdf)
     }
 
-    /// The key of `epoch`, unless it was retired or never was.
+    /// Returns the key of `epoch`, or `None` if that epoch is retired or unknown.
     pub fn key_of(&self, epoch: u32) -> Option<&HmacSha256> {
         self.ring.get(&epoch).map(|key| &key.kdf)
     }
 
-    /// A key derived from the root key for one purpose.
+    /// Derives a key from the root key, for the purpose that `label` names.
     pub fn derived(&self, label: &[u8]) -> Secret<[u8; 32]> {
         kdf::derive_key(&self.root_kdf, label, &[&self.id])
     }
 
-    /// The ring in plaintext, to be sealed: current epoch, count, then epoch and key each.
+    /// Encodes the ring for sealing: the current epoch, a count, then each epoch with its plaintext
+    /// key.
     pub fn ring_bytes(&self) -> Secret<Vec<u8>> {
         let entry_length = size_of::<u32>() + 32;
         let mut out = Vec::with_capacity(size_of::<u32>() + 1 + self.ring.len() * entry_length);
@@ -185,7 +186,7 @@ impl Domain {
     }
 }
 
-/// A fresh key.
+/// Generates a random 256-bit key.
 pub fn random_key(random: &dyn Random) -> Secret<[u8; 32]> {
     let mut key = Secret::zeroed();
     random.fill(key.expose_mut());

@@ -1,12 +1,12 @@
-//! Spare RSA key pairs, made while there is nothing else to do: finding primes takes up to seconds. A
-//! spare belongs to nobody until it is taken, and is never handed out twice.
+//! Spare RSA key pairs, generated in idle time because finding primes can take seconds. A spare has
+//! no owner until it is taken, and is never handed out twice.
 
 use std::cell::Cell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use strongroom_crypto::signature::{RsaKeyPair, RsaKeySize};
 
-/// How many spares are kept of each size: as many as together take about as long to make.
+/// The number of spares of each size, chosen so that each size takes about as long to refill.
 const SPARES: [(RsaKeySize, usize); 3] = [
     (RsaKeySize::Rsa2048, 4),
     (RsaKeySize::Rsa3072, 2),
@@ -24,7 +24,7 @@ struct Shelf {
 
 #[derive(Default)]
 struct Content {
-    /// Whether this size was ever asked for: a core that nobody asks for RSA makes no spares.
+    /// Whether this size was ever requested. No spares are generated until then.
     asked: bool,
     spares: Vec<RsaKeyPair>,
 }
@@ -40,7 +40,7 @@ impl Default for RsaPool {
 }
 
 impl RsaPool {
-    /// A spare of `size`, if there is one; from now on there shall be.
+    /// Takes a spare of `size`, if there is one, and makes the pool keep spares of that size.
     fn ask(&self, size: RsaKeySize) -> Option<RsaKeyPair> {
         let mut content = self.shelf(size)?.lock();
         content.asked = true;
@@ -73,7 +73,7 @@ impl RsaPool {
             .map(|shelf| shelf.size)
     }
 
-    /// Whether a spare of a size that was asked for is missing.
+    /// Returns whether the pool lacks a spare of a size that has been requested.
     pub fn wants_spare(&self) -> bool {
         self.wanted().is_some()
     }
@@ -97,14 +97,14 @@ impl Shelf {
     }
 }
 
-/// Where one command gets its RSA key pair from.
+/// The source of RSA key pairs for one command.
 pub struct RsaPairs<'p> {
     pool: &'p RsaPool,
     reserved: Cell<Option<RsaKeyPair>>,
 }
 
 impl<'p> RsaPairs<'p> {
-    /// From the pool, or made on the spot.
+    /// Creates a source that uses a spare if there is one, and otherwise generates a pair.
     pub fn of(pool: &'p RsaPool) -> Self {
         Self {
             pool,
@@ -112,14 +112,14 @@ impl<'p> RsaPairs<'p> {
         }
     }
 
-    /// From the pool, and there is one of `size`: to get it takes no time. `None` when there is none; asking
-    /// is what makes the pool keep this size.
+    /// Reserves a spare of `size`, so that the command need not generate one. Returns `None` if
+    /// there is no spare. Either way, the pool keeps spares of this size from now on.
     pub fn reserve(pool: &'p RsaPool, size: RsaKeySize) -> Option<Self> {
         let reserved = Cell::new(Some(pool.ask(size)?));
         Some(Self { pool, reserved })
     }
 
-    /// A key pair that nobody had.
+    /// Returns an unused key pair of `size`.
     pub fn pair(&self, size: RsaKeySize) -> RsaKeyPair {
         self.reserved
             .take()
@@ -130,7 +130,7 @@ impl<'p> RsaPairs<'p> {
 }
 
 impl Drop for RsaPairs<'_> {
-    /// A command that was refused did not need its pair.
+    /// Returns an unused reservation to the pool, as after a rejected command.
     fn drop(&mut self) {
         if let Some(pair) = self.reserved.take() {
             self.pool.put(pair);

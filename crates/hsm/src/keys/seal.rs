@@ -27,16 +27,17 @@ const SEAL_LENGTH_MAX: usize = 48 * 1024;
 const MAGIC: &[u8; 6] = b"SRSEAL";
 const NONCE_LENGTH: usize = 12;
 
-/// Where Argon2id works: memory that no other process can read.
+/// The working memory of Argon2id, which no other process can read.
 pub trait WorkingMemory: Send {
-    /// Lends `kib` KiB to `work`, wiped before it comes back; false when there is not so much.
+    /// Lends `kib` KiB to `work`, and wipes them afterwards. Returns false if there is not enough
+    /// memory.
     fn lend(&mut self, kib: u32, work: &mut dyn FnMut(&mut [Argon2Block])) -> bool;
 
     /// Frees the memory until the next passphrase is tried.
     fn give_back(&mut self);
 }
 
-/// No memory: of a core that no passphrase opens.
+/// A [`WorkingMemory`] that lends nothing, for a core that is never unsealed by a passphrase.
 pub struct NoMemory;
 
 impl WorkingMemory for NoMemory {
@@ -48,9 +49,10 @@ impl WorkingMemory for NoMemory {
 }
 
 strongroom_hsm_api::numbers! {
-    /// Which version wrote a seal.
+    /// The format version of a seal.
     Format: u16 {
-        /// One before 0.1.0. Operators keep copies of seals, and may put back such a one.
+        /// The format before 0.1.0. Operators keep copies of seals, and may restore one in this
+        /// format.
         Early = 1,
         /// One slot encrypts the root key, and the root key encrypts the ring.
         Single = 2,
@@ -59,7 +61,7 @@ strongroom_hsm_api::numbers! {
     }
 }
 
-/// A seal: all of it may be known to an attacker.
+/// A parsed seal. It contains nothing that must be hidden from an attacker.
 pub struct Seal {
     format: Format,
     version: u64,
@@ -145,12 +147,12 @@ impl Seal {
         }
     }
 
-    /// The domain that it seals.
+    /// Returns the id of the sealed domain.
     pub fn domain_id(&self) -> [u8; 16] {
         self.domain
     }
 
-    /// Its version: each change gives the next.
+    /// Returns the seal's version, which each change increments.
     pub fn version(&self) -> u64 {
         self.version
     }
@@ -165,7 +167,7 @@ impl Seal {
         self.slots.iter().enumerate().map(describe).collect()
     }
 
-    /// The bytes of the file.
+    /// Encodes the seal as the content of its file.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = match self.format {
             Format::Early | Format::Single => self.bytes_before_ring(),
@@ -175,10 +177,10 @@ impl Seal {
         out
     }
 
-    /// Reads the bytes of the file.
+    /// Parses the content of a seal file.
     ///
     /// # Errors
-    /// [`Code::SealUnreadable`] when this version cannot.
+    /// [`Code::SealUnreadable`] if it is malformed or has an unknown format.
     pub fn parse(bytes: &[u8]) -> Result<Self, Code> {
         if bytes.len() > SEAL_LENGTH_MAX {
             return Err(Code::SealUnreadable);

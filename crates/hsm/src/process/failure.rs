@@ -1,4 +1,5 @@
-//! Why a key process does not start, in words that say what to do. Nothing secret exists by then.
+//! The errors that prevent a key process from starting, with their remedies. They occur before any
+//! secret exists.
 
 use std::error::Error;
 use std::fmt;
@@ -15,7 +16,7 @@ use crate::threads::SpawnError;
 pub enum StartError {
     /// There is no secret memory to work in.
     Arena(ArenaError),
-    /// The kernel does not even promise memory for what is no secret.
+    /// The ordinary memory, for data that is not secret, could not be mapped.
     Ordinary(io::Error),
     /// The crypto library would keep keys outside the arena.
     Allocator,

@@ -10,15 +10,15 @@ use strongroom_hsm_api::status::Protection;
 use super::StartError;
 use crate::arena::{Arena, ArenaError, Heap, Kernel, Memory, Scratch, Shelter};
 
-/// The arena that is asked for; the kernel may grant less. Opened keys have most of it: as many as the service keeps records
-/// of, 65,536 symmetric ones, take 64 MiB.
+/// The requested size of the arena; the kernel may grant less. Most of it caches unwrapped keys:
+/// 65,536 symmetric keys, as many as the service keeps records of, take 64 MiB.
 const ARENA_BYTES_WANTED: usize = 112 << 20;
-/// An arena that would be smaller than this beside the memory in which a passphrase is tried gets all that may be locked:
-/// opening each key anew would cost more than that.
+/// If the scratch memory for passphrases would leave less than this, the arena gets all lockable
+/// memory instead. Unwrapping every key again and again would be the greater cost.
 const ARENA_BESIDE_SCRATCH_BYTES_MIN: usize = 8 << 20;
 
-/// Takes the arena, of at least `least` bytes, and the memory in which a passphrase is tried. To be called while the process
-/// has its privileges: without them the kernel would not lock as much.
+/// Maps the arena, of at least `least` bytes, and the scratch memory for passphrases. Call it
+/// before dropping privileges, because the kernel locks less memory without them.
 ///
 /// # Errors
 /// [`StartError::NoRoom`] where less may be locked; [`StartError::NoSecretMemory`] if `policy`
@@ -29,7 +29,8 @@ pub(super) fn take(
     least: usize,
 ) -> Result<(Arena, Scratch), StartError> {
     let map_scratch = || Scratch::reserve(kernel).map_err(StartError::Scratch);
-    // First: where there is no room for both, the arena is smaller, and neither is ever swapped out.
+    // Scratch memory comes first. If the limit is too low for both, the arena shrinks, and both
+    // stay out of swap.
     let scratch = map_scratch()?;
     match map_arena(kernel, policy, least) {
         Ok(arena) if arena.shelter().bytes >= ARENA_BESIDE_SCRATCH_BYTES_MIN => {
@@ -58,7 +59,7 @@ fn map_arena(
     }
     match Arena::create(ARENA_BYTES_WANTED, kernel) {
         Ok(arena) if arena.shelter().bytes >= least => Ok(arena),
-        // No limit keeps the kernel from it, so raising one would not help.
+        // The limit is not the cause, so advice to raise it would not help.
         Err(error @ ArenaError::TooSmall { .. }) if allowed >= least => {
             Err(StartError::Arena(error))
         }

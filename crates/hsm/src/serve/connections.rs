@@ -1,5 +1,6 @@
-//! Connections of applications to a key process that listens itself. Any lane accepts them, and any lane that is free
-//! serves the next one that says something: one at a time for each connection, so that its messages stay in order.
+//! The connections of applications to a key process that has its own listening socket. Any lane
+//! accepts connections, and any free lane serves the next readable one. Only one lane serves a
+//! connection at a time, so its messages stay in order.
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -21,12 +22,12 @@ use super::Ended;
 /// The most applications that are connected at once: the relay's 1,024, and the 128 that it may
 /// have replaced but not yet closed.
 pub const CONNECTIONS_MAX: usize = 1024 + 128;
-/// File descriptors are given out from the lowest on: none is as great as this.
+/// An upper bound on descriptor numbers, since the kernel always assigns the lowest free one.
 const DESCRIPTORS_MAX: usize = CONNECTIONS_MAX + CHANNELS_MAX + 8;
-/// How long a lane looks for more to do, from the application that has its answer and then from all, before it sleeps: they often ask
-/// again at once.
+/// How long a lane polls before it sleeps: first the connection that it has just answered, then all
+/// connections. Applications often send their next request at once.
 const AWAKE: Duration = Duration::from_micros(25);
-/// How many messages a lane hears of one connection before it looks who else is there.
+/// The most consecutive messages that a lane reads from one connection before it checks the others.
 const IN_A_ROW_MAX: u32 = 16;
 const AT_ONCE: Timespec = Timespec {
     tv_sec: 0,
@@ -40,21 +41,21 @@ const SWEEP_INTERVAL: Timespec = Timespec {
 /// The most evictable connections that a sweep leaves open. The relay's connection limit is shared
 /// by several HSMs, so it can be reached before this process is full.
 const EVICTABLE_MAX: usize = 256;
-/// What the listener is known by among file descriptors.
+/// The epoll token of the listener. A connection's token is its file descriptor.
 const LISTENER: u64 = u64::MAX;
 
 /// Our end of a connection.
 pub struct Line(OwnedFd);
 
-/// The other side is gone, or does not read what it is sent.
+/// The peer has disconnected, or is not reading its replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HungUp;
 
 impl Line {
-    /// Sends a message. It never waits: who leaves replies unread loses them.
+    /// Sends a message without blocking. A peer that does not read its replies loses them.
     ///
     /// # Errors
-    /// [`HungUp`], as it says.
+    /// [`HungUp`] if the peer has disconnected or the socket's buffer is full.
     pub fn send(&self, message: &[u8]) -> Result<(), HungUp> {
         loop {
             match rustix::net::send(&self.0, message, SendFlags::NOSIGNAL | SendFlags::DONTWAIT) {
@@ -65,7 +66,7 @@ impl Line {
         }
     }
 
-    /// Takes the next message and tells its length, if there is one now.
+    /// Receives a message without blocking, and returns its length, or `None` if there is none.
     fn receive(&self, message: &mut [u8]) -> Option<Result<usize, HungUp>> {
         match rustix::net::recv(&self.0, message, RecvFlags::DONTWAIT) {
             Ok((_, 0)) => Some(Err(HungUp)),
@@ -87,27 +88,27 @@ pub enum Standing {
     TimedOut,
 }
 
-/// Who talks with applications.
+/// The handler of connections from applications.
 pub trait Host: Sync {
-    /// What it keeps of a connection.
+    /// The state of one connection.
     type Guest: Send + Sync;
 
-    /// Somebody connected. Nothing ends the connection at once.
+    /// Creates the state of a new connection, or returns `None` to reject it.
     fn welcome(&self, line: Arc<Line>) -> Option<Self::Guest>;
 
-    /// Takes what came through a connection, and answers through its line, now or later.
+    /// Handles a message, and replies on the connection's [`Line`], now or later.
     ///
     /// # Errors
-    /// [`HungUp`] when the connection shall end.
+    /// [`HungUp`] to close the connection.
     fn hear(&self, guest: &Arc<Self::Guest>, message: &[u8]) -> Result<(), HungUp>;
 
-    /// A connection ended.
+    /// Called when a connection has ended.
     fn part(&self, guest: &Self::Guest);
 
-    /// Whether a connection may stay open.
+    /// Returns whether a connection may stay open.
     fn standing(&self, guest: &Self::Guest) -> Standing;
 
-    /// The monotonic time.
+    /// Returns the monotonic time.
     fn now(&self) -> Instant;
 }
 
@@ -115,9 +116,9 @@ pub trait Host: Sync {
 pub struct Connections<G> {
     poll: OwnedFd,
     listener: BorrowedFd<'static>,
-    /// By their file descriptors.
+    /// The connections, indexed by file descriptor.
     places: Box<[Place<G>]>,
-    /// How many there are, and how many lanes serve them.
+    /// The number of connections, and the number of lanes that serve them.
     count: AtomicUsize,
     lanes: AtomicUsize,
     /// The second of [`Host::now`] in which the last sweep began.
@@ -131,24 +132,25 @@ struct Held<G> {
     guest: Arc<G>,
 }
 
-/// What a lane works with.
+/// The state of one lane.
 struct Lane<W> {
     message: Vec<u8>,
     watch: Watch,
-    /// Runs whenever it is about to wait.
+    /// Runs before each wait.
     before_waiting: W,
 }
 
-/// How a connection is watched: told once, and not again before it was served.
+/// One-shot events: a connection is not reported again until it has been served.
 const WATCHED: EventFlags = EventFlags::IN.union(EventFlags::ONESHOT);
 
 impl<G: Send + Sync> Connections<G> {
-    /// Those that will come through `listener`, a SOCK_SEQPACKET socket. To be called before the jail shuts.
+    /// Prepares to accept connections on `listener`, a SOCK_SEQPACKET socket. Call it before the
+    /// seccomp filter is applied.
     ///
     /// # Errors
-    /// What the kernel says.
+    /// The listener cannot be made non-blocking or registered with epoll.
     pub fn through(listener: BorrowedFd<'static>) -> io::Result<Self> {
-        // Somebody may be gone before a lane accepts it, which must not wait for the next.
+        // A peer may disconnect before a lane accepts it, and the lane must not block then.
         rustix::io::ioctl_fionbio(listener, true)?;
         let poll = epoll::create(CreateFlags::CLOEXEC)?;
         epoll::add(&poll, listener, EventData::new_u64(LISTENER), WATCHED)?;
@@ -184,7 +186,8 @@ impl<G: Send + Sync> Connections<G> {
         }
     }
 
-    /// Whoever says something within this time. One at a time: the next is for another lane.
+    /// Returns the token of a socket that becomes ready within `timeout`. It takes only one event,
+    /// to leave the others to other lanes.
     fn next(&self, timeout: Option<&Timespec>) -> Result<Option<u64>, Ended> {
         let mut events = [const { MaybeUninit::uninit() }; 1];
         match epoll::wait(&self.poll, &mut events, timeout) {
@@ -198,12 +201,12 @@ impl<G: Send + Sync> Connections<G> {
         match rustix::net::accept_with(self.listener, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK)
         {
             Ok(socket) => self.take_in(host, socket),
-            // Nobody is accepted before somebody ends.
+            // Out of resources: the listener is rearmed only when a connection closes.
             Err(Errno::MFILE | Errno::NFILE | Errno::NOBUFS | Errno::NOMEM) => {
                 self.make_room(host);
                 return;
             }
-            // Whoever it was is gone.
+            // The peer has already disconnected.
             Err(_) => {}
         }
         self.watch_listener();
@@ -211,7 +214,7 @@ impl<G: Send + Sync> Connections<G> {
 
     fn watch_listener(&self) {
         let data = EventData::new_u64(LISTENER);
-        // It was added when it was made, and never taken out.
+        // This cannot fail: the listener was registered at the start, and is never removed.
         let _watched = epoll::modify(&self.poll, self.listener, data, WATCHED);
     }
 
@@ -255,7 +258,8 @@ impl<G: Send + Sync> Connections<G> {
         }
     }
 
-    /// Hears what a connection says, and stays with it while it goes on at once and nobody else needs the lane.
+    /// Serves the messages of a connection for as long as they arrive promptly and no other
+    /// connection needs the lane.
     fn converse<H: Host<Guest = G>>(
         &self,
         host: &H,
@@ -312,7 +316,8 @@ impl<G: Send + Sync> Connections<G> {
         place: &Place<G>,
         condition: impl FnOnce(Standing) -> bool,
     ) -> bool {
-        // A second reference belongs to a lane, and the host must not hear a guest after it parted.
+        // A second reference means that a lane is serving the connection, and `hear` must never
+        // follow `part`.
         let evicted = hold(place)
             .take_if(|held| Arc::strong_count(held) == 1 && condition(host.standing(&held.guest)));
         evicted.map(|held| self.close(host, held)).is_some()

@@ -1,18 +1,18 @@
-//! Commands that a lane hands on because they would keep it. Whoever comes when the queue is full is told so at once:
-//! a lane never waits for room.
+//! A queue for commands that would block a lane. A full queue rejects a command at once, so a lane
+//! never waits for room.
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 use strongroom_hsm_api::Code;
 
-/// Something that takes memory while it waits.
+/// An item whose size counts against a queue's limit.
 pub trait Bytes {
-    /// How much, in bytes.
+    /// Returns the size in bytes.
     fn bytes(&self) -> usize;
 }
 
-/// Commands for the threads that take from it, the oldest first.
+/// A bounded first-in, first-out queue of commands for worker threads.
 pub struct Queue<T> {
     commands_max: usize,
     bytes_max: usize,
@@ -26,7 +26,7 @@ struct Content<T> {
 }
 
 impl<T: Bytes> Queue<T> {
-    /// An empty queue for so many commands, whose frames together are no longer than `bytes_max`.
+    /// Creates a queue for at most `commands_max` commands with a total size of `bytes_max`.
     pub fn new(commands_max: usize, bytes_max: usize) -> Self {
         Self {
             commands_max,
@@ -39,7 +39,7 @@ impl<T: Bytes> Queue<T> {
         }
     }
 
-    /// Takes `command` in.
+    /// Appends `command`.
     ///
     /// # Errors
     /// [`Code::Busy`] when it is full.
@@ -65,7 +65,8 @@ impl<T: Bytes> Queue<T> {
         self.came.notify_one();
     }
 
-    /// The next command. Without one, `None` as soon as there is something else to do, as `has_else` tells.
+    /// Waits for the next command. Returns `None` if the queue is empty and `has_else` reports
+    /// other work.
     pub fn next(&self, has_else: impl Fn() -> bool) -> Option<T> {
         let mut content = self.content();
         loop {
@@ -83,9 +84,9 @@ impl<T: Bytes> Queue<T> {
         }
     }
 
-    /// Has a thread that waits look again whether there is something else to do.
+    /// Wakes one waiting thread, so that it checks for other work again.
     pub fn wake(&self) {
-        // It looks under this lock: past it, it waits or will look again.
+        // The thread checks under this lock, so taking it prevents a lost wakeup.
         drop(self.content());
         self.came.notify_one();
     }

@@ -34,7 +34,8 @@ pub fn wipe_registers() {}
 mod x86_64 {
     use std::arch::asm;
 
-    /// Zeroes the registers 16 to 31, through as much of them as `$width` says, and the masks: what VZEROALL leaves alone.
+    /// Zeroes the registers that VZEROALL does not: vector registers 16 to 31, with instructions of
+    /// the given `$width`, and the mask registers.
     macro_rules! wipe_upper {
         ($width:literal) => {
             asm!(
@@ -68,7 +69,7 @@ mod x86_64 {
         unsafe { wipe_upper!("xmm") };
     }
 
-    /// Where there are no shorter instructions.
+    /// The fallback for processors without the 128-bit forms of these instructions.
     ///
     /// # Safety
     /// The processor must have AVX-512F.

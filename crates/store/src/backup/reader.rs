@@ -1,4 +1,4 @@
-//! Reads a backup from its beginning to its end, and gives nothing of it that is not what was written.
+//! Reads a backup sequentially, and verifies each frame before it returns any of its content.
 
 use std::io::Read;
 
@@ -12,9 +12,9 @@ use crate::version::StoreVersion;
 /// A file of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupFile {
-    /// As whoever made the backup wrote it: no path before somebody has looked at it.
+    /// The name in the backup. It is untrusted: validate it before using it as a path.
     pub name: String,
-    /// At most [`FILE_BYTES_MAX`](super::FILE_BYTES_MAX).
+    /// The content, at most [`FILE_BYTES_MAX`](super::FILE_BYTES_MAX) long.
     pub content: Vec<u8>,
 }
 
@@ -27,7 +27,7 @@ pub struct BackupReader<R> {
 }
 
 impl<R: Read> BackupReader<R> {
-    /// Reads the head of the backup that `source` has.
+    /// Opens the backup in `source` and reads its head.
     pub fn open(mut source: R) -> Result<Self, BackupFault> {
         let title = read_up_to(&mut source, TITLE_BYTES)?;
         let format = title.strip_prefix(&TITLE).and_then(|rest| {
@@ -53,12 +53,12 @@ impl<R: Read> BackupReader<R> {
         })
     }
 
-    /// What it says of itself.
+    /// Returns the backup's metadata.
     pub fn head(&self) -> &Head {
         &self.head
     }
 
-    /// How many bytes are read.
+    /// Returns the number of bytes read so far.
     pub fn offset(&self) -> u64 {
         self.frames.offset
     }
@@ -75,10 +75,10 @@ impl<R: Read> BackupReader<R> {
         self.frames.chain.0
     }
 
-    /// Gives every row of the store to `take`. To be called once, before the files are read.
+    /// Passes every row of the store to `take`. Call it once, before reading the files.
     ///
     /// # Errors
-    /// What is wrong with the backup, also when these are not all rows of its store; those of `take`.
+    /// A [`BackupFault`], also if rows of the store are missing, and any error of `take`.
     pub fn rows<E: From<BackupFault>>(
         &mut self,
         mut take: impl FnMut(Row<'_>) -> Result<(), E>,
@@ -132,7 +132,7 @@ impl<R: Read> BackupReader<R> {
         self.next.take().map_or_else(|| self.frames.read(), Ok)
     }
 
-    /// The next file; none when the backup is read to its end.
+    /// Returns the next file, or `None` at the end of the backup.
     pub fn file(&mut self) -> Result<Option<BackupFile>, BackupFault> {
         let frame = self.frame()?;
         match frame.kind {
@@ -165,7 +165,7 @@ fn file(payload: &[u8]) -> Option<BackupFile> {
     Some(BackupFile { name, content })
 }
 
-/// Frames, each of which follows those before it.
+/// Reads frames and verifies their hash chain.
 struct Frames<R> {
     source: R,
     offset: u64,
@@ -175,7 +175,7 @@ struct Frames<R> {
 struct Frame {
     kind: Kind,
     payload: Vec<u8>,
-    /// Where it begins.
+    /// The byte offset of the frame in the backup.
     offset: u64,
 }
 
@@ -211,7 +211,7 @@ impl<R: Read> Frames<R> {
         })
     }
 
-    /// Succeeds when nothing follows.
+    /// Fails unless the source is at its end.
     fn end(&mut self) -> Result<(), BackupFault> {
         let offset = self.offset;
         match read_up_to(&mut self.source, 1)?.as_slice() {
@@ -220,7 +220,7 @@ impl<R: Read> Frames<R> {
         }
     }
 
-    /// The next `count` bytes.
+    /// Reads exactly `count` bytes.
     fn take(&mut self, count: usize) -> Result<Vec<u8>, BackupFault> {
         let bytes = read_up_to(&mut self.source, count)?;
         self.offset = self.offset.saturating_add(long(bytes.len()));
@@ -232,7 +232,8 @@ impl<R: Read> Frames<R> {
     }
 }
 
-/// `count` bytes, or fewer at the end of the source: room is made for what comes, not for what was said to come.
+/// Reads `count` bytes, or fewer at the end of the source. The buffer grows with the data, because
+/// `count` is untrusted.
 fn read_up_to(source: &mut impl Read, count: usize) -> Result<Vec<u8>, BackupFault> {
     let mut bytes = Vec::new();
     let read = source.take(long(count)).read_to_end(&mut bytes);

@@ -1,11 +1,12 @@
-//! Writes a backup from its beginning to its end. Where it goes may change on the way: what holds up the store is read first.
+//! Writes a backup sequentially. Each call takes the destination, so the caller can change it after
+//! the rows, which come first because reading them holds up the store.
 
 use std::io::{self, ErrorKind, Write};
 
 use super::{Chain, FILE_BYTES_MAX, Head, Kind, TITLE, put_short};
 use crate::sqlite::Row;
 
-/// So many bytes of rows share a frame, and one row more.
+/// A frame of rows ends with the row that brings it to this size.
 const ROWS_BYTES: usize = 256 << 10;
 
 /// A backup that is being written: first its rows, then its files.
@@ -15,7 +16,7 @@ pub struct BackupWriter {
 }
 
 impl BackupWriter {
-    /// Begins with `head`.
+    /// Starts a backup by writing its header and `head`.
     pub fn begin(out: &mut dyn Write, head: &Head) -> io::Result<Self> {
         out.write_all(&TITLE)?;
         out.write_all(&u16::from(head.store.version.number()).to_be_bytes())?;
@@ -50,7 +51,7 @@ impl BackupWriter {
         self.end_rows(out)
     }
 
-    /// No row follows.
+    /// Writes the buffered rows. Call it after the last row.
     pub fn end_rows(&mut self, out: &mut dyn Write) -> io::Result<()> {
         if self.rows.is_empty() {
             return Ok(());
@@ -73,7 +74,7 @@ impl BackupWriter {
         self.frame(out, Kind::File, &payload)
     }
 
-    /// Nothing follows.
+    /// Writes the frame that ends the backup.
     pub fn finish(mut self, out: &mut dyn Write) -> io::Result<()> {
         self.frame(out, Kind::End, &[])
     }

@@ -1,5 +1,5 @@
-//! A data folder that is filled with what is there already. All of it arrives, or the folder is left as it was: until then
-//! its content lies under a name that no server looks for.
+//! Creates a data folder from existing data, atomically. Until it is complete, the content is
+//! staged in a subfolder that servers ignore.
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -12,10 +12,10 @@ use super::{
     sync_folder, sync_parent, take_lock, write_format,
 };
 
-/// Where the content lies before the folder is finished.
+/// The subfolder in which the content is staged.
 pub(super) const FOLDER: &str = "content.new";
 
-/// A data folder that is being filled. Unless it is finished, dropping it removes what it made.
+/// A data folder that is being filled. Dropping an unfinished draft removes the files it created.
 pub struct FolderDraft {
     path: PathBuf,
     content: PathBuf,
@@ -43,7 +43,7 @@ impl FolderDraft {
         Ok(is_fresh(path)?)
     }
 
-    /// Begins to fill the folder at `path`, which is made with mode 0700 or is empty.
+    /// Begins to fill the folder at `path`, which must be empty or is created with mode 0700.
     pub fn begin(path: &Path) -> Result<Self, FolderError> {
         let is_new = !path.try_exists()?;
         let lock = claim(path)?;
@@ -57,7 +57,7 @@ impl FolderDraft {
         })
     }
 
-    /// Where to put what the folder will hold. It has to be durable before the folder is finished.
+    /// Returns the staging folder. Its content must be durable before [`FolderDraft::finish`].
     pub fn content(&self) -> &Path {
         &self.content
     }
@@ -70,9 +70,10 @@ impl FolderDraft {
         }
     }
 
-    /// Makes it a folder for `kind`. When this returns it is durable.
+    /// Turns the draft into a data folder for `kind`, durably.
     pub fn finish(self, kind: Kind) -> Result<(), FolderError> {
-        // Written before anything is moved: on a full disk all is taken back.
+        // Written before anything is moved, so that a full disk leaves a draft that can be
+        // discarded.
         write_format(&self.content, kind)?;
         Ok(move_content(&self.path)?)
     }
@@ -88,7 +89,7 @@ fn move_content(path: &Path) -> io::Result<()> {
         }
     }
     sync_folder(path)?;
-    // From here on servers open it.
+    // After this rename, servers accept the folder.
     fs::rename(content.join(FORMAT_FILE), path.join(FORMAT_FILE))?;
     fs::remove_dir(&content)?;
     sync_folder(path)?;
@@ -100,7 +101,7 @@ impl Drop for FolderDraft {
         if !self.content.exists() {
             return;
         }
-        // What stays is removed when the folder is begun again.
+        // The next draft in this folder removes any remains.
         let _cleared = clear(&self.path);
         let _unlocked = fs::remove_file(self.path.join(LOCK_FILE));
         if self.is_new {
@@ -109,7 +110,7 @@ impl Drop for FolderDraft {
     }
 }
 
-/// Removes the content of a draft that was cut short in the folder at `path`.
+/// Removes the content of an interrupted draft from the folder at `path`.
 pub(super) fn clear(path: &Path) -> io::Result<()> {
     match fs::remove_dir_all(path.join(FOLDER)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),

@@ -81,7 +81,7 @@ impl Head {
     }
 }
 
-/// Returns the index that a sealed head claims, for those who have no key.
+/// Returns the unauthenticated index of a sealed head, for callers that have no key.
 pub(super) fn claimed_index(sealed: &[u8]) -> u64 {
     sealed.first_chunk().map_or(0, |it| u64::from_be_bytes(*it))
 }

@@ -15,7 +15,7 @@ pub(super) const CLAIM: &[u8] = b"claim";
 pub(super) const INVITATIONS: &[u8] = b"i/";
 /// Precedes the number of a node whose sealed address differs, or once differed, from the roster's.
 pub(super) const ADDRESSES: &[u8] = b"a/";
-/// Precedes the number of a node for which a process acts.
+/// Precedes the number of a node, in the key that names its owning process.
 pub(super) const OWNERS: &[u8] = b"o/";
 /// Precedes the key of each row.
 pub(super) const ROWS: &[u8] = b"r/";

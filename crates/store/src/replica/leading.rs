@@ -139,7 +139,7 @@ impl Replica {
         self.begin_term(Some(head), revision, root, &[]).await
     }
 
-    /// Tells other nodes that the leader runs.
+    /// Writes a heartbeat, which shows other nodes that the leader is alive.
     pub async fn pulse(&self) -> Result<(), Fault> {
         self.write_pulse(Some(self.node.to_be_bytes().to_vec()))
             .await

@@ -1,5 +1,5 @@
-//! What operators do with a shared store while the domain is sealed: fill it, leave it, and use an
-//! invitation. Nothing here has a key, so these checks prevent mistakes, not attacks.
+//! Operator actions on a shared store while the domain is sealed: upload to it, leave it, and use
+//! an invitation. No key is available here, so these checks prevent mistakes, not attacks.
 
 use std::fmt;
 use std::time::Duration;
@@ -159,14 +159,14 @@ pub async fn check_claim(
     is_ours.then_some(()).ok_or(TransferError::Foreign)
 }
 
-/// What [`close`] requires of the copy.
+/// The precondition that [`close`] checks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Closing {
-    /// It holds the shared store's last commit.
+    /// The copy holds the shared store's last commit.
     IfCurrent,
     /// The shared store has no later commits.
     UnlessBehind,
-    /// Nothing: the node has found that the shared store does not continue it.
+    /// No precondition: the node has found that the shared store does not continue its copy.
     Regardless,
 }
 

@@ -15,7 +15,7 @@ use super::{
 /// The quota that [`SharedStore::usage`] reports. It is not enforced.
 const QUOTA_BYTES: u64 = 1 << 31;
 
-/// A shared store that forgets. Clones refer to the same store.
+/// A shared store in memory. Clones refer to the same store.
 #[derive(Clone, Default)]
 pub struct MemoryShared(Arc<watch::Sender<History>>);
 

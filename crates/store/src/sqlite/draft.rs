@@ -32,7 +32,7 @@ pub struct StoreDraft {
 /// Why a file was not applied.
 #[derive(Debug)]
 pub enum NotReplayed {
-    /// It is damaged, or does not lead to the rows that it states.
+    /// The file is damaged, or the resulting rows do not match its inventory.
     Mismatch,
     /// The disk is full or has failed.
     Io(io::Error),

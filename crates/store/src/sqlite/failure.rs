@@ -1,4 +1,4 @@
-//! What an error of SQLite means for us. An error we do not know must never count as harmless.
+//! Classifies SQLite errors. An unknown error must never be treated as harmless.
 
 use std::io::Write;
 
@@ -9,26 +9,26 @@ use rusqlite::{Error, ErrorCode};
 
 use crate::engine::StoreError;
 
-/// What to do about an error before `COMMIT`.
+/// The reaction to a failed write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Failure {
-    /// Undo the transaction and answer this.
+    /// Roll back the transaction and return this error.
     Answer(StoreError),
     /// End the process.
     End,
 }
 
-/// The meaning of an error while a transaction is open that has not reached `COMMIT`.
+/// Classifies an error in an open transaction, before `COMMIT`.
 pub(super) fn of_transaction(error: &Error) -> Failure {
     let Some(failure) = error.sqlite_error() else {
-        // A column of another type, no meta row: not what we wrote.
+        // A column has the wrong type or the `meta` row is missing, so the file was altered.
         return Failure::Answer(StoreError::Damaged);
     };
     match failure.code {
         ErrorCode::DiskFull => Failure::Answer(StoreError::Full),
         ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked => Failure::Answer(StoreError::Busy),
-        // `Unknown` is SQLITE_ERROR, a statement that does not fit the schema; a constraint breaks
-        // and a read-only file appears when the file's header or schema changed under us.
+        // `Unknown` is SQLITE_ERROR: the statement does not fit the schema. Constraint and
+        // read-only errors occur if the file's header or schema changed while it was open.
         ErrorCode::DatabaseCorrupt
         | ErrorCode::NotADatabase
         | ErrorCode::Unknown
@@ -43,8 +43,8 @@ pub(super) fn of_transaction(error: &Error) -> Failure {
     }
 }
 
-/// The meaning of an error of `COMMIT`: a full disk leaves the transaction open, of anything else
-/// nobody knows how far it got.
+/// Classifies an error of `COMMIT`. A full disk leaves the transaction open. After any other error,
+/// the outcome is unknown.
 pub(super) fn of_commit(error: &Error) -> Failure {
     match error.sqlite_error_code() {
         Some(ErrorCode::DiskFull) => Failure::Answer(StoreError::Full),
@@ -52,12 +52,12 @@ pub(super) fn of_commit(error: &Error) -> Failure {
     }
 }
 
-/// The meaning of an error of a checkpoint: what only stopped it leaves the log as it was.
+/// Classifies an error of a checkpoint. An error that only interrupts it leaves the log intact.
 pub(super) fn of_checkpoint(error: &Error) -> Failure {
     of_transaction(error)
 }
 
-/// The meaning of an error of a reader.
+/// Classifies an error of a read.
 pub(super) fn of_read(error: &Error) -> StoreError {
     match error.sqlite_error_code() {
         Some(

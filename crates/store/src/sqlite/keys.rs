@@ -1,5 +1,6 @@
-//! Which rows exist, kept apart from the file, since SQLite has no page checksums: a damaged index would otherwise turn
-//! a record into one that never was, and an older genuine row would pass for the present one.
+//! The set of existing rows, kept in memory because SQLite has no page checksums. Without it, a
+//! damaged index could make a record look absent, and an older genuine row could pass for the
+//! current one.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -9,7 +10,7 @@ use strongroom_crypto::digest::sha256;
 
 use crate::anchor::Identity;
 
-/// Stands for a key: its SHA-256, truncated to 128 bits.
+/// The SHA-256 of a key, truncated to 128 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct KeyHash(u128);
 
@@ -20,12 +21,13 @@ impl Hash for KeyHash {
     }
 }
 
-/// Takes what is a hash already for the hash. Keys of the store are made with a secret: only who writes the file could
-/// choose them, and nothing but time would be lost.
+/// A pass-through hasher for values that are already hashes. Store keys are derived with a secret,
+/// so only an attacker who can write the file could cause collisions, and those would only cost
+/// time.
 #[derive(Default)]
-pub(super) struct Unhashed(u64);
+pub(super) struct PassThroughHasher(u64);
 
-impl Hasher for Unhashed {
+impl Hasher for PassThroughHasher {
     fn write(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.0 = self.0.rotate_left(8) ^ u64::from(*byte);
@@ -75,24 +77,24 @@ impl KeyDigest {
     }
 }
 
-/// What is known of a key.
+/// The expected state of a key's row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Known {
-    /// Its row is the one with this identity; any other is damaged.
+    /// The row has this identity. Any other row under the key is damaged.
     Row(Identity),
-    /// The index has it, the table did not: whatever is found is damaged.
+    /// The key was in the index but not in the table, so any row under it is damaged.
     Lost,
 }
 
 /// The keys that exist and the identities of their rows: about 55 bytes of memory each.
 #[derive(Default)]
 pub(super) struct KeySet {
-    known: HashMap<KeyHash, Known, BuildHasherDefault<Unhashed>>,
+    known: HashMap<KeyHash, Known, BuildHasherDefault<PassThroughHasher>>,
     proves_absence: bool,
 }
 
 impl KeySet {
-    /// An empty one with room for so many keys.
+    /// Creates an empty set with room for `keys` entries.
     pub(super) fn with_capacity(keys: usize) -> Self {
         Self {
             known: HashMap::with_capacity_and_hasher(keys, BuildHasherDefault::default()),
@@ -100,17 +102,19 @@ impl KeySet {
         }
     }
 
-    /// These are all keys, and the index finds each: what is not here, and what a scan leaves out, is absent.
+    /// Declares that the set and the index are complete. From then on, a key that is not in the
+    /// set, or that a scan omits, counts as absent.
     pub(super) fn prove_absence(&mut self) {
         self.proves_absence = true;
     }
 
-    /// Whether absence can be told from loss.
+    /// Returns whether an absent key can be distinguished from a lost one.
     pub(super) fn proves_absence(&self) -> bool {
         self.proves_absence
     }
 
-    /// Takes in those of `index`, each of them another one, that have no row, and gives the number of rows that are not in it.
+    /// Marks the keys of `index` that have no row as lost, and returns the number of rows that are
+    /// missing from `index`. The keys of `index` must be distinct.
     pub(super) fn add_lost(&mut self, index: &[KeyHash]) -> usize {
         let rows = self.known.len();
         let lost = index.iter().filter(|key| {
@@ -143,7 +147,7 @@ impl KeySet {
         self.known.len()
     }
 
-    /// Those that have a row.
+    /// Returns the keys that have a row, with the identities of their rows.
     pub(super) fn rows(&self) -> impl Iterator<Item = (KeyHash, Identity)> + Clone + Send {
         self.known.iter().filter_map(|(key, known)| match known {
             Known::Row(identity) => Some((*key, *identity)),

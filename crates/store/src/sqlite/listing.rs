@@ -1,5 +1,5 @@
-//! Which rows the file has, read from its beginning to its end: index and table side by side, since either could leave out what
-//! the other has.
+//! Lists the rows of the file with a full scan. It reads both the index and the table, because
+//! either could lack entries of the other.
 
 use std::num::NonZero;
 use std::path::Path;
@@ -11,9 +11,11 @@ use crate::anchor::Identity;
 use super::keys::{KeyDigest, KeyHash, KeySet, Known};
 use super::open::connect;
 
-/// All keys the index holds with the identities of their rows, and whether they are the ones that were put there: all
-/// of them, in their order and so where a search looks for them, and none beside them in the table, which no scan would
-/// find. Count and digest alone say nothing against who writes the file: they lie in it.
+/// Returns all keys with the identities of their rows.
+///
+/// The set proves absence only if the index matches `expected`, is sorted so that lookups find each
+/// key, and covers every row of the table, because a scan would miss the others. The count and
+/// digest alone do not stop an attacker who can write the file, since they are stored in it.
 pub(super) fn read(
     path: &Path,
     connection: &Connection,
@@ -24,7 +26,7 @@ pub(super) fn read(
         let rows = rows_expected(expected);
         let index = scope.spawn(move || read_index(reader, rows));
         let table = read_table(path, connection, rows, readers_for(rows));
-        // A thread that panicked has read nothing that proves anything.
+        // If the thread panicked, the index counts as unread.
         (index.join().unwrap_or_default(), table)
     });
     let (rows, is_listed) = listed;
@@ -40,7 +42,7 @@ pub(super) fn read(
     keys
 }
 
-/// What the index holds.
+/// The result of reading the index.
 #[derive(Default)]
 struct Index {
     keys: Vec<KeyHash>,
@@ -50,7 +52,7 @@ struct Index {
     is_read: bool,
 }
 
-/// Whether each key comes after the one before.
+/// Checks that a sequence of keys is strictly ascending.
 #[derive(Default)]
 pub(super) struct Order {
     last: Option<Vec<u8>>,
@@ -91,14 +93,16 @@ fn read_index(connection: &Connection, expected: usize) -> Index {
     }
 }
 
-/// How many threads read a table of so many rows: a connection of its own costs more than few rows do.
+/// Returns the number of threads that read a table of `rows` rows. For few rows, another connection
+/// costs more than it saves.
 fn readers_for(rows: usize) -> usize {
     const ROWS_PER_READER: usize = 1 << 17;
     let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
     (rows / ROWS_PER_READER).clamp(1, processors)
 }
 
-/// The rows of the table by their keys, how many there are, and whether that is all. Each of `readers` reads a part of it.
+/// Reads the table with `readers` threads. Returns its rows by key, their number, and whether the
+/// whole table was readable.
 fn read_table(
     path: &Path,
     connection: &Connection,
@@ -116,7 +120,7 @@ fn read_table(
         }
         rows += 1;
     };
-    // Where the end of the table is damaged, one reader comes as far as that.
+    // If the end of the table is damaged, a single reader reads up to the damage.
     let highest = highest_row(connection).unwrap_or_default();
     let mut parts = parts(highest, readers);
     let last = parts.pop().unwrap_or(EVERY_ROW);
@@ -150,7 +154,8 @@ fn highest_row(connection: &Connection) -> rusqlite::Result<i64> {
     connection.query_row(query, [], |row| row.get(0))
 }
 
-/// Cuts a table whose highest rowid is `highest` into at most `count` parts. Every rowid that can be is in one of them.
+/// Splits a table whose highest rowid is `highest` into at most `count` parts, which together cover
+/// every possible rowid.
 fn parts(highest: i64, count: usize) -> Vec<Part> {
     let length = usize::try_from(highest).unwrap_or(0) / count.max(1);
     let mut parts = vec![EVERY_ROW];
@@ -166,7 +171,7 @@ fn parts(highest: i64, count: usize) -> Vec<Part> {
     parts
 }
 
-/// The rows of a part, read with a connection of its own, and whether these are all.
+/// Reads `part` on a new connection. Returns its rows, and whether all of it was readable.
 fn read_part(path: &Path, part: Part) -> (Vec<(KeyHash, Identity)>, bool) {
     let mut found = Vec::new();
     let read = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY).and_then(|connection| {
@@ -177,16 +182,16 @@ fn read_part(path: &Path, part: Part) -> (Vec<(KeyHash, Identity)>, bool) {
     (found, read.is_ok())
 }
 
-/// Room for so many rows is made ahead; what the file says of itself is believed within reason.
+/// Returns the number of rows to preallocate for. The count comes from the file, so it is capped.
 pub(super) fn rows_expected(digest: KeyDigest) -> usize {
     const ROWS_AHEAD_MAX: u64 = 1 << 22;
     usize::try_from(digest.count.min(ROWS_AHEAD_MAX)).unwrap_or(0)
 }
 
-/// Finds what a damaged page kept from being read, row by row.
+/// Looks up lost rows one by one, to recover those that a damaged page hid from the table scan.
 fn recover_rows(connection: &Connection, keys: &mut KeySet) {
     let mut lost = Vec::new();
-    // What the index does not tell stays lost.
+    // Keys that cannot be read from the index stay lost.
     let _ = for_each_key(connection, |key| {
         if keys.get(KeyHash::of(key)) == Some(Known::Lost) {
             lost.push(key.to_vec());
@@ -226,7 +231,7 @@ pub(super) fn for_each_key(
     Ok(())
 }
 
-/// Reads a part of the table from its beginning to its end, which is much faster than in the order of the keys.
+/// Reads a part of the table in rowid order, which is much faster than key order.
 pub(super) fn for_each_row(
     connection: &Connection,
     (first, last): Part,
@@ -247,7 +252,7 @@ pub(super) fn for_each_row(
     Ok(())
 }
 
-/// The first bytes of a value, which SQLite takes for NULL where there are none.
+/// Returns the first bytes of a value. SQLite returns NULL for them if the value is empty.
 pub(super) fn read_head<'r>(row: &'r Row<'_>, column: usize) -> rusqlite::Result<&'r [u8]> {
     Ok(row.get_ref(column)?.as_blob_or_null()?.unwrap_or_default())
 }

@@ -1,10 +1,12 @@
-//! `store.manifest`: the rows of a large store that was closed in order, so that the next start need not read them all
-//! before its first answer. One manifest serves one start, and only that of the very store it was written of.
+//! `store.manifest` lists the rows of a large store that was closed cleanly, so that the next start
+//! can serve requests before it has read them all. A manifest is valid for one start, and only for
+//! the exact state of the store that it describes.
 //!
-//! Title (8) ‖ salt (24) ‖ SHA-256(sequence ‖ count and digest of the keys ‖ statement) ‖ root (32), then the rows in
-//! pieces of 32,768, each AES-256-GCM(KBKDF(anchor key, "strongroom manifest v1", salt), number of the piece, key's hash
-//! (16) ‖ identity (16) for each row) ‖ tag, associated data: everything before the first piece. Not flushed: of a
-//! file that a power failure left unfinished no piece opens.
+//! The format is title (8) ‖ salt (24) ‖ SHA-256(sequence ‖ count and digest of the keys ‖
+//! statement) ‖ root (32), then the rows in pieces of 32,768. Each piece is
+//! AES-256-GCM(KBKDF(anchor key, "strongroom manifest v1", salt), number of the piece, key's hash
+//! (16) ‖ identity (16) for each row) ‖ tag, with everything before the first piece as associated
+//! data. The file is not synced: if a power failure leaves it incomplete, it fails to decrypt.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Write};
@@ -36,7 +38,7 @@ const HALF_BYTES: usize = 16;
 const ROW_BYTES: usize = 2 * HALF_BYTES;
 const PIECE_ROWS: usize = 1 << 15;
 
-/// A manifest that says to be of the store beside it; whether it is, its key tells.
+/// A manifest whose header matches the store. Only [`Manifest::take`] authenticates it.
 pub(super) struct Manifest {
     path: PathBuf,
     file: File,
@@ -45,15 +47,15 @@ pub(super) struct Manifest {
 }
 
 impl Manifest {
-    /// The one in `folder`, if it was written of a store with these totals and this statement. Any other is of no use to anybody,
-    /// and removed.
+    /// Returns the manifest in `folder` if it matches `totals` and `statement`. Removes a manifest
+    /// that does not match.
     pub(super) fn find(folder: &Path, totals: Totals, statement: &[u8]) -> Option<Self> {
         let found = Self::read(folder, totals, statement);
         let useless = match found {
             Some(_) => unfinished(folder, FILE),
             None => folder.join(FILE),
         };
-        // Mostly there is none.
+        // Usually the file does not exist.
         let _removed = fs::remove_file(useless);
         found
     }
@@ -74,9 +76,9 @@ impl Manifest {
         })
     }
 
-    /// The rows and their root, if this was written with `key`. Nobody finds it afterwards.
+    /// Deletes the file, and returns its rows and their root if it was written with `key`.
     pub(super) fn take(self, key: &Secret<[u8; 32]>) -> Option<(KeySet, Rooted)> {
-        // One that stays could tell of the same store again and again, and nobody would ever have read that.
+        // If the file stayed, every start could rely on it, and the rows might never be verified.
         fs::remove_file(&self.path).ok()?;
         let (_, root) = self.header.split_last_chunk::<ROOT_BYTES>()?;
         let rooted = Rooted::at(key, Root::from_bytes(root));
@@ -86,7 +88,7 @@ impl Manifest {
         );
         let mut file = BufReader::new(self.file);
         let mut left = usize::try_from(self.totals.keys.count).ok()?;
-        // What the first piece does not vouch for, nothing does.
+        // Only the pieces authenticate the header, so there must be at least one.
         if left == 0 {
             return None;
         }
@@ -116,12 +118,12 @@ impl Manifest {
     }
 }
 
-/// How many bytes the manifest of so many rows has, or a few less.
+/// Returns the size in bytes of a manifest of `rows` rows, without the tags.
 pub(super) fn length(rows: usize) -> u64 {
     (HEADER_BYTES as u64).saturating_add((rows as u64).saturating_mul(ROW_BYTES as u64))
 }
 
-/// Writes the manifest of a store with `keys`, all of which have their rows.
+/// Writes the manifest of a store with `keys`, none of which may be lost.
 pub(super) fn write(
     folder: &Path,
     totals: &Totals,
@@ -168,7 +170,7 @@ fn write_all(
     Ok(())
 }
 
-/// Stands for what the store holds, as far as its row of `meta` tells.
+/// Returns a digest of the store's state as its `meta` row records it.
 fn state_of(totals: &Totals, statement: &[u8]) -> [u8; STATE_BYTES] {
     sha256(&[
         &totals.sequence.to_be_bytes(),

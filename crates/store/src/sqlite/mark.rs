@@ -1,9 +1,9 @@
-//! `store.mark`: the sequence of the last acknowledged commit, kept outside the store, so that a
-//! store that lost the end of its write-ahead log is noticed.
+//! `store.mark`: the sequence of the last acknowledged commit. It is kept outside the store to
+//! detect the loss of the end of the write-ahead log.
 //!
-//! Two slots of 32 bytes, written in turn: title (8) ‖ sequence (8, big-endian) ‖ SHA-256 of these
-//! 16 truncated to 16. A slot that does not add up is void. The file is not flushed: after a power
-//! failure it may be older than the store, never newer.
+//! The file has two slots of 32 bytes, written alternately: title (8) ‖ sequence (8, big-endian) ‖
+//! the first 16 bytes of the SHA-256 of both. A slot with a wrong checksum is ignored. Updates are
+//! not synced, so after a power failure the mark may be older than the store, but never newer.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -22,7 +22,8 @@ const TITLE: [u8; 8] = *b"srmark\x00\x01";
 pub(super) struct Mark(File);
 
 impl Mark {
-    /// Opens the mark of `folder` and the sequence it holds; makes it, void, if there is none.
+    /// Opens the mark of `folder`, and returns it with its sequence, if it has one. Creates an
+    /// empty mark if the file is missing.
     pub(super) fn open(folder: &Path) -> io::Result<(Self, Option<u64>)> {
         let path = folder.join(MARK_FILE);
         let file = match OpenOptions::new().read(true).write(true).open(&path) {
@@ -43,7 +44,7 @@ impl Mark {
         self.0.write_all_at(&encode(sequence), offset(sequence % 2))
     }
 
-    /// Makes what was noted survive a power failure.
+    /// Syncs the mark to disk.
     pub(super) fn flush(&self) -> io::Result<()> {
         self.0.sync_data()
     }

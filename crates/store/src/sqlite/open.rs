@@ -1,5 +1,5 @@
-//! Opening the file: identity, schema, totals and mark are compared before anything is written, so
-//! that a store that is refused is left as it was found.
+//! Opens the store's file. Its identity, schema, totals and mark are checked before anything is
+//! written, so a rejected store stays unchanged.
 
 use std::io;
 use std::path::Path;
@@ -28,14 +28,14 @@ const APPLICATION_ID: i64 = 0x5352_7374;
 const SCHEMA_OFFSET: i64 = 1;
 const SCHEMA_VERSION: i64 = StoreVersion::NEWEST.number() as i64 + SCHEMA_OFFSET;
 const PAGE_BYTES: u32 = 4096;
-/// Larger files are not read as a whole when they are opened.
+/// Files of this size or more skip `PRAGMA quick_check` when they are opened.
 const QUICK_CHECK_BYTES_MAX: u64 = 64 * 1024 * 1024;
 pub(super) const CACHE_KIBIBYTES: usize = 8 * 1024;
-/// A log that a burst made longer is cut to this when it starts anew.
+/// The size to which SQLite truncates a longer write-ahead log when it restarts the log.
 const LOG_BYTES_KEPT: i64 = LOG_BYTES_RESERVE.cast_signed();
 const UNFINISHED_FILE: &str = "store.db.new";
-/// How long whoever writes waits for those who read, where the log is to be cut: a backup reads much longer, and everybody
-/// else would wait with it.
+/// How long the writer waits for readers when it truncates the log. A backup reads for much longer,
+/// and would otherwise stall all commits.
 const READERS_WAIT_MAX: Duration = Duration::from_millis(100);
 
 const CREATE_KV: &str = "CREATE TABLE kv(key BLOB PRIMARY KEY NOT NULL, version INTEGER NOT NULL, value BLOB NOT NULL) STRICT";
@@ -48,7 +48,7 @@ pub enum OpenError {
     LostCommits {
         /// The last commit the store holds, if there is a store at all.
         held: Option<u64>,
-        /// The last commit that was acknowledged, if the mark tells.
+        /// The last acknowledged commit, if the mark records one.
         acknowledged: Option<u64>,
     },
     /// The file is not a store, or so damaged that nothing in it can be trusted.
@@ -60,7 +60,7 @@ pub enum OpenError {
     },
     /// The file was written before the first release, which could still bring it up to date.
     Older,
-    /// The operating system or SQLite refused.
+    /// An I/O operation or SQLite failed.
     Io(io::Error),
 }
 
@@ -116,14 +116,14 @@ pub(super) struct Totals {
     pub(super) keys: KeyDigest,
 }
 
-/// A store that may be written.
+/// The result of opening a store.
 pub(super) struct Opened {
     pub(super) connection: Connection,
-    /// A second one, which only reads.
+    /// A second, read-only connection.
     pub(super) reader: Connection,
     pub(super) mark: Mark,
     pub(super) totals: Totals,
-    /// None yet if a manifest tells of them.
+    /// Empty if there is a manifest.
     pub(super) keys: KeySet,
     pub(super) manifest: Option<Manifest>,
     pub(super) statement: Option<Vec<u8>>,
@@ -180,7 +180,7 @@ pub(super) fn open(folder: &Path) -> Result<Opened, OpenError> {
     })
 }
 
-/// The rows of a store that is open and does not change now.
+/// Reads the key set of an open store. No write may run concurrently.
 pub(super) fn read_rows(folder: &Path) -> Result<KeySet, StoreError> {
     let path = store_path(folder);
     let connect = || connect(&path, OpenFlags::SQLITE_OPEN_READ_ONLY);
@@ -192,8 +192,8 @@ pub(super) fn read_rows(folder: &Path) -> Result<KeySet, StoreError> {
     read().map_err(|error| of_read(&error))
 }
 
-/// What a killed process was writing may be in memory alone: no answer, anchor or mark may tell of a commit that a power
-/// failure could still take back.
+/// Syncs the write-ahead log, because the last writes of a killed process may be only in the page
+/// cache. No response, anchor or mark may reflect a commit that a power failure could still undo.
 fn sync_log(folder: &Path) -> io::Result<()> {
     match std::fs::File::open(folder.join(WAL_FILE)) {
         Ok(log) => log.sync_all(),
@@ -202,8 +202,8 @@ fn sync_log(folder: &Path) -> io::Result<()> {
     }
 }
 
-/// A connection that neither creates the file nor checkpoints when it is closed: a log that was
-/// refused has to survive.
+/// Opens a connection that neither creates the file nor checkpoints when it closes, so that the log
+/// of a rejected store survives.
 pub(super) fn connect(path: &Path, access: OpenFlags) -> rusqlite::Result<Connection> {
     let connection = Connection::open_with_flags(path, access | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
     for (option, value) in [
@@ -262,7 +262,7 @@ pub(super) fn write_version(
     )
 }
 
-/// Notes what the anchor says of the store as this transaction leaves it.
+/// Saves the anchor's statement of the store's new state, as part of the open transaction.
 pub(super) fn write_statement(connection: &Connection, statement: &[u8]) -> rusqlite::Result<()> {
     let mut prepared = connection.prepare_cached("UPDATE meta SET statement=?1 WHERE id=1")?;
     match prepared.execute(params![statement])? {
@@ -271,7 +271,8 @@ pub(super) fn write_statement(connection: &Connection, statement: &[u8]) -> rusq
     }
 }
 
-/// Makes a store with what `fill` puts into it, under another name, and renames it, so that a crash leaves none or all.
+/// Creates a store under a temporary name, fills it with `fill`, and renames it, so that a crash
+/// leaves either a complete store or none.
 pub(super) fn create<E: From<io::Error>>(
     folder: &Path,
     fill: impl FnOnce(&Connection) -> Result<(), E>,
@@ -377,7 +378,7 @@ pub(super) fn read_totals(connection: &Connection) -> rusqlite::Result<Totals> {
     )
 }
 
-/// The statement in the file; a longer one than any is none.
+/// Returns the statement in the file. An overlong statement counts as missing.
 pub(super) fn read_statement(connection: &Connection) -> rusqlite::Result<Option<Vec<u8>>> {
     let query = format!(
         "SELECT iif(length(statement) <= {STATEMENT_BYTES_MAX}, statement, NULL) FROM meta WHERE id=1"
@@ -391,7 +392,7 @@ fn passes_quick_check(connection: &Connection) -> bool {
         .is_ok_and(|answer: String| answer == "ok")
 }
 
-/// An error of reading an existing file.
+/// Converts an error from reading an existing file.
 fn unreadable(error: rusqlite::Error) -> OpenError {
     match super::failure::of_read(&error) {
         crate::engine::StoreError::Damaged => OpenError::Damaged("its first pages cannot be read"),
@@ -405,7 +406,7 @@ impl From<rusqlite::Error> for OpenError {
     }
 }
 
-/// An error of writing a new file.
+/// Converts an error from writing a new file.
 pub(super) fn unwritten(error: rusqlite::Error) -> io::Error {
     match error.sqlite_error_code() {
         Some(ErrorCode::DiskFull) => Errno::NOSPC.into(),

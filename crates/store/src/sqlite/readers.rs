@@ -1,5 +1,5 @@
-//! Reads, on the caller's thread through a few shared connections. A row is believed only if the
-//! table names the key that the index led from, and if it is the one that was written there last.
+//! Reads on the caller's thread, through a small pool of connections. A row is accepted only if its
+//! key matches the index entry, and its identity is that of the last write.
 
 use std::path::PathBuf;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -13,11 +13,11 @@ use super::failure::of_read;
 use super::keys::{KeyHash, Known};
 use super::{Shared, open};
 
-/// More would wait for the disk and the processors, not for each other.
+/// More connections would not help: reads would wait for the disk and the processors instead.
 const CONNECTIONS_MAX: usize = 4;
 
-// The index gives `i`, its row number leads to `t`: one whose key differs, or that is missing, shows
-// an index entry or a row that changed. With one table SQLite would return the key of the index.
+// `i` is the index entry, and `t` is the row with its rowid. If `t` is missing or has another key,
+// one of them is damaged. Without the self-join, SQLite would take the key from the index.
 const GET: &str = "SELECT i.key, t.key, t.version, t.value \
      FROM kv AS i INDEXED BY sqlite_autoindex_kv_1 LEFT JOIN kv AS t ON t.rowid = i.rowid \
      WHERE i.key = ?1";
@@ -44,7 +44,7 @@ struct Pool {
 }
 
 impl Readers {
-    /// Reads of the store at `path`, at first through `connection`.
+    /// Creates a pool for the store at `path`, with `connection` as its first connection.
     pub(super) fn new(path: PathBuf, connection: Connection) -> Self {
         let idle = vec![connection];
         Self {
@@ -62,8 +62,8 @@ impl Readers {
         if shared.vouches(key, entry.as_ref()) {
             return Ok(entry);
         }
-        // Either the row changed just now, or the file holds what was not written there. While no commit settles,
-        // file and key set agree.
+        // Either a commit has just changed the row, or the file is damaged. Under this lock, the
+        // file and the key set of an undamaged store agree.
         let settled = shared.settling.lock();
         let entry = self.look_up(key)?;
         let vouched = shared.vouches(key, entry.as_ref());
@@ -75,8 +75,8 @@ impl Readers {
         }
     }
 
-    /// INVARIANT: absence in a scan is proved for the index as it was read at open, or by the survey after it; from then on a
-    /// scan notices entries that changed, not an index page that loses entries while we run.
+    /// INVARIANT: the index was proved complete when the store was opened, or by the later survey.
+    /// After that, a scan detects changed entries, but not an index page that loses entries.
     pub(super) fn scan(
         &self,
         shared: &Shared,
@@ -93,7 +93,7 @@ impl Readers {
         };
         let mut entries = look()?;
         if !shared.vouch_for_all(&entries) {
-            // As in a get.
+            // Read again under the lock, as `get` does.
             let _settled = shared.settling.lock();
             entries = look()?;
             for (key, entry) in &mut entries {
@@ -161,12 +161,12 @@ impl Readers {
 }
 
 impl Shared {
-    /// Whether what is not found was never there.
+    /// Returns whether a key that is not found is certainly absent, rather than lost.
     pub(super) fn proves_absence(&self) -> bool {
         self.keys().proves_absence()
     }
 
-    /// Whether this is the row that was written last under `key`, or none was.
+    /// Returns whether `entry` is the last committed state of `key`, where `None` means absent.
     fn vouches(&self, key: &[u8], entry: Option<&Entry>) -> bool {
         let keys = self.keys();
         match (keys.get(KeyHash::of(key)), entry) {

@@ -64,12 +64,13 @@ impl Reserve {
         let disk_bytes = disk.f_blocks.saturating_mul(disk.f_frsize);
         self.bytes = self.bytes.min(disk_bytes / DISK_SHARE);
         let allocated = log.metadata()?.blocks().saturating_mul(BLOCK_BYTES);
-        // An allocation that fails can keep what it got, which the audit log would then lack.
+        // A failed allocation can keep the blocks that it obtained, and take them from the audit
+        // log.
         if free_bytes(&disk) < self.bytes.saturating_sub(allocated) {
             return Err(Errno::NOSPC.into());
         }
         match fallocate(&log, FallocateFlags::KEEP_SIZE, 0, self.bytes) {
-            // Only the space that ordinary commits leave free remains.
+            // Without `fallocate`, the only reserve is the space that ordinary commits leave free.
             Ok(()) | Err(Errno::OPNOTSUPP) => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -1,5 +1,5 @@
-//! All rows of a store as they are at one moment, read beside whoever uses it, and a store made of such rows. Never
-//! changes a store that is there.
+//! Reads a consistent snapshot of a store that may be in use, and creates a new store from such
+//! rows. This module never changes an existing store.
 
 use std::io;
 use std::path::Path;
@@ -14,7 +14,7 @@ use super::keys::{KeyDigest, KeyHash};
 use super::open::{self, OpenError, Totals, unwritten, write_statement, write_totals};
 use super::store_path;
 
-/// A row of a store, as sealed as it lies there.
+/// A row of a store, still encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row<'r> {
     /// At most [`KEY_BYTES_MAX`].
@@ -26,12 +26,12 @@ pub struct Row<'r> {
 }
 
 impl Row<'_> {
-    /// Returns whether it stands for the absence of its key.
+    /// Returns whether the row represents the deletion of its key.
     pub(crate) fn is_deletion(&self) -> bool {
         self.version == 0 && self.value.is_empty()
     }
 
-    /// Whether a store can have this row.
+    /// Returns whether the key, value and version are within a store's limits.
     pub(crate) fn is_possible(&self) -> bool {
         self.key.len() <= KEY_BYTES_MAX
             && self.value.len() <= VALUE_BYTES_MAX
@@ -39,19 +39,19 @@ impl Row<'_> {
     }
 }
 
-/// What a store says of itself.
+/// The summary that a store keeps of its own state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inventory {
     /// The version that a program needs to open it.
     pub version: StoreVersion,
-    /// Counts the commits that wrote something.
+    /// The number of commits that wrote something.
     pub sequence: u64,
-    /// How many rows there are.
+    /// The number of rows.
     pub rows: u64,
-    /// Stands for their keys.
+    /// The sum of the hashes of all keys, modulo 2^128.
     pub keys: u128,
-    /// What the anchor said of the store last, at most [`STATEMENT_BYTES_MAX`](crate::STATEMENT_BYTES_MAX); empty if
-    /// it never did.
+    /// The anchor's latest statement, at most [`STATEMENT_BYTES_MAX`](crate::STATEMENT_BYTES_MAX)
+    /// long. It is empty if the store was never anchored.
     pub statement: Vec<u8>,
 }
 
@@ -68,7 +68,7 @@ impl Inventory {
     }
 }
 
-/// Rows that were seen, to be held against an inventory.
+/// The count and digest of the rows seen so far, for comparison with an inventory.
 #[derive(Default)]
 pub(crate) struct Tally(KeyDigest);
 
@@ -77,13 +77,14 @@ impl Tally {
         self.0.add(KeyHash::of(row.key));
     }
 
-    /// Whether they are all rows of the store that `inventory` is of.
+    /// Returns whether the rows seen are exactly those that `inventory` describes.
     pub(crate) fn is_all_of(&self, inventory: &Inventory) -> bool {
         self.0 == inventory.totals().keys
     }
 }
 
-/// A store at one moment, whatever is written to it meanwhile. Its write-ahead log only grows until this is dropped.
+/// A consistent view of a store, unaffected by later writes. The write-ahead log keeps growing
+/// until the snapshot is dropped.
 pub struct Snapshot {
     connection: Connection,
     inventory: Inventory,
@@ -91,11 +92,12 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// The store of the data folder `folder` as it is now, with every commit that was answered. A server may use it.
+    /// Takes a snapshot of the store in `folder`, which includes every acknowledged commit. A
+    /// server may be using the store.
     pub fn take(folder: &Path) -> Result<Self, OpenError> {
         let path = store_path(folder);
         let connection = open::connect(&path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-        // The first read fixes what all others see.
+        // The first read of the transaction establishes the snapshot.
         connection.execute_batch("BEGIN")?;
         let version = open::check_identity(&connection)?;
         let Totals { sequence, keys } = open::read_totals(&connection)?;
@@ -115,12 +117,12 @@ impl Snapshot {
         })
     }
 
-    /// What it holds.
+    /// Returns the summary of the snapshot.
     pub fn inventory(&self) -> &Inventory {
         &self.inventory
     }
 
-    /// How many bytes are read for all rows, about.
+    /// Returns about how many bytes a read of all rows takes.
     pub fn length(&self) -> u64 {
         self.length
     }
@@ -150,10 +152,10 @@ impl Snapshot {
         }
     }
 
-    /// Gives every row to `take`, in no order that means anything.
+    /// Passes every row to `take`, in arbitrary order.
     ///
     /// # Errors
-    /// [`StoreError::Damaged`] when a row cannot be read or is missing; those of `take`.
+    /// [`StoreError::Damaged`] if a row is unreadable or missing, and any error of `take`.
     pub fn read<E: From<StoreError>>(
         &self,
         mut take: impl FnMut(Row<'_>) -> Result<(), E>,
@@ -187,8 +189,9 @@ fn decode<'r>(row: &'r rusqlite::Row<'_>) -> rusqlite::Result<Row<'r>> {
     })
 }
 
-/// Makes the store of `folder`, which has none, of the rows that `fill` puts into it: those of `inventory`. When this
-/// returns it is durable; after an error there is none.
+/// Creates the store of `folder`, which must have none, from the rows that `fill` supplies. They
+/// must be the rows of `inventory`. On success the store is durable; after an error there is no
+/// store.
 pub fn make_store<E: From<io::Error>>(
     folder: &Path,
     inventory: &Inventory,

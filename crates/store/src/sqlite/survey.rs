@@ -1,5 +1,5 @@
-//! Reads a store from its beginning to its end, beside those who use it, after its rows were taken from a manifest:
-//! whatever was changed while it was closed is found, as it is at an opening without one.
+//! The survey: a background scan of a store whose key set came from a manifest. It detects any
+//! change made while the store was closed, as opening it without a manifest would.
 
 use std::io;
 use std::path::Path;
@@ -16,12 +16,12 @@ use super::keys::KeyHash;
 use super::listing::{EVERY_ROW, Order, for_each_key, for_each_row};
 use super::open::connect;
 
-/// Requests come first, but on a busy machine it must end, too.
+/// Gives requests priority, but still lets the survey finish on a busy machine.
 const NICENESS: i32 = 5;
-/// SQLite's operations between two looks at whether the store is to be closed: a few milliseconds.
+/// The number of SQLite operations between checks for cancellation: a few milliseconds.
 const OPERATIONS: i32 = 100_000;
 
-/// What is to be compared: the store as it was when this was made, whatever is written meanwhile.
+/// A snapshot of the store, and the root that it must have.
 pub(super) struct Survey {
     table: Connection,
     index: Connection,
@@ -31,17 +31,17 @@ pub(super) struct Survey {
 /// How a survey ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Finding {
-    /// The store holds the rows that it was taken to hold.
+    /// The store has the expected rows.
     Same,
-    /// It does not, or cannot be read.
+    /// The store has other rows, or is unreadable.
     Different,
-    /// It was ended before all was read.
+    /// The survey was cancelled or could not start.
     Unfinished,
 }
 
 impl Survey {
-    /// Of the store at `path`, which has to have the root of `expected`; nobody may write to it until this returns.
-    /// The survey ends early when `ends` says so.
+    /// Takes a snapshot of the store at `path`, which should have the root of `expected`. No write
+    /// may run until this returns. Setting `ends` cancels the survey.
     pub(super) fn begin(
         path: &Path,
         expected: &Rooted,
@@ -51,7 +51,7 @@ impl Survey {
             let mut connection = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
             let ends = Arc::clone(ends);
             connection.progress_handler(OPERATIONS, Some(move || ends.load(Ordering::Relaxed)))?;
-            // The first read fixes what all others see.
+            // The first read of the transaction establishes the snapshot.
             connection.execute_batch("BEGIN; SELECT id FROM meta")?;
             Ok::<_, rusqlite::Error>(connection)
         };
@@ -62,10 +62,10 @@ impl Survey {
         })
     }
 
-    /// Reads everything.
+    /// Reads the whole snapshot and compares it with the expected root.
     pub(super) fn finish(self, ends: &AtomicBool) -> Finding {
         let (table, index, expected) = (self.table, self.index, &self.expected);
-        // Threads of their own: whoever acts on what they find does not give way.
+        // The reads use separate threads, so that this one keeps its priority to act on the result.
         let read = std::thread::scope(|scope| {
             let index = Builder::new().spawn_scoped(scope, || read_index(index, expected))?;
             let table = Builder::new().spawn_scoped(scope, || read_table(table, expected))?;
@@ -76,7 +76,7 @@ impl Survey {
                 root == expected.root && keys == indexed
             }
             Ok(_) => false,
-            // There is no thread for it now.
+            // A thread could not be spawned.
             Err(_) => return Finding::Unfinished,
         };
         if is_same {
@@ -89,7 +89,7 @@ impl Survey {
     }
 }
 
-/// The root of the rows, and that of their keys.
+/// Returns the root of the table's rows, and the root of their keys.
 fn read_table(table: Connection, expected: &Rooted) -> rusqlite::Result<(Root, Root)> {
     give_way();
     let (mut root, mut keys) = (Root::default(), Root::default());
@@ -100,7 +100,8 @@ fn read_table(table: Connection, expected: &Rooted) -> rusqlite::Result<(Root, R
     Ok((root, keys))
 }
 
-/// The root of the keys that the index has, unless it is out of order, where a search would not find them all.
+/// Returns the root of the index's keys, or `None` if the index is out of order, because lookups
+/// would then miss keys.
 fn read_index(index: Connection, expected: &Rooted) -> rusqlite::Result<Option<Root>> {
     give_way();
     let (mut keys, mut order) = (Root::default(), Order::default());
@@ -112,7 +113,7 @@ fn read_index(index: Connection, expected: &Rooted) -> rusqlite::Result<Option<R
 }
 
 fn give_way() {
-    // Where it is refused, requests wait a little longer.
+    // If this fails, requests are only a little slower.
     let _lowered = setpriority_process(None, NICENESS);
 }
 

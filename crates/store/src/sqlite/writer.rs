@@ -1,5 +1,5 @@
-//! The writer thread: gathers waiting commits into one transaction, and answers them when it is on
-//! disk. Must never answer before, nor go on after a write whose outcome is unknown.
+//! The writer thread: batches queued commits into one transaction, and acknowledges them once it is
+//! on disk. It must never acknowledge earlier, nor continue after a write whose outcome is unknown.
 
 mod overwrite;
 mod replay;
@@ -33,18 +33,18 @@ use super::{Anchorage, Fastened, Shared, SqliteOptions, Stated, Unread, free_byt
 
 /// The most commits that share one transaction, and so one flush.
 const BATCH_COMMITS_MAX: usize = 256;
-/// A transaction takes in no further commit beyond this.
+/// A batch of this size accepts no further commits.
 const BATCH_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// How long a transaction waits for one more of the commits that are likely to come.
-const COMPANY_WAIT_MAX: Duration = Duration::from_micros(500);
-/// The log is moved into the file when it holds this many pages.
+/// How long a batch waits for each further commit that it expects.
+const BATCH_WAIT_MAX: Duration = Duration::from_micros(500);
+/// The length of the write-ahead log, in pages, that triggers a checkpoint.
 const CHECKPOINT_PAGES: i64 = 1000;
 
 const FIND: &str = "SELECT t.rowid, t.key, t.version, substr(t.value, 1, 25) \
      FROM kv AS i INDEXED BY sqlite_autoindex_kv_1 LEFT JOIN kv AS t ON t.rowid = i.rowid \
      WHERE i.key = ?1";
 
-/// What the writer is asked for.
+/// A job for the writer thread.
 pub(super) enum Task {
     Commit(Commit, Room),
     Fasten {
@@ -56,7 +56,7 @@ pub(super) enum Task {
     Replay(Replay),
 }
 
-/// A task that waits.
+/// A queued task, with its size and its reply channel.
 pub(super) struct Request {
     pub(super) task: Task,
     pub(super) size: usize,
@@ -72,13 +72,13 @@ pub(super) struct Writer {
     pub(super) writable: bool,
     pub(super) shared: Arc<Shared>,
     pub(super) options: SqliteOptions,
-    /// Came after a batch, and has to be carried out alone.
+    /// A request that arrived while a batch was gathered, and must run on its own.
     pub(super) held: Option<Request>,
     /// How many commits the last transaction held.
     pub(super) answered: usize,
-    /// The thread that reads a store whose rows were told by a manifest.
+    /// The thread that verifies the store against its manifest.
     pub(super) survey: Option<JoinHandle<()>>,
-    /// How many pages the log may hold before that thread ends.
+    /// The length of the log, in pages, at which the survey is cancelled.
     pub(super) surveyed_pages_max: i64,
 }
 
@@ -124,7 +124,7 @@ struct Transaction<'a> {
     logged: Vec<Vec<u8>>,
 }
 
-/// A row before and after a transaction, where there is one.
+/// The identity of a row before and after a transaction, or `None` where it is absent.
 #[derive(Clone, Copy)]
 struct Changed {
     before: Option<Identity>,
@@ -154,11 +154,12 @@ impl Writer {
                     };
                     let mut batch = Batch::of(waiting, first.size);
                     self.gather(&mut batch, || requests.try_recv().ok());
-                    // Those that were just answered are likely to come again, beside those that waited for it: whoever
-                    // comes a moment too late would have to wait for a transaction of its own.
+                    // The callers that were just answered will probably commit again, so expect
+                    // them in addition to those already queued. A commit that narrowly misses this
+                    // batch would have to wait for another transaction.
                     let waiting = if waited { batch.commits.len() } else { 0 };
                     batch.commits_wanted = self.answered.saturating_add(waiting);
-                    self.gather(&mut batch, || requests.recv_timeout(COMPANY_WAIT_MAX).ok());
+                    self.gather(&mut batch, || requests.recv_timeout(BATCH_WAIT_MAX).ok());
                     self.answered = batch.commits.len();
                     self.serve(batch.commits);
                 }
@@ -169,7 +170,7 @@ impl Writer {
                 Task::Overwrite(rows) => answer(first.reply, self.overwrite(rows)),
                 Task::Replay(replay) => answer(first.reply, self.replay(replay)),
             }
-            self.look_after_log();
+            self.maintain_log();
         }
         self.close();
     }
@@ -178,7 +179,7 @@ impl Writer {
         self.shared.queued_bytes.fetch_sub(size, Ordering::Relaxed);
     }
 
-    /// The next request, and whether it waited for the last one to be served.
+    /// Returns the next request, and whether it was already queued when the previous one ended.
     fn next(&mut self, requests: &Receiver<Request>) -> Option<(Request, bool)> {
         let waiting = self.held.take().or_else(|| requests.try_recv().ok());
         match waiting {
@@ -187,7 +188,8 @@ impl Writer {
         }
     }
 
-    /// Adds the commits that `next` gives to `batch`, as far as it wants any.
+    /// Adds commits from `next` to `batch`, until the batch is full or another kind of task
+    /// arrives.
     fn gather(&mut self, batch: &mut Batch, mut next: impl FnMut() -> Option<Request>) {
         while self.held.is_none() && batch.wants_more() {
             let Some(request) = next() else {
@@ -228,7 +230,7 @@ impl Writer {
         }
     }
 
-    /// Ties the store to `anchor`, with `statement` as its last.
+    /// Attaches the store to `anchor`, with `statement` as its latest statement.
     fn fasten(
         &mut self,
         anchor: Arc<dyn Anchor>,
@@ -261,7 +263,7 @@ impl Writer {
         Ok(self.committed())
     }
 
-    /// Has a new statement made of the rows as they are.
+    /// Obtains and publishes a new statement for the unchanged rows.
     fn restate(&mut self) -> Result<Outcome, StoreError> {
         let shared = Arc::clone(&self.shared);
         let mut anchorage = shared.anchorage();
@@ -284,7 +286,7 @@ impl Writer {
         self.writable.then_some(()).ok_or(StoreError::Damaged)
     }
 
-    /// Why no ordinary change may start now.
+    /// Returns the error with which ordinary changes are currently rejected, if any.
     fn refusal(&self) -> Option<StoreError> {
         if !self.writable {
             return Some(StoreError::Damaged);
@@ -292,7 +294,7 @@ impl Writer {
         (!self.has_room_for(0)).then_some(StoreError::Full)
     }
 
-    /// Whether so many bytes leave the reserve free.
+    /// Returns whether the disk has room for `bytes` in addition to the reserve.
     fn has_room_for(&self, bytes: u64) -> bool {
         let free = rustix::fs::fstatvfs(&self.folder).map_or(0, |disk| free_bytes(&disk));
         free >= self.options.free_bytes_reserve.saturating_add(bytes)
@@ -363,7 +365,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Lets the anchor follow what is on disk here.
+    /// Writes `statement`, which is already durable in the store, to the anchor.
     fn publish(&self, anchorage: &mut Anchorage, statement: Statement) {
         if let Some(fastened) = &mut anchorage.fastened {
             if fastened.anchor.publish(&statement).is_err() {
@@ -377,14 +379,14 @@ impl Writer {
 
     fn advance_mark(&self) {
         match self.mark.advance(self.totals.sequence) {
-            // An old mark finds less, but calls nothing lost that is there.
+            // A stale mark detects fewer losses, but never reports a false one.
             Err(error) if error.kind() == std::io::ErrorKind::StorageFull => {}
             Err(_) => (self.options.fatal)("cannot write store.mark"),
             Ok(()) => {}
         }
     }
 
-    /// Rolls back, and turns `failure` into what its commits are answered.
+    /// Rolls back and returns the error for the transaction's commits, or ends the process.
     fn undo(&self, failure: Failure, what: &str) -> StoreError {
         let Failure::Answer(answer) = failure else {
             (self.options.fatal)(&format!("the store cannot {what}"));
@@ -396,9 +398,11 @@ impl Writer {
         answer
     }
 
-    /// Moves the log into the file when it is due. While a survey sees the store as it was, that cannot be done: it ends before
-    /// the log is too long, and the next one, which may take twice as much, begins when it is short again.
-    fn look_after_log(&mut self) {
+    /// Checkpoints the log when it is due, and starts a survey if one is needed.
+    ///
+    /// A survey's snapshot blocks checkpoints, so the survey is cancelled before the log grows too
+    /// long. The next one starts when the log is short again, with twice the limit.
+    fn maintain_log(&mut self) {
         let pages = self.checkpoint("NOOP");
         let is_surveying = |survey: &JoinHandle<()>| !survey.is_finished();
         if self.survey.as_ref().is_some_and(is_surveying) {
@@ -411,7 +415,7 @@ impl Writer {
             if self.has_room_for(0) {
                 self.checkpoint("PASSIVE");
             } else {
-                // Without room little is written that would make the file shorter.
+                // On a full disk there are few later writes that would shrink the log file.
                 self.empty_log();
             }
         } else if !self.shared.is_surveyed.load(Ordering::Relaxed) {
@@ -419,7 +423,7 @@ impl Writer {
         }
     }
 
-    /// Has the store read beside whoever uses it. Without a thread for it, the next task tries again.
+    /// Starts a survey in the background. If that fails, it is tried again after the next task.
     fn begin_survey(&self) -> Option<JoinHandle<()>> {
         let shared = Arc::clone(&self.shared);
         let anchorage = shared.anchorage();
@@ -429,7 +433,7 @@ impl Writer {
         let survey = Survey::begin(&path, anchorage.rooted.as_ref()?, &shared.survey_ends).ok()?;
         drop(anchorage);
         let thread = std::thread::Builder::new().name("store-survey".into());
-        thread.spawn(move || shared.look_through(survey)).ok()
+        thread.spawn(move || shared.run_survey(survey)).ok()
     }
 
     /// Moves the log into the file and truncates it, unless the reserve might not come back.
@@ -442,8 +446,8 @@ impl Writer {
         }
     }
 
-    /// Moves the log into the file, and gives the number of pages the log held. What only stops a
-    /// checkpoint is left to the next one: the log still has everything.
+    /// Runs a checkpoint in `mode`, and returns the number of pages that the log held. After an
+    /// error that is not fatal, the log is intact and the next checkpoint tries again.
     fn checkpoint(&self, mode: &str) -> i64 {
         let pragma = format!("PRAGMA wal_checkpoint({mode})");
         let prepared = self.connection.prepare_cached(&pragma);
@@ -461,10 +465,10 @@ impl Writer {
     fn close(mut self) {
         self.shared.survey_ends.store(true, Ordering::Relaxed);
         if let Some(survey) = self.survey.take() {
-            // One that panicked has proved nothing, and no manifest is left.
+            // A survey that panicked has verified nothing, so no manifest is written.
             let _ = survey.join();
         }
-        // A file that is damaged stays as it is, for whoever repairs it.
+        // A damaged file is left unchanged, so that it can be repaired.
         if self.writable && self.shared.proves_absence() {
             self.empty_log();
             self.leave_manifest();
@@ -474,8 +478,8 @@ impl Writer {
         }
     }
 
-    /// Spares the next start to read many rows before its first answer. One that was spared it itself, and did not
-    /// come to read them since, leaves none.
+    /// Writes a manifest, so that the next start need not read all rows before it serves requests.
+    /// Writes none if this run started from a manifest and has not finished its survey.
     fn leave_manifest(&self) {
         let (anchorage, keys) = (self.shared.anchorage(), self.shared.keys());
         let is_surveyed = self.shared.is_surveyed.load(Ordering::Relaxed);
@@ -485,7 +489,7 @@ impl Writer {
             && anchorage.fastened.is_some()
             && self.has_room_for(manifest::length(keys.len()))
         {
-            // Without it the next start takes its time.
+            // Without a manifest, the next start is only slower.
             let _written =
                 manifest::write(&self.shared.folder, &self.totals, statement, rooted, &keys);
         }
@@ -505,7 +509,7 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// The outcomes, and what the anchor says of the store they leave.
+    /// Applies `batch`, and returns its outcomes and the anchor's statement of the new state.
     fn apply_all(
         &mut self,
         batch: &[Waiting],
@@ -588,7 +592,7 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// What must be found under `key` now.
+    /// Returns the expected state of `key`, including the changes of this transaction.
     fn known(&self, key: &[u8]) -> Option<Known> {
         let hash = KeyHash::of(key);
         match self.changed.get(&hash) {
@@ -602,7 +606,7 @@ impl<'a> Transaction<'a> {
         changed.is_some_and(|changed| changed.after.is_none())
     }
 
-    /// `None` when the index lacks the key, `Some(None)` when its row does not fit.
+    /// Returns `None` if the index lacks the key, and `Some(None)` if its row does not match.
     fn query_place(&self, key: &[u8]) -> Result<Option<Option<Place>>, Error> {
         let mut statement = self.connection.prepare_cached(FIND)?;
         let place = statement.query_row(params![key], |row| {
@@ -727,6 +731,6 @@ fn answer_all(batch: Vec<Waiting>, error: StoreError) {
 }
 
 fn answer(reply: Reply, result: Result<Outcome, StoreError>) {
-    // Whoever stopped waiting does not want to know.
+    // The caller may have stopped waiting.
     let _ = reply.send(result);
 }

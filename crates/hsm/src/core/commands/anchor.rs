@@ -1,5 +1,6 @@
-//! The store and its anchor: compared before anything is answered, advanced with every commit. Only here is a statement
-//! made, and none of a store that does not fit unless an operator says so.
+//! The anchor commands. The store is compared with its anchor before any command on a token runs,
+//! and advanced with every commit. A store that does not match gets a statement only if an operator
+//! accepts it.
 
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command as api;

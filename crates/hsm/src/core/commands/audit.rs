@@ -1,5 +1,5 @@
-//! Signatures over the audit log. No other command uses their keys, and none of them signs an earlier state of
-//! the log than it signed before: the log is what a service that is taken over would like to rewrite.
+//! Signatures over the audit log. A compromised service would want to rewrite the log, so no other
+//! command uses these keys, and no checkpoint is signed for an earlier state than the last one.
 
 use strongroom_crypto::signature::{Hash, Input, RsaPadding};
 use strongroom_hsm_api::Code;

@@ -1,4 +1,5 @@
-//! Random bytes and key pairs that callers keep, encrypted under a key of theirs.
+//! Generates random bytes, data keys and data key pairs. Callers keep the keys, encrypted under
+//! their KMS key.
 
 use strongroom_base::Secret;
 use strongroom_hsm_api::Code;
@@ -94,7 +95,7 @@ impl Core {
     ) -> Outcome<(DataKeyPair, Vec<u8>)> {
         let key = self.usable_key(token, Usage::EncryptDecrypt)?;
         let key = key.symmetric()?;
-        // Before the pair is made, which takes long.
+        // Checked first, because generating the pair is slow.
         if context.len() > api::CONTEXT_LENGTH_MAX {
             return Err(Code::Malformed);
         }

@@ -1,5 +1,5 @@
-//! The life of the domain: made, sealed, unsealed, its ring of keys changed. Nothing takes effect here
-//! before its seal is durable.
+//! The lifecycle of the domain: initialization, unsealing, and changes to its ring of keys. No
+//! change takes effect before its seal is durable.
 
 use std::sync::Arc;
 

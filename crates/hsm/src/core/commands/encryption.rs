@@ -1,4 +1,4 @@
-//! Encrypt, Decrypt, ReEncrypt. A plaintext that is encrypted again never leaves.
+//! Encrypt, Decrypt and ReEncrypt. The plaintext of ReEncrypt never leaves the key process.
 
 use strongroom_base::Secret;
 use strongroom_crypto::Unauthentic;
@@ -67,7 +67,7 @@ impl Core {
         }
     }
 
-    /// Encrypts with a symmetric key, for whichever operation.
+    /// Encrypts with a symmetric key. `maker` records the operation in the ciphertext.
     pub(super) fn seal_message(
         &self,
         key: &MessageKey,
@@ -105,7 +105,7 @@ impl<'k> Way<'k> {
             (Form::Sm2(pair), EncryptionScheme::Sm2) => Self::Sm2(pair),
             _ => return Err(Code::UsageRefused),
         };
-        // Only the symmetric format binds a context; it must not seem that others did.
+        // Only the symmetric format binds a context. Ignoring one here would mislead the caller.
         if context.is_empty() {
             Ok(way)
         } else {
@@ -125,7 +125,8 @@ fn decrypt_by(way: Way<'_>, ciphertext: &[u8]) -> Outcome<Secret<Vec<u8>>> {
         Way::Sm2(pair) => pair.decrypt(ciphertext),
     };
     match opened {
-        // Others can encrypt nothing to a public key; no command here does, and none could show it.
+        // Anyone can encrypt an empty plaintext to a public key, but no command here produces one
+        // or could return it.
         Ok(plaintext) if !plaintext.expose().is_empty() => Ok(plaintext),
         Ok(_) | Err(Unauthentic) => Err(Code::CiphertextRefused),
     }

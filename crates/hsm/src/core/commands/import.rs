@@ -1,5 +1,5 @@
-//! Key material from outside. It comes in encrypted to a wrapping key, whose token says for which key, how
-//! and until when; whatever is wrong with it gives one and the same answer.
+//! Imports key material. It arrives encrypted to a wrapping key, whose token fixes the target key,
+//! the algorithm and the expiry. Every defect in the material returns the same error.
 
 use strongroom_base::{Secret, UnixMillis};
 use strongroom_crypto::rsa_encryption::OaepHash;
@@ -50,8 +50,8 @@ impl Core {
         Ok(self.new_key(&opened.domain, &attributes, &material))
     }
 
-    /// The wrapping key of `token`, if it is one for the key with these attributes and its time is not
-    /// over. Not kept in the cache: it is used once.
+    /// Returns the wrapping key of `token`, if it was created for the key with `attributes` and has
+    /// not expired. It is used once, so it is not cached.
     fn wrapping_key(
         &self,
         domain: &Domain,
@@ -77,7 +77,7 @@ fn of_wrapping_key(attributes: Attributes<'_>, now: UnixMillis) -> Outcome<Attri
     if attributes.origin != Origin::Generated {
         return Err(Code::Malformed);
     }
-    // Sound attributes have it exactly when the usage is Unwrap.
+    // Valid attributes have `wrapping` exactly when the usage is `Unwrap`.
     let wrapping = attributes.wrapping.ok_or(Code::UsageRefused)?;
     let end = now.plus(api::WRAPPING_KEY_LIFETIME_MAX);
     if wrapping.not_after > u64::try_from(end.0).unwrap_or(0) {

@@ -1,4 +1,5 @@
-//! The life of a key: made, wrapped again with other attributes, its public half shown.
+//! The lifecycle of a key: generation, rewrapping with new attributes, and export of the public
+//! key.
 
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command as api;
@@ -35,7 +36,7 @@ impl Core {
 
     pub(in crate::core) fn replicate(&self, command: api::Replicate<'_>) -> Outcome<api::Token> {
         self.wrap_again(command.token, |attributes| {
-            // A wrapping key is bound to the place it was made for.
+            // A wrapping key is bound to its original placement.
             if attributes.usage == Usage::Unwrap {
                 return Err(Code::UsageRefused);
             }
@@ -79,8 +80,8 @@ impl Core {
     }
 }
 
-/// The attributes of a key that the command may make: of the caller, and neither a wrapping key nor a new
-/// secret, which have commands of their own.
+/// Validates the attributes of a new key. The caller must own it, and it must be neither a wrapping
+/// key nor a generated secret, which have their own commands.
 pub(super) fn of_new_key(attributes: Attributes<'_>, origin: Origin) -> Outcome<Attributes<'_>> {
     let attributes = owned_by_caller(attributes)?;
     if attributes.origin != origin {
@@ -89,7 +90,7 @@ pub(super) fn of_new_key(attributes: Attributes<'_>, origin: Origin) -> Outcome<
     match attributes.usage {
         Usage::Unwrap | Usage::VerifyCode => Err(Code::UsageRefused),
         Usage::DeriveSigningKey if origin == Origin::Generated => Err(Code::UsageRefused),
-        // A private half that was ever outside would prove nothing about the audit log.
+        // A private key that has existed outside this process proves nothing about the audit log.
         Usage::SignAudit if origin != Origin::Generated => Err(Code::UsageRefused),
         usage if Kind::of(attributes.spec).allows(usage) => Ok(attributes),
         _ => Err(Code::UsageRefused),

@@ -1,4 +1,4 @@
-//! GenerateMac and VerifyMac. Whole codes only: a cut one would be easier to guess.
+//! GenerateMac and VerifyMac. Truncated MACs are not supported, because they are easier to guess.
 
 use strongroom_crypto::hmac::HmacKey;
 use strongroom_hsm_api::Code;

@@ -1,5 +1,6 @@
-//! Devices for a second factor: a seed is shown once, when it is made, and its codes are verified here, by this
-//! process's own clock. Which code counted last is for the service to keep, which has a disk.
+//! Time-based one-time codes for MFA devices. A seed is revealed only when it is generated, and
+//! codes are verified against this process's own clock. The service stores the last accepted step,
+//! because this process has no disk.
 
 use std::ops::RangeInclusive;
 
@@ -12,7 +13,7 @@ use super::signing_secret::of_new_secret;
 use crate::core::key::{Form, Key};
 use crate::core::{Core, Outcome, material, token};
 
-/// What clocks that are right may differ by, and what typing takes (RFC 6238 §5.2), in steps.
+/// The allowance for clock skew and typing delay, in time steps (RFC 6238 §5.2).
 const TOLERANCE: i64 = 1;
 
 impl Core {
@@ -35,7 +36,7 @@ impl Core {
     ) -> Outcome<api::CountedCode> {
         let key = self.usable_key(command.token, Usage::VerifyCode)?;
         let codes = codes(&key)?;
-        // A service that is taken over shall not find out the codes of another day by trying them all.
+        // A compromised service must not be able to brute-force the codes of another day.
         if !(-api::STEPS_AHEAD_MAX..=api::STEPS_AHEAD_MAX).contains(&command.ahead) {
             return Err(Code::Malformed);
         }
@@ -61,7 +62,7 @@ impl Core {
         let ahead = i64::try_from(step).map_or(0, |step| step.saturating_sub(now));
         Ok(api::SynchronizedCodes {
             step,
-            // Codes that were typed slowly do not make a clock a slow one.
+            // An offset within the tolerance may be typing delay, so it is not recorded as drift.
             ahead: if ahead.abs() <= TOLERANCE { 0 } else { ahead },
         })
     }
@@ -82,8 +83,8 @@ fn around(step: i64, tolerance: i64) -> RangeInclusive<i64> {
     step.saturating_sub(tolerance)..=step.saturating_add(tolerance)
 }
 
-/// The latest of `steps` after `last` that shows what was typed. All are looked at: how long it takes does not tell
-/// which one it is.
+/// Returns the latest of `steps` after `last` whose code matches. It checks every step, so that
+/// timing does not reveal which one matched.
 fn latest(steps: RangeInclusive<i64>, last: u64, is_shown: impl Fn(u64) -> bool) -> Outcome<u64> {
     let mut found = None;
     for step in steps.filter_map(|step| u64::try_from(step).ok()) {

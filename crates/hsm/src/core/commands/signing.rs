@@ -1,4 +1,5 @@
-//! Sign and Verify. Which scheme fits which key is decided here; a curve has the one hash of its strength.
+//! Sign and Verify. This module decides which schemes a key supports. Each curve allows only the
+//! hash that matches its strength.
 
 use strongroom_crypto::Unauthentic;
 use strongroom_crypto::signature::{
@@ -32,7 +33,7 @@ impl Core {
     }
 }
 
-/// Of the signing and MAC commands.
+/// Checks the length of a message to be signed or authenticated.
 pub(super) fn check_message(message: &[u8]) -> Outcome<()> {
     if message.len() > api::MESSAGE_LENGTH_MAX {
         return Err(Code::Malformed);

@@ -1,4 +1,5 @@
-//! Secrets that are shown once, when they are made, and the narrow signing keys that are derived from them.
+//! Signing secrets, which are revealed only when they are generated, and the scoped signing keys
+//! that are derived from them.
 
 use strongroom_base::Secret;
 use strongroom_crypto::hmac::{HmacSha256, verify_sha1};
@@ -28,7 +29,7 @@ impl Core {
         &self,
         command: api::DeriveSigningKey<'_>,
     ) -> Outcome<api::SigningKey> {
-        // A service that is taken over shall not carry away the keys of years to come.
+        // A compromised service must not be able to collect signing keys for future dates.
         if !day::is_near(command.first, self.clock.now()) {
             return Err(Code::UsageRefused);
         }
@@ -42,7 +43,8 @@ impl Core {
         })
     }
 
-    /// Says only whether the signature is right: whoever could have any text signed could make links for others.
+    /// Verifies a signature without returning the correct one. A caller that could sign any text
+    /// could forge other users' links.
     pub(in crate::core) fn verify_link(&self, command: api::VerifyLink<'_>) -> Outcome<()> {
         if command.message.len() > api::MESSAGE_LENGTH_MAX {
             return Err(Code::InputRefused);
@@ -56,7 +58,7 @@ impl Core {
     }
 }
 
-/// The attributes of a secret that is made, and shown, for this usage alone.
+/// Validates the attributes of a secret that is generated and revealed for `usage` only.
 pub(super) fn of_new_secret(attributes: Attributes<'_>, usage: Usage) -> Outcome<Attributes<'_>> {
     let attributes = owned_by_caller(attributes)?;
     if attributes.origin != Origin::Generated {

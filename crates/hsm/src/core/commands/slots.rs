@@ -37,7 +37,8 @@ impl Core {
     }
 
     pub(in crate::core) fn change_slots(&self, command: api::ChangeSlots) -> Outcome<SlotsChanged> {
-        // Before the proof is spent, so that the service can abandon that change and ask again.
+        // Checked before the proof is spent, so that the service can abandon the pending change and
+        // retry.
         if self.life().pending.is_some() {
             return Err(Code::ChangePending);
         }

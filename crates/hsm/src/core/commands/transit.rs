@@ -1,4 +1,4 @@
-//! What Vault's transit engine does with a symmetric key, and KMS does not.
+//! Symmetric-key operations that Vault's transit engine has and KMS lacks.
 
 use strongroom_base::Secret;
 use strongroom_crypto::hmac::{HmacKey, HmacSha256};

@@ -26,22 +26,22 @@ const COSTS: Argon2Costs = Argon2Costs {
     lanes: 1,
 };
 
-/// How a new root key shall be sealed.
+/// The secret that is to protect a new slot.
 pub enum Plan {
-    /// By the 32 bytes of a key file.
+    /// The 32 bytes of a key file.
     KeyFile(Secret<Vec<u8>>),
-    /// By a passphrase.
+    /// A passphrase.
     Passphrase(Secret<Vec<u8>>),
-    /// By shares.
+    /// A random secret that is split into Shamir shares.
     Shares {
-        /// How many are needed.
+        /// The number of shares that unsealing needs.
         threshold: u8,
-        /// How many are made.
+        /// The number of shares to create.
         shares: u8,
     },
-    /// By a secret, and that secret as a TPM sealed it.
+    /// A secret, and the same secret sealed by a TPM.
     Tpm(Secret<Vec<u8>>, Vec<u8>),
-    /// By a secret, and that secret as a token encrypted it.
+    /// A secret, and the same secret encrypted by a PKCS#11 token.
     Pkcs11(Secret<Vec<u8>>, Vec<u8>),
 }
 
@@ -55,7 +55,8 @@ pub(super) enum Method {
         costs: Argon2Costs,
         salt: [u8; 16],
     },
-    /// The digests tell a wrong share from a right one; shares have 256 random bits.
+    /// The digests identify valid shares. They are safe to store, because a share has 256 random
+    /// bits.
     Shares {
         threshold: u8,
         digests: List<[u8; 32]>,

@@ -11,17 +11,18 @@ use super::{Format, NONCE_LENGTH, Plan, Seal, Shares, Slot, SlotKey, WorkingMemo
 use crate::keys::domain::Domain;
 
 pub(super) const RING_SALT_LENGTH: usize = 24;
-/// The root key is bound to the first format's number in both formats: it must open again when its
-/// box was made by an earlier version, and nobody keeps the key that sealed it.
+/// Both formats use the number of format 1 in the root key's associated data. A root key that an
+/// earlier version encrypted must still open, and the key to encrypt it again is not kept.
 const ROOT_FORMAT: Format = Format::Early;
 /// The name of the slot, which these formats do not store.
 const SLOT_NAME: &str = "initial";
 
 impl Seal {
-    /// Seals a new domain; the shares, when the plan makes any, are in the form operators keep.
+    /// Seals a new domain. Returns the seal, the key of its slot, and any shares for operators.
     ///
     /// # Errors
-    /// [`Code::Malformed`] when the plan is not possible, [`Code::Busy`] without memory for a passphrase.
+    /// [`Code::Malformed`] if the plan is invalid, and [`Code::Busy`] if there is no memory to hash
+    /// a passphrase.
     pub fn create(
         domain: &Domain,
         plan: Plan,
@@ -63,7 +64,7 @@ impl Seal {
         random.fill(&mut next.ring_salt);
         let bound = next.bytes_before_ring();
         let key = ring_key(domain.root(), &next.ring_salt);
-        // The salt gives a key of its own to every version: the nonce need not vary.
+        // The salt gives each version its own key, so the nonce can be constant.
         aead::seal(
             key.expose(),
             &[0; NONCE_LENGTH],
@@ -96,7 +97,7 @@ impl Seal {
         ring_key(domain.root(), &self.ring_salt)
     }
 
-    /// The key that seals the root key, of a key file's bytes.
+    /// Derives the key-encryption key from the bytes of a key file.
     #[cfg(debug_assertions)]
     pub(crate) fn danger_key_encryption_key(
         &self,
@@ -114,7 +115,7 @@ impl Seal {
         out
     }
 
-    /// What the ring is bound to: all that comes before it, format and version too.
+    /// Returns the ring's associated data: every byte before it, including the format and version.
     pub(super) fn bytes_before_ring(&self) -> Vec<u8> {
         let mut out = self.head_bytes(self.format);
         self.version.write(&mut out);

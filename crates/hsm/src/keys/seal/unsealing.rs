@@ -21,7 +21,7 @@ use crate::share::UnsealShare;
 pub struct ShareCollector(BTreeMap<[u8; 32], UnsealShare>);
 
 impl ShareCollector {
-    /// Forgets them.
+    /// Discards all collected shares.
     pub fn clear(&mut self) {
         self.0.clear();
     }
@@ -51,11 +51,11 @@ impl ShareCollector {
 }
 
 impl Seal {
-    /// Takes one secret; the domain, once the secret or the last share fits.
+    /// Tries one secret or share. Returns the progress, and the seal's contents once a slot opens.
     ///
     /// # Errors
-    /// [`Code::Busy`] without memory for a passphrase, [`Code::SealUnreadable`] when its costs are
-    /// impossible or the seal was altered.
+    /// [`Code::Busy`] if there is no memory to hash a passphrase, and [`Code::SealUnreadable`] if
+    /// the Argon2 costs are invalid or the seal was altered.
     pub fn unseal(
         &self,
         secret: &Secret<Vec<u8>>,
