@@ -1,4 +1,4 @@
-//! Who may do what.
+//! Authorization: resolves the resources of a request and decides whether its caller may use them.
 
 pub mod attestation;
 pub mod authorize;

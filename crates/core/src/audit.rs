@@ -1,4 +1,4 @@
-//! The audit: what is recorded of calls and of the server itself, the log that holds it, and where that is delivered to.
+//! Auditing: the records of calls and server events, the log that stores them, and their delivery.
 
 use std::path::{Path, PathBuf};
 

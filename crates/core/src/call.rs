@@ -1,4 +1,4 @@
-//! One authenticated call on its way through the service, and the trail it leaves for the audit.
+//! An authenticated call, and the details that it collects for its audit record.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,22 +31,22 @@ pub mod identity;
 
 pub use identity::audit_identity;
 
-/// The principal of this service, where it passes a call on.
+/// The service principal of KMS, recorded as the source of events in other Regions.
 const SELF: &str = "kms.amazonaws.com";
 
 /// The most of [`RESOURCE_ARNS`] that is recorded. Additional data that is too large is omitted as a whole.
 const CONCERNED_BYTES_MAX: usize = 20 * 1024;
 
-/// Where a call came from.
+/// The network origin of a call.
 #[derive(Clone, Debug)]
 pub struct Source {
     /// The peer's address.
     pub address: IpAddr,
     /// Its User-Agent header, possibly empty.
     pub user_agent: String,
-    /// Whether nobody on the way could read it: it came over TLS, or from a process of this machine through a socket of its own.
+    /// Whether the transport was confidential, as with TLS or a local service's own socket.
     pub is_secure: bool,
-    /// TLS as it was spoken, if it was.
+    /// The TLS parameters of the connection, if it used TLS.
     pub tls: Option<Tls>,
     /// The service that sent it over its own socket, for itself or for the caller.
     pub via: Option<Via>,
@@ -56,7 +56,8 @@ pub struct Source {
 }
 
 impl Source {
-    /// The source as the audit records it (CloudTrail User Guide, sourceIPAddress: of services their names).
+    /// Returns the source address for the audit record. For a service, that is its principal name
+    /// (CloudTrail User Guide, sourceIPAddress).
     pub fn recorded_address(&self) -> String {
         match &self.via {
             Some(via) => via.principal.clone(),
@@ -65,19 +66,19 @@ impl Source {
     }
 }
 
-/// What a service on its own socket states of a request. Over any other way in, nobody can.
+/// The attributes that a calling service asserts about a request. External clients cannot set them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Via {
     /// The service's principal, such as `s3.amazonaws.com`.
     pub principal: String,
-    /// The resource on whose behalf it asks.
+    /// The resource on whose behalf the service calls.
     pub source_arn: Option<String>,
     /// The account of that resource.
     pub source_account: Option<String>,
 }
 
 impl Via {
-    /// KMS Developer Guide, "kms:ViaService": the service's endpoint in `region`.
+    /// Returns the service's endpoint in `region` (KMS Developer Guide, "kms:ViaService").
     pub fn endpoint(&self, region: &Region) -> String {
         let service = self.principal.split('.').next().unwrap_or_default();
         service_endpoint(service, region)
@@ -89,11 +90,11 @@ pub type Precondition<'p> = dyn Fn() -> Result<(), Failure> + Sync + 'p;
 
 /// An authenticated call.
 pub struct Call<'c> {
-    /// The service.
+    /// The state of the unsealed server.
     pub kms: &'c Kms,
     /// The operation.
     pub op: &'static Op,
-    /// Who calls.
+    /// The authenticated principal.
     pub caller: Caller,
     /// The Region called.
     pub region: Region,
@@ -101,7 +102,7 @@ pub struct Call<'c> {
     pub request_id: &'c str,
     /// The id of the call's audit record; exists before the reply.
     pub event_id: String,
-    /// Where it came from.
+    /// The network origin of the request.
     pub source: Source,
     /// The input.
     pub input: Input<'c>,
@@ -113,27 +114,27 @@ pub struct Call<'c> {
     /// Runs before each commit. A call that writes back an edited document checks here that the stored
     /// one is unchanged. The commit itself conflicts with any later change.
     pub precondition: Option<&'c Precondition<'c>>,
-    /// The version that a call of the Vault port uses of a key that is not symmetric.
+    /// The version of a non-symmetric key that a call on the Vault port uses.
     pub key_version: Option<u32>,
     /// The audiences that only the Vault port accepts, if the call is one of its logins.
     pub vault_audiences: Option<&'c [String]>,
-    /// Whom the token of an unsigned request vouches for, once it is verified.
+    /// The subject of an unsigned request's OIDC token, once the token is verified.
     pub web_identity: OnceLock<Arc<WebIdentity>>,
-    /// When the code was verified that the request brings of its caller's device, if it brings one.
+    /// The time at which the request's MFA code was verified, if it has one.
     pub second_factor: OnceLock<UnixMillis>,
-    /// The grants whose tokens the caller shows.
+    /// The grants whose tokens the request contains.
     shown_grants: OnceLock<Vec<GrantId>>,
-    /// Whether the caller is to get no answer, for a fault that is wanted.
+    /// Whether an injected fault drops the response.
     is_answer_lost: AtomicBool,
-    /// What a development server lets the caller choose.
+    /// Preset values for the key or access key that the call creates.
     chosen: OnceLock<Chosen>,
-    /// What may be recorded of the input, once it is decoded.
+    /// The recordable part of the input, set once the input is decoded.
     parameters: OnceLock<Value>,
-    /// What it touched.
+    /// The details that the current attempt has collected for the audit record.
     trail: Mutex<Trail>,
 }
 
-/// What the audit record says of a call besides who made it.
+/// The details of an audit record that are collected while the call runs.
 #[derive(Default)]
 pub(crate) struct Trail {
     resources: Vec<Resource>,
@@ -157,7 +158,7 @@ pub struct NotedDenial {
 }
 
 impl<'c> Call<'c> {
-    /// A call that has not touched anything yet.
+    /// Creates a call with an empty audit trail.
     pub fn new(
         kms: &'c Kms,
         op: &'static Op,
@@ -192,10 +193,10 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// Has what is made be as chosen. In production nothing is.
+    /// Presets the key or access key that the call creates. Only a development server honours this.
     pub fn choose(&self, chosen: Chosen) {
         if self.kms.settings.development.is_some() {
-            // A call makes one thing.
+            // A call creates at most one key or access key.
             let _ = self.chosen.set(chosen);
         }
     }
@@ -207,7 +208,7 @@ impl<'c> Call<'c> {
         let _ = self.chosen.set(Chosen::Key(Arc::new(chosen)));
     }
 
-    /// What is chosen of the key that the call makes.
+    /// Returns the preset values for the key that the call creates.
     pub fn chosen_key(&self) -> Option<&ChosenKey> {
         match self.chosen.get()? {
             Chosen::Key(chosen) => Some(chosen),
@@ -215,7 +216,7 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// What is chosen of the access key that the call makes.
+    /// Returns the preset values for the access key that the call creates.
     pub fn chosen_access_key(&self) -> Option<&ChosenAccessKey> {
         match self.chosen.get()? {
             Chosen::AccessKey(chosen) => Some(chosen),
@@ -223,23 +224,23 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// Forgets what an earlier attempt touched: the next one may resolve other keys.
+    /// Clears the audit trail, because a new attempt may resolve other keys.
     pub fn begin_attempt(&self) {
         *self.trail() = Trail::default();
     }
 
-    /// Notes whose tokens the caller shows.
+    /// Notes the grants whose tokens the request contains.
     pub(crate) fn note_shown_grants(&self, shown: Vec<GrantId>) {
-        // An input shows the same at every attempt.
+        // Every attempt has the same tokens.
         let _ = self.shown_grants.set(shown);
     }
 
-    /// The grants whose tokens the caller shows.
+    /// Returns the grants whose tokens the request contains.
     pub(crate) fn shown_grants(&self) -> &[GrantId] {
         self.shown_grants.get().map_or(&[], Vec::as_slice)
     }
 
-    /// The call as faults know it that somebody wants to happen.
+    /// Returns the attributes of the call that fault rules match on.
     pub(crate) fn fault_subject(&self) -> FaultSubject<'_> {
         FaultSubject {
             kms: self.kms,
@@ -251,12 +252,12 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// Notes whether the answer is lost on its way.
+    /// Notes whether an injected fault drops the response.
     pub(crate) fn set_answer_lost(&self, is_lost: bool) {
         self.is_answer_lost.store(is_lost, Ordering::Relaxed);
     }
 
-    /// Whether the answer is lost on its way.
+    /// Returns whether an injected fault drops the response.
     pub fn is_answer_lost(&self) -> bool {
         self.is_answer_lost.load(Ordering::Relaxed)
     }
@@ -275,7 +276,7 @@ impl<'c> Call<'c> {
         visit(&self.trail().names);
     }
 
-    /// The other accounts whose keys or bucket were resolved.
+    /// Returns the other accounts that own a resource of this call.
     pub(crate) fn other_owners(&self) -> Vec<AccountId> {
         let trail = self.trail();
         let owners = trail.names.iter().map(|name| name.account);
@@ -286,7 +287,7 @@ impl<'c> Call<'c> {
             .collect()
     }
 
-    /// The bare id of the first key that was resolved: related multi-Region keys have the same.
+    /// Returns the bare ID of the first resolved key. Related multi-Region keys share that ID.
     pub(crate) fn first_key_id(&self) -> Option<String> {
         let trail = self.trail();
         let (_, id) = trail.resources.first()?.arn.rsplit_once('/')?;
@@ -305,7 +306,7 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// Notes what ReEncrypt decrypted with and encrypted with, which may be one key.
+    /// Notes the source and destination keys of ReEncrypt, which may be the same key.
     pub fn note_sides(&self, source: Resource, destination: Resource) {
         self.trail().resources = vec![source, destination];
     }
@@ -331,18 +332,19 @@ impl<'c> Call<'c> {
         self.trail().foreign_bucket_owner = (owner != self.caller.account).then_some(owner);
     }
 
-    /// Notes what may be recorded of the input.
+    /// Notes the recordable part of the input.
     pub fn note_parameters(&self, parameters: Value) {
         // An input is decoded once.
         let _ = self.parameters.set(parameters);
     }
 
-    /// Notes what may be recorded of the answer: before a commit, as the record is part of it.
+    /// Notes the recordable part of the response. Call it before committing, because the commit
+    /// includes the audit record.
     pub fn note_response(&self, response: Value) {
         self.trail().response = Some(response);
     }
 
-    /// Notes something else that is recorded, under this name.
+    /// Adds `value` to the record's additional data under `name`.
     pub fn note_additional(&self, name: &str, value: Value) {
         self.trail().additional.push((name.to_owned(), value));
     }
@@ -379,24 +381,24 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// Why the call was denied, as a message that only administrators of the caller's account can decode. There is none where
-    /// the caller may not learn whether what was named exists.
+    /// Takes the noted denial and encodes it as a message that only administrators of the caller's
+    /// account can decode. Returns `None` if the caller may not learn whether the resource exists.
     pub fn encoded_denial(&self) -> Option<String> {
         let denial = self.take_denial().filter(|_| !self.is_unseen())?;
         self.kms.records.encode_denial(denial.message)
     }
 
-    /// Notes that the caller may not learn whether what was named exists.
+    /// Notes that the caller may not learn whether the named resource exists.
     pub(crate) fn note_unseen(&self) {
         self.trail().unseen = true;
     }
 
-    /// Whether the caller may not learn whether what was named exists.
+    /// Returns whether the caller may not learn whether the named resource exists.
     pub(crate) fn is_unseen(&self) -> bool {
         self.trail().unseen
     }
 
-    /// Commits `changes` with the audit record of this call's success at `time`: neither exists without the other.
+    /// Commits `changes` atomically with the audit record of this call's success at `time`.
     pub async fn commit(&self, time: UnixMillis, changes: Changes) -> Result<(), Failure> {
         self.commit_guarded(time, changes, async { Ok(()) }).await
     }
@@ -433,13 +435,15 @@ impl<'c> Call<'c> {
         Ok(())
     }
 
-    /// Whether the record is already durable.
+    /// Returns whether the audit record has been committed with a change.
     pub fn is_committed(&self) -> bool {
         self.trail().committed
     }
 
-    /// Whether nobody is known to have made it: an unsigned request whose token does not verify leaves no audit
-    /// record, as one with a wrong signature leaves none. Nobody without credentials fills the log.
+    /// Returns whether the call is unauthenticated: anonymous, or with an unverified OIDC token.
+    ///
+    /// Like a request with a wrong signature, it leaves no audit record, so that clients without
+    /// credentials cannot fill the log.
     pub(crate) fn is_nobodys(&self) -> bool {
         match self.caller.identity {
             Identity::Web(_) => self.web_identity.get().is_none(),
@@ -448,15 +452,16 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// The audit record of this call, completed at `time`.
+    /// Returns the audit record of this call, completed at `time`.
     pub fn record(&self, time: UnixMillis, outcome: Outcome) -> Record {
         self.with_view(time, &outcome, |view| view.to_record())
     }
 
-    /// The bytes of that record, made without copies of what is in it.
+    /// Encodes the audit record without first copying its fields.
     ///
     /// # Errors
-    /// As of [`Record::encode`].
+    ///
+    /// The same as [`Record::encode`].
     pub(crate) fn encoded_record(
         &self,
         time: UnixMillis,
@@ -465,7 +470,7 @@ impl<'c> Call<'c> {
         self.with_view(time, outcome, |view| view.encode())
     }
 
-    /// Has `make` make something of the audit record of this call.
+    /// Passes a borrowed view of this call's audit record to `make`.
     fn with_view<T>(
         &self,
         time: UnixMillis,
@@ -536,8 +541,8 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// The record of what this call did to `key` in another Region, as an event of its own there: the service passes it
-    /// on, with these parameters.
+    /// Returns a separate audit record for this call's effect on `key` in another Region. It has
+    /// `parameters`, and names KMS as its source.
     pub fn record_elsewhere(
         &self,
         time: UnixMillis,

@@ -47,19 +47,20 @@ pub struct Definition {
     pub dependents: &'static [dependents::Kind],
     /// Its own tables in the store.
     pub store_tables: &'static [Table],
-    /// Names what an operator loses by keeping one of two histories that differ in these tables.
+    /// For each of these tables, a function that describes what an operator loses by keeping one of
+    /// two diverged histories.
     pub comparisons: &'static [(Table, Compare)],
     /// The types of their records, as `records!` lists them.
     pub records: &'static [(&'static str, Reencode)],
-    /// The storage priorities of the changes for which their verb does not decide it.
+    /// The storage priorities of operations whose verb does not determine one.
     pub priorities: &'static [(&'static str, StoragePriority)],
     /// The reads whose cost grows with an account's data, unless they begin with List or Search.
     pub long_reads: &'static [&'static str],
     /// Its condition keys, which denials show. One that ends with `/` prefixes a resource's tags.
     pub condition_keys: &'static [&'static str],
-    /// What the access to its resources needs and implies.
+    /// The keys and permissions that access to its resources requires or implies.
     pub needs: Needs,
-    /// The harm behind those of its audit records that have no row.
+    /// The harm declarations for its audit records that belong to no row of `tables`.
     pub events: Events,
 }
 
@@ -121,7 +122,7 @@ pub struct Job {
     /// Names the job in the log if it fails.
     pub name: &'static str,
     pub(crate) work: Work,
-    /// The job waits while the server may not do this.
+    /// The job waits while this activity is forbidden.
     pub(crate) activity: Option<Activity>,
 }
 
@@ -305,12 +306,16 @@ fn address(service: &Service) -> usize {
     std::ptr::from_ref(service).addr()
 }
 
-/// Writes a table of operations of the `SERVICE` in scope. A row has the operation's name, what carries it out, on what it needs permission for which
-/// actions, its [`AuditClass`](crate::operation::AuditClass), what the audit records of its answer, if anything, and how many calls a
-/// second AWS lets an account make, if that is counted for this operation alone.
+/// Declares a table of operations of the `SERVICE` in scope. Each row has, in order:
 ///
-/// An operation that changes something ends with `=> [...]`: a [`Declaration`] for each harm that it can do, the most urgent first.
-/// An empty list declares it harmless.
+/// - the operation's name and handler;
+/// - its resource kind and the actions that the caller needs;
+/// - its [`AuditClass`](crate::operation::AuditClass);
+/// - optionally, the part of the response that the audit record includes;
+/// - optionally, AWS's quota in calls per second and account, if the operation has its own.
+///
+/// An operation that changes something ends with `=> [...]`: a [`Declaration`] for each harm that
+/// it can do, the most urgent first. An empty list declares it harmless.
 #[macro_export]
 macro_rules! table {
     (@answer) => { $crate::operation::Answer::Unrecorded };

@@ -58,8 +58,8 @@ pub struct Dependent {
     pub name: String,
     /// Its ARN, or that of the key if it has none.
     pub arn: String,
-    /// Whether it needs the key and is not itself being deleted. It then holds a key of its own
-    /// account past the deletion date.
+    /// Whether it needs the key and is not itself being deleted. A live dependent postpones the
+    /// deletion of a key in its own account.
     pub is_live: bool,
     /// Qualifies the consequence of its kind.
     pub note: Option<String>,
@@ -82,7 +82,7 @@ pub struct Group {
 pub struct Dependents {
     /// The kinds that have any.
     pub groups: Vec<Group>,
-    /// A sentence for each reason why some can be missing.
+    /// One sentence for each reason why the result may be incomplete.
     pub gaps: BTreeSet<String>,
     /// Whether a count is still running, so that a later search can find fewer.
     pub is_counting: bool,
@@ -110,7 +110,7 @@ pub struct Position {
 pub struct Page {
     /// The resources, in no order.
     pub resources: Vec<Dependent>,
-    /// A sentence for each reason why some can be missing.
+    /// One sentence for each reason why the result may be incomplete.
     pub gaps: BTreeSet<String>,
     /// Where the next page begins, if there is one.
     pub next: Option<Position>,
@@ -195,7 +195,7 @@ pub async fn find(
     find_in(kms, requester, account, keys).await
 }
 
-/// Returns whether dependents can hold `key` past its deletion date. A development server keeps the
+/// Returns whether dependents can postpone the deletion of `key`. A development server keeps the
 /// date, as AWS does.
 pub fn can_hold(kms: &Kms, key: &KeyRecord) -> bool {
     kms.hooks().is_none()

@@ -1,5 +1,5 @@
-//! The domain in the key process, as the service keeps it: `hsm.seal`, making a domain, unsealing,
-//! rotating domain keys and wrapping all tokens again.
+//! Manages the key process's domain: `hsm.seal`, initialization, unsealing, and the rotation of
+//! domain keys, which rewraps all key tokens.
 
 pub mod distribution;
 mod mfa_devices;
@@ -40,40 +40,41 @@ pub use distribution::staged_seals;
 /// The file that holds the sealed root key and ring, beside the store.
 pub const SEAL_FILE: &str = "hsm.seal";
 
-/// The longest `hsm.seal`.
+/// The maximum size of `hsm.seal`.
 pub const SEAL_BYTES_MAX: u64 = 64 * 1024;
 const PAGE: usize = 500;
-/// How many passes over all tokens a rotation makes at most; each finds only what the one before
-/// could not change.
+/// The maximum number of passes over all tokens in a rotation. Each pass retries the tokens that
+/// the previous one could not rewrap.
 const REWRAP_PASSES_MAX: usize = 8;
-/// A Confirm that could not be sent is sent again, for a minute.
+/// A `Confirm` that cannot be sent is retried for one minute.
 const CONFIRM_ATTEMPTS_MAX: usize = 600;
 const CONFIRM_PAUSE: Duration = Duration::from_millis(100);
 
 /// Why the domain could not be changed.
 #[derive(Debug)]
 pub enum DomainError {
-    /// The key process refused or is gone.
+    /// The key process refused the command or is unavailable.
     KeyProcess(CallError),
     /// `hsm.seal` could not be read or written.
     Seal(io::Error),
-    /// The anchor file could not be made.
+    /// The anchor file could not be created.
     Anchor(io::Error),
     /// There is no `hsm.seal`.
     NoSeal,
     /// Records could not be read or written.
     Records(Failure),
-    /// Tokens of the epoch are still in use: so many were seen.
+    /// This number of tokens is still wrapped under the epoch.
     EpochInUse(u64),
-    /// The store is still being read: a key that it hides would lose its domain key.
+    /// The startup check of the store is still running. A key that it has yet to find missing would
+    /// lose its domain key.
     NotSurveyed,
     /// The change is durable, but the key process did not confirm it.
     NotConfirmed,
-    /// The change is done, but the anchor does not know of it.
+    /// The change took effect, but the anchor was not updated.
     NotStated(Failure),
     /// The domain is sealed.
     Sealed,
-    /// The nodes of the cluster do not all have the seal.
+    /// The new seal could not be distributed to all nodes of the cluster.
     Nodes(String),
 }
 
@@ -134,23 +135,25 @@ impl std::fmt::Display for DomainError {
     }
 }
 
-/// How a new domain shall be sealed.
+/// The secret that seals a new domain.
 pub enum NewSeal<'s> {
-    /// By 32 bytes kept beside the data: development only.
+    /// A 32-byte key stored beside the data. For development only.
     KeyFile(&'s Secret<[u8; 32]>),
-    /// By a passphrase of at least 12 bytes.
+    /// A passphrase of at least 12 bytes.
     Passphrase(&'s Secret<String>),
-    /// By shares, some of which unseal.
+    /// Secret shares with a threshold.
     Shares {
-        /// How many unseal.
+        /// The number of shares needed to unseal.
         threshold: u8,
-        /// How many there are.
+        /// The total number of shares.
         count: u8,
     },
 }
 
-/// Makes a domain in an empty key process; its anchor at `anchor`, and then `hsm.seal`, are durable before
-/// it takes effect. Returns the shares, in the form that operators keep, if there are any.
+/// Creates a domain in an empty key process. Returns its shares, if any, in the form that operators
+/// keep.
+///
+/// The anchor at `anchor` and then `hsm.seal` are durable before the domain takes effect.
 pub async fn initialize(
     client: &Client,
     folder: &Folder,
@@ -162,13 +165,13 @@ pub async fn initialize(
     domain.confirm(client).await
 }
 
-/// A new domain that is in a key process, but perhaps not in a data folder yet.
+/// A new domain that is pending in a key process, and may not be stored yet.
 pub struct NewDomain {
     change: PendingChange,
     recipient: Recipient,
 }
 
-/// Makes a domain in an empty key process. It takes effect with [`NewDomain::confirm`].
+/// Creates a pending domain in an empty key process. It takes effect with [`NewDomain::confirm`].
 pub async fn draft(client: &Client, seal: &NewSeal<'_>) -> Result<NewDomain, DomainError> {
     let status = client.call(&GetStatus {}).await?;
     let recipient = Recipient::generate();
@@ -195,14 +198,15 @@ pub async fn draft(client: &Client, seal: &NewSeal<'_>) -> Result<NewDomain, Dom
 }
 
 impl NewDomain {
-    /// Puts the domain into `folder`, with its anchor at `anchor`; it is durable when this returns.
+    /// Stores the domain durably in `folder`, and its anchor at `anchor`.
     pub fn store(&self, folder: &Folder, anchor: &Path) -> Result<(), DomainError> {
-        // A domain that demands an anchor has one at every moment.
+        // The anchor comes first, so that a domain that requires one never exists without it.
         AnchorFile::begin(anchor, &self.change.statement).map_err(DomainError::Anchor)?;
         Ok(folder.replace_file(SEAL_FILE, &self.change.seal)?)
     }
 
-    /// Lets the domain take effect in the key process. Returns the shares, in the form that operators keep, if there are any.
+    /// Activates the domain in the key process. Returns its shares, if any, in the form that
+    /// operators keep.
     pub async fn confirm(&self, client: &Client) -> Result<Vec<Secret<Vec<u8>>>, DomainError> {
         let version = self.change.version;
         let confirmed = client.call(&Confirm { version }).await?;
@@ -214,25 +218,27 @@ impl NewDomain {
     }
 }
 
-/// Seals `secret` to the ephemeral key of the key process that `status` tells of.
+/// Encrypts `secret` to the key process's ephemeral key in `status`.
 pub fn sealed_to_key_process(status: &Status, secret: &[u8]) -> Result<Vec<u8>, DomainError> {
     seal_to(&status.exchange_key, PURPOSE_UNSEAL, secret)
         .map_err(|_| DomainError::KeyProcess(CallError::Lost))
 }
 
-/// The sealed store over `engine`, under the keys that an open key process handed out.
+/// Returns the encrypted store over `engine`, using `keys` from an unsealed key process.
 pub fn sealed_store(keys: HsmStoreKeys, engine: Arc<dyn Engine>, env: &Env) -> SealedStore {
     let HsmStoreKeys { seal, name, .. } = keys;
     SealedStore::new(engine, &StoreKeys { seal, name }, Arc::clone(&env.random))
 }
 
-/// Whether `folder` holds a domain.
+/// Returns whether `folder` holds a domain.
 pub fn exists(folder: &Folder) -> io::Result<bool> {
     Ok(folder.read_file(SEAL_FILE, SEAL_BYTES_MAX)?.is_some())
 }
 
-/// Opens an empty key process with the domain of `folder`, which `key` seals, or with a new one when there is none. Where a
-/// domain was lost that had a store in use, its anchor refuses another.
+/// Unseals an empty key process with the domain in `folder` and `key`, or creates a domain if the
+/// folder has none.
+///
+/// If a domain was lost after its store was used, its anchor prevents the creation of another.
 pub async fn open_or_make(
     client: &Client,
     folder: &Folder,
@@ -243,13 +249,13 @@ pub async fn open_or_make(
         load(client, folder).await?;
         return unseal_with_key_file(client, key).await;
     }
-    // Sealed by a key that is there already, it has no shares to show.
+    // A domain that is sealed by a key file has no shares.
     initialize(client, folder, &NewSeal::KeyFile(key), anchor)
         .await
         .map(drop)
 }
 
-/// Gives an empty key process its `hsm.seal`.
+/// Loads `hsm.seal` into an empty key process.
 pub async fn load(client: &Client, folder: &Folder) -> Result<(), DomainError> {
     let seal = folder
         .read_file(SEAL_FILE, SEAL_BYTES_MAX)?
@@ -257,7 +263,7 @@ pub async fn load(client: &Client, folder: &Folder) -> Result<(), DomainError> {
     Ok(client.call(&LoadSeal { seal: &seal }).await?)
 }
 
-/// Offers an unseal secret, already in a box to the key process.
+/// Submits an unseal secret that is already encrypted to the key process.
 pub async fn unseal(client: &Client, boxed: &[u8]) -> Result<UnsealProgress, DomainError> {
     Ok(client.call(&Unseal { secret: boxed }).await?)
 }
@@ -275,40 +281,41 @@ pub async fn unseal_with_key_file(
     }
 }
 
-/// What a rotation did.
+/// The result of a domain key rotation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rotation {
     /// The epoch that is current now.
     pub epoch: u32,
-    /// Tokens wrapped again.
+    /// The number of tokens that were rewrapped.
     pub rewrapped: u64,
-    /// Tokens that other changes kept from being wrapped again; the next rotation finds them.
+    /// The number of tokens that could not be rewrapped, for example because of concurrent changes.
+    /// The next rotation retries them.
     pub left: u64,
 }
 
-/// Makes a new domain key and wraps all tokens again under it, while the service goes on. What an
-/// earlier rotation left is wrapped again first.
+/// Creates a new domain key and rewraps all tokens under it, while the server keeps serving. Tokens
+/// left over from an earlier rotation are rewrapped first.
 pub async fn rotate(kms: &Arc<Kms>, folder: &Folder) -> Result<Rotation, DomainError> {
     let mut rotation = Rotation {
         epoch: kms.key_process.call(&GetStatus {}).await?.epoch,
         ..Rotation::default()
     };
-    // A new key must be had even if a record cannot be read.
+    // An unreadable record must not prevent the creation of a new domain key.
     if let Err(error) = rewrap_all(kms, &mut rotation).await {
         tracing::warn!(%error, "cannot rewrap all keys left over from an earlier rotation");
     }
     let record = record_of(kms, "RotateDomain")?;
     let change = propose(kms, || kms.key_process.call(&RotateDomain {})).await?;
     commit_change(kms, folder, &change, &record).await?;
-    // Tokens made under the old epoch must be committed before they are looked for.
+    // Tokens that are being created under the old epoch must be committed before the scan.
     kms.wait_for_tokens().await;
     rotation.epoch = kms.key_process.call(&GetStatus {}).await?.epoch;
     rewrap_all(kms, &mut rotation).await?;
     Ok(rotation)
 }
 
-/// Forgets the domain key of `epoch`, unless tokens of it are left: what is wrapped under it, in any
-/// copy of the store, is gone for good.
+/// Destroys the domain key of `epoch`, unless stored tokens still use it. Anything wrapped under it
+/// in any copy of the store becomes unrecoverable.
 pub async fn retire(kms: &Kms, folder: &Folder, epoch: u32) -> Result<(), DomainError> {
     if kms.key_process.call(&GetStatus {}).await?.epoch == epoch {
         return Err(CallError::Refused(Code::EpochRefused).into());
@@ -324,12 +331,12 @@ pub async fn retire(kms: &Kms, folder: &Folder, epoch: u32) -> Result<(), Domain
     let record = record_of(kms, "RetireEpoch")?;
     let change = propose(kms, || kms.key_process.call(&RetireEpoch { epoch })).await?;
     let retired = commit_change(kms, folder, &change, &record).await;
-    // Secrets of sessions that were wrapped under it are gone, and what was derived from them goes too.
+    // Session secrets under that epoch are now invalid, so drop the signing keys derived from them.
     kms.signers.forget_keys();
     retired
 }
 
-/// Asks for a change; one that an earlier attempt left pending is abandoned first.
+/// Proposes a change to the key process, first abandoning any that an earlier attempt left pending.
 pub async fn propose<R: for<'b> Field<'b>>(
     kms: &Kms,
     ask: impl Fn() -> Answer<R>,
@@ -350,8 +357,8 @@ pub async fn propose<R: for<'b> Field<'b>>(
     }
 }
 
-/// Makes a pending change durable, then lets it take effect. The lock of the folder keeps every other
-/// writer away from the file.
+/// Makes a pending change durable and then activates it. The folder's lock excludes other writers
+/// of `hsm.seal`.
 pub async fn commit_change(
     kms: &Kms,
     folder: &Folder,
@@ -368,18 +375,19 @@ pub async fn commit_change(
         kms.key_process.call(&Abandon { version }).await?;
         return Err(error.into());
     }
-    // What is durable is told, whatever comes of it; and confirmed, whether it could be told or not: the
-    // file and the key process must not be left to disagree.
+    // A durable change is audited even if its confirmation fails. It is also confirmed even if the
+    // audit write fails, because the file and the key process must not disagree.
     let recorded = append_audit_record(kms, record).await;
     for _ in 0..CONFIRM_ATTEMPTS_MAX {
         match kms.key_process.call(&Confirm { version }).await {
             Ok(_) => {
-                // The anchor must know of the new seal, so that the old one is noticed.
+                // The anchor must record the new seal, so that a rollback to the old one is
+                // detected.
                 let stated = kms.records.restate().await;
                 kms.records.flush_journal().await;
                 return recorded.and(stated.map_err(DomainError::NotStated));
             }
-            // Not sent.
+            // The command was not sent, so it is safe to retry.
             Err(CallError::Overloaded) => tokio::time::sleep(CONFIRM_PAUSE).await,
             Err(_) => break,
         }
@@ -387,7 +395,7 @@ pub async fn commit_change(
     Err(DomainError::NotConfirmed)
 }
 
-/// Tells the audit log of an operator's `operation` on the domain; the record is durable when this returns.
+/// Durably writes the audit record of an operator's `operation` on the domain.
 pub async fn write_audit_record(kms: &Kms, operation: &str) -> Result<(), DomainError> {
     append_audit_record(kms, &record_of(kms, operation)?).await
 }
@@ -407,7 +415,7 @@ fn epoch_of(token: &[u8]) -> u32 {
     TokenHeader::read(token).map_or(0, |header| header.epoch)
 }
 
-/// Wraps every token again that is not of the rotation's epoch.
+/// Rewraps every token that is not under the rotation's epoch.
 async fn rewrap_all(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
     for _ in 0..REWRAP_PASSES_MAX {
         rotation.left = 0;
@@ -480,7 +488,8 @@ async fn rewrap_access_key(kms: Arc<Kms>, stored: Stored<AccessKeyRecord>) -> Re
     kms.records.commit(changes).await
 }
 
-/// At most [`AUDIT_KEYS_MAX`](crate::storage::repository::AUDIT_KEYS_MAX): one page.
+/// One page suffices, because there are at most
+/// [`AUDIT_KEYS_MAX`](crate::storage::repository::AUDIT_KEYS_MAX) keys.
 async fn rewrap_audit_keys(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let keys = kms.records.readable_audit_keys()?;
@@ -488,7 +497,7 @@ async fn rewrap_audit_keys(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<()
     let listed = keys.records.into_iter();
     let old = listed.filter(|stored| has_other_epoch(&stored.record, epoch));
     rotation.count(together(old.map(|stored| rewrap_audit_key(Arc::clone(kms), stored))).await)?;
-    // Who signs must know the new tokens before the old ones are refused.
+    // The audit signer must load the new tokens before the old ones are refused.
     Ok(kms.audit_keys.refresh(&kms.records)?)
 }
 
@@ -505,14 +514,14 @@ async fn rewrap_audit_key(kms: Arc<Kms>, stored: Stored<AuditKeyRecord>) -> Resu
     kms.records.commit(changes).await
 }
 
-/// Runs the work of a page at once, so that its commits share their syncs.
+/// Runs the work of one page concurrently, so that its commits share disk syncs.
 async fn together(
     work: impl Iterator<Item = impl Future<Output = Result<(), Failure>> + Send + 'static>,
 ) -> Vec<Result<(), Failure>> {
     let mut running: JoinSet<_> = work.collect();
     let mut results = Vec::with_capacity(running.len());
     while let Some(joined) = running.join_next().await {
-        // A panic is a bug in the work of one record; it is tried again like a conflict.
+        // A panic is a bug that affects one record, which is retried as after a conflict.
         results.push(joined.unwrap_or(Err(Failure::Conflict)));
     }
     results
@@ -531,8 +540,8 @@ impl Rotation {
         Ok(page)
     }
 
-    /// Counts what was done. One record that cannot be read must not keep the others from being
-    /// wrapped again: it is left, and so keeps its epoch from being retired.
+    /// Counts the results of one page. A record that fails does not stop the others: it counts as
+    /// left over, and blocks the retirement of its epoch.
     fn count(&mut self, results: Vec<Result<(), Failure>>) -> Result<(), DomainError> {
         for result in results {
             match result {
@@ -575,7 +584,7 @@ async fn count_tokens(kms: &Kms, epoch: u32) -> Result<u64, DomainError> {
             Some(cursor) => after = Some(cursor),
             None => break,
         }
-        // Requests go on between the pages.
+        // Let requests run between pages.
         tokio::task::yield_now().await;
     }
     let mut after = None;

@@ -1,4 +1,5 @@
-//! Why an operation did not succeed: what the client is told, kept apart from what the log is told.
+//! The errors of operations. The message for the client is kept separate from the cause that is
+//! logged.
 
 use std::fmt;
 use std::io;
@@ -14,19 +15,20 @@ use crate::metrics::CallResult;
 use crate::restriction::Restriction;
 use crate::threads::queue::Throttled;
 
-/// The end of an operation that did not succeed.
+/// The error of an operation.
 #[derive(Debug)]
 pub enum Failure {
-    /// The client is told why.
+    /// The request was refused, and the client receives the reason.
     Refused(Refusal),
-    /// Something the operation relied on changed meanwhile: it is tried again from the start.
+    /// A record that the operation relied on changed concurrently. The operation is retried.
     Conflict,
-    /// It takes more reading than may be done where others wait: it is tried again aside.
+    /// The operation reads too much for a shared worker thread. It is retried on the thread for
+    /// long reads.
     Long,
-    /// The key process refused a token, perhaps because it was replaced meanwhile: it is tried again from
-    /// the start, and a token that stays refused is damaged.
+    /// The key process refused a token, which may have been replaced concurrently. The operation is
+    /// retried; a token that is still refused is damaged.
     Stale(CallError),
-    /// The client is told only the kind of the cause.
+    /// An internal error. The client learns only the kind of cause.
     Internal(Cause),
 }
 
@@ -35,14 +37,14 @@ pub enum Failure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unreadable;
 
-/// What went wrong inside. The texts of the variants go to the log, and never to the client.
+/// The cause of an internal error. The texts of the variants go to the log, never to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// The store could not be read or written.
     Store(StoreError),
-    /// The key process did not answer, or answered what cannot be.
+    /// The key process did not answer, or its reply was unexpected.
     KeyProcess(CallError),
-    /// A record opened but could not be read.
+    /// A record was decrypted but could not be decoded.
     Unreadable,
     /// Stored records contradict each other, as in "a user's group is missing".
     Inconsistent(&'static str),
@@ -56,7 +58,7 @@ pub enum Cause {
     Reply(&'static str),
     /// The audit record could not be written.
     Audit,
-    /// The audit record could not be made.
+    /// The audit record could not be encoded.
     Record(RecordError),
     /// The audit log could not be read.
     Log(io::ErrorKind),
@@ -107,7 +109,7 @@ impl Failure {
         )
     }
 
-    /// What the client is told.
+    /// Returns the exception and message for the client.
     pub fn refusal(&self) -> Refusal {
         match self {
             Self::Refused(refusal) => refusal.clone(),
@@ -276,7 +278,7 @@ impl From<Unreadable> for Failure {
     }
 }
 
-/// What a call that ended so counts as.
+/// Classifies the result of a call for the metrics.
 impl<T> From<&Result<T, Failure>> for CallResult {
     fn from(result: &Result<T, Failure>) -> Self {
         match result {
@@ -287,7 +289,8 @@ impl<T> From<&Result<T, Failure>> for CallResult {
     }
 }
 
-/// Logs what the client is not told. Refusals are the client's affair, and their texts may repeat what it sent.
+/// Logs the internal cause of a failure. Refusals are not logged: they are client errors, and their
+/// messages may quote the request.
 pub fn log_failure(failure: &Failure, request_id: &str, operation: &str) {
     let cause = match failure {
         Failure::Refused(_) => return,
@@ -306,12 +309,12 @@ pub fn log_failure(failure: &Failure, request_id: &str, operation: &str) {
     }
 }
 
-/// A refusal without text, as a failure.
+/// Returns a failure that refuses the request with `exception` and no message.
 pub fn refuse(exception: impl Into<Exception>) -> Failure {
     Refusal::bare(exception).into()
 }
 
-/// A refusal with a text, as a failure.
+/// Returns a failure that refuses the request with `exception` and `message`.
 pub fn refuse_with(exception: impl Into<Exception>, message: impl Into<String>) -> Failure {
     Refusal::new(exception, message).into()
 }

@@ -1,5 +1,5 @@
-//! Reads of what each node keeps for itself: metrics and recent uses. In a cluster they ask
-//! every present node; what an absent node has appears when it returns.
+//! Reads the data that each node keeps locally: metrics and recent uses. In a cluster, these reads
+//! ask every present node. An absent node's data appears when that node returns.
 
 pub(crate) mod earlier_uses;
 mod metrics;
@@ -17,7 +17,7 @@ pub use uses::{access_key_use, check_standbys, key_use, known_use};
 use crate::failure::{Failure, refuse_with};
 use crate::kms::{Kms, standbys};
 
-/// Has `kms` answer these reads for other nodes.
+/// Registers the handlers that answer these reads for other nodes.
 pub fn register(kms: &Arc<Kms>) {
     metrics::register(kms);
     uses::register(kms);

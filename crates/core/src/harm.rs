@@ -16,9 +16,9 @@ pub use subject::{Description, NAMES_SHOWN_MAX, Subject, enumerate, inline_polic
 /// The kind of the changes that only the daily summary lists.
 pub const ROUTINE: &str = "routine";
 
-/// A usual way to give access within the account.
+/// A routine grant of access within the account.
 pub const ROUTINE_REACH: Declaration = Declaration::routine(Harm::Reachable, any_change);
-/// A usual way to end somebody's access.
+/// A routine revocation of access.
 pub const ROUTINE_LOSS: Declaration = Declaration::routine(Harm::Unusable, any_change);
 /// The deletion of something that holds no key or value.
 pub const ROUTINE_DELETION: Declaration = Declaration::routine(Harm::Destroyed, any_change);
@@ -129,7 +129,7 @@ impl Declaration {
         self
     }
 
-    /// Has `search` run first.
+    /// Makes `search` run before the call is described.
     pub const fn after(mut self, search: Search) -> Self {
         self.search = Some(search);
         self

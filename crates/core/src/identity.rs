@@ -1,5 +1,5 @@
-//! Identities with their policies compiled, and the policies of a caller. What they amount to is decided in
-//! `policy`; a policy that cannot be read is an error, and so a denial.
+//! Identities and their compiled policies. This module collects a caller's policies, and `policy`
+//! evaluates them. An unreadable policy is an error, and therefore a denial.
 
 pub mod access_key_ids;
 pub mod accounts;

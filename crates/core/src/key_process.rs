@@ -1,4 +1,4 @@
-//! The service's side of the key process: starting it, talking to it, starting it again.
+//! Starts, calls and restarts the key process on behalf of the service.
 
 pub mod anchor;
 pub mod client;

@@ -1,4 +1,4 @@
-//! KMS keys: their material, its rotation and import, and the keys of other Regions that share it.
+//! KMS keys: key material, rotation, import and multi-Region keys.
 
 pub mod chosen;
 pub mod imports;

@@ -1,4 +1,4 @@
-//! The open service: everything that exists only while the domain is unsealed.
+//! The server state that exists only while the domain is unsealed.
 
 use std::ops::Deref;
 use std::path::PathBuf;
@@ -61,7 +61,7 @@ pub use webhooks::{
 pub use xks_endpoints::XksEndpoint;
 pub use xks_endpoints::XksEndpoints;
 
-/// The IDs that tell this machine from one with a copy of its files.
+/// The IDs that distinguish this machine from one with a copy of its files.
 #[derive(Clone, Default)]
 pub struct Machine {
     /// See machine-id(5). Most containers have none.
@@ -70,20 +70,20 @@ pub struct Machine {
     pub boot_id: Option<Vec<u8>>,
 }
 
-/// What is fixed while the service runs, but for identity providers, whose keys are read again.
+/// Settings that do not change while the server runs, except that identity providers are reloaded.
 #[derive(Clone)]
 pub struct Settings {
-    /// Which accounts there are.
+    /// The rule that determines which accounts exist.
     pub accounts: AccountRule,
-    /// Whose enclaves may be recipients of answers.
+    /// The trust roots for the attestation documents of enclave recipients.
     pub attestation_roots: Arc<TrustRoots>,
-    /// Whose tokens begin sessions of roles.
+    /// The OIDC providers whose tokens can start role sessions.
     pub identity_providers: Arc<ArcSwap<Providers>>,
-    /// The services that have a socket here.
+    /// The service principals that have their own socket on this server.
     pub services: Arc<[String]>,
-    /// How strict the audit of every account is.
+    /// The minimum audit strictness of all accounts.
     pub strictness: Strictness,
-    /// How often accounts may call, and how much they may have. A development server has its own.
+    /// The request and resource quotas of accounts. A development server gets them from its hooks.
     pub quotas: Option<Arc<Quotas>>,
     /// The functions that rotate secrets.
     pub rotation_functions: Arc<RotationFunctions>,
@@ -115,7 +115,7 @@ pub struct Settings {
     pub serving_standby: Option<ServingOptions>,
     /// Absent on a development server, whose data folder may be copied freely.
     pub machine: Option<Machine>,
-    /// What a development server does otherwise; production has none.
+    /// The hooks of a development server. Absent in production.
     pub development: Option<Arc<dyn Hooks>>,
 }
 
@@ -128,7 +128,8 @@ pub struct TokenSocket {
 }
 
 impl Settings {
-    /// Settings with these accounts, AWS's root of all Nitro Enclaves, no identity providers and no sockets of services.
+    /// Returns settings with these accounts, the AWS Nitro Enclaves trust root, no identity
+    /// providers and no service sockets.
     pub fn new(accounts: AccountRule) -> Self {
         Self {
             accounts,
@@ -157,10 +158,10 @@ impl Settings {
     }
 }
 
-/// The open service. Who needs no more than its [`State`] is given that.
+/// The state of the unsealed server. Code that needs only its [`State`] should take that instead.
 pub struct Kms {
     pub state: State,
-    /// What is fixed.
+    /// Settings that do not change while the server runs.
     pub settings: Settings,
     /// The services, for calls that one makes to another.
     pub catalog: &'static Catalog,
@@ -190,8 +191,8 @@ impl Deref for Kms {
 }
 
 impl Kms {
-    /// Opens the service over an unsealed store. What cannot be read of timers and domain time holds
-    /// deletion back; everything else goes on.
+    /// Opens the server over an unsealed store. If timers or domain time are unreadable, deletions
+    /// are suspended, but everything else works.
     pub fn open(
         catalog: &'static Catalog,
         env: Env,
@@ -250,8 +251,8 @@ impl Kms {
         }
     }
 
-    /// Deletes everything that accounts have, and opens the service over what is left in the same store. Calls under way go
-    /// on with this one, and change nothing any more.
+    /// Deletes all data of all accounts, and reopens the server over the rest of the same store.
+    /// Calls in progress keep using `self`, but can no longer commit.
     pub async fn begin_again(&self, store: SealedStore) -> Result<Self, Failure> {
         self.records.clear().await?;
         let state = self.state.begin_again(store);
@@ -263,13 +264,13 @@ impl Kms {
         );
         Ok(Self {
             signers: Signers::since(self.env.clock.now()),
-            // Two who moved the same records to the audit log would write some twice.
+            // Two outboxes that move the same records to the audit log would write some twice.
             outbox: Arc::clone(&self.outbox),
             ..next
         })
     }
 
-    /// Has `handle` answer the messages `M` of other nodes for as long as these records are open.
+    /// Registers `handle` for messages `M` from other nodes, for as long as this `Kms` is open.
     pub fn handle<M, R, F>(
         self: &Arc<Self>,
         handle: impl Fn(Arc<Self>, M) -> F + Send + Sync + 'static,
@@ -310,12 +311,12 @@ impl Kms {
         self.settings.development.is_some() && !may_be_issued(id)
     }
 
-    /// What a development server does otherwise; nothing in production.
+    /// Returns the hooks of a development server, or `None` in production.
     pub fn hooks(&self) -> Option<&dyn Hooks> {
         self.settings.development.as_deref()
     }
 
-    /// The quotas in force; nothing where none are.
+    /// Returns the quotas in force, if any.
     pub fn quotas(&self) -> Option<Arc<Quotas>> {
         match self.hooks() {
             Some(hooks) => hooks.quotas(),
@@ -323,7 +324,7 @@ impl Kms {
         }
     }
 
-    /// Takes room for one key more of `account` in `region`. Errors: LimitExceededException.
+    /// Reserves quota for one more key of `account` in `region`. Errors: LimitExceededException.
     pub async fn take_room_for_key(
         &self,
         account: AccountId,
@@ -340,7 +341,7 @@ impl Kms {
         self.audit.has_room() && !self.records.is_disk_full()
     }
 
-    /// Errors when the disk or etcd has no room for ordinary changes.
+    /// Fails if the disk or etcd has no room for ordinary changes.
     pub fn check_room(&self) -> Result<(), Failure> {
         match self.has_disk_room() {
             true => Ok(self.nodes().map_or(Ok(()), |nodes| nodes.check_room())?),
@@ -354,7 +355,7 @@ impl Kms {
         Ok(self.nodes().map_or(Ok(()), |nodes| nodes.check_reserve())?)
     }
 
-    /// Errors when there is no room for a change by `op`.
+    /// Fails if there is no room for a change by `op`.
     pub fn check_room_for(&self, op: &Op) -> Result<(), Failure> {
         match StoragePriority::of(op) {
             StoragePriority::Ordinary => self.check_room(),

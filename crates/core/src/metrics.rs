@@ -1,5 +1,5 @@
-//! What is counted while the service works. Counting is an addition to an atomic of the thread's own; nothing here takes a
-//! lock, allocates, or learns of keys, callers and inputs.
+//! The server's counters. Counting adds to an atomic in the current thread's shard. Nothing here
+//! locks or allocates, or sees keys, callers or inputs.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -13,21 +13,21 @@ mod durations;
 use durations::Durations;
 pub use durations::Spread;
 
-/// Threads take shards in turns: with fewer threads than this, no two write to one line of memory.
+/// Threads are assigned to shards round-robin. Up to this number, no two share a cache line.
 const SHARDS: usize = 8;
 
 /// How a call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallResult {
-    /// With an output.
+    /// The call succeeded.
     Success,
-    /// The caller may not.
+    /// Access was denied.
     Denied,
-    /// What the client asked for cannot be done.
+    /// The request was invalid or could not be fulfilled.
     ClientError,
-    /// Too much at one time.
+    /// The call was throttled.
     Throttled,
-    /// It is the service's own fault.
+    /// The server failed.
     ServerError,
 }
 
@@ -41,7 +41,7 @@ impl CallResult {
         Self::ServerError,
     ];
 
-    /// The value of the label `result`.
+    /// Returns the value of the label `result`.
     pub fn label(self) -> &'static str {
         match self {
             Self::Success => "success",
@@ -52,7 +52,7 @@ impl CallResult {
         }
     }
 
-    /// What a call counts as that ended with this exception.
+    /// Classifies a call that ended with `exception`.
     pub(crate) fn of_exception(exception: Exception) -> Self {
         match exception {
             Exception::Kms(KmsException::AccessDenied) => Self::Denied,
@@ -63,10 +63,10 @@ impl CallResult {
     }
 }
 
-/// Why a request was answered before it became a call of an operation.
+/// The reason why a request was rejected before it reached an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rejection {
-    /// Nobody known signed it.
+    /// The request has no valid signature of a known principal.
     Unauthenticated,
     /// The domain is sealed.
     Sealed,
@@ -74,11 +74,11 @@ pub enum Rejection {
     NoLease,
     /// It is a change, and the cluster has no leader.
     NoLeader,
-    /// It cannot be received or read: its framing, its length, its JSON or form.
+    /// The request's framing, length, JSON or form data is invalid.
     Unreadable,
     /// There is no such operation.
     UnknownOperation,
-    /// It is the service's own fault.
+    /// The server failed.
     ServerError,
 }
 
@@ -94,7 +94,7 @@ impl Rejection {
         Self::ServerError,
     ];
 
-    /// The value of the label `reason`.
+    /// Returns the value of the label `reason`.
     pub fn label(self) -> &'static str {
         match self {
             Self::Unauthenticated => "unauthenticated",
@@ -130,7 +130,7 @@ macro_rules! cache_names {
             /// Every cache, in the order of the counters.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// The value of the label `cache`.
+            /// Returns the value of the label `cache`.
             pub fn label(self) -> &'static str {
                 match self {
                     $(Self::$variant => $label,)*
@@ -167,7 +167,8 @@ cache_names!(
 
 const CACHES: usize = CacheName::ALL.len();
 
-/// Everything that is counted. Shared by all parts of the service; it outlives seals. Operations are counted by their numbers.
+/// All counters of the server. They are shared by all components and survive sealing. Operations
+/// are indexed by their numbers.
 pub struct Metrics {
     shards: [Shard; SHARDS],
     connections: AtomicU64,
@@ -178,10 +179,11 @@ pub struct Metrics {
     xks_requests: [AtomicU64; CallResult::ALL.len()],
 }
 
-/// What some of the threads counted. Aligned to two lines of memory, as processors fetch them in pairs.
+/// The counters of some threads. A shard is aligned to two cache lines, because processors fetch
+/// lines in pairs.
 #[repr(align(128))]
 struct Shard {
-    /// By number.
+    /// Indexed by operation number.
     operations: Box<[Operation]>,
     rejections: [AtomicU64; Rejection::ALL.len()],
     commits: [AtomicU64; COMMIT_RESULTS],
@@ -212,7 +214,7 @@ impl Shard {
     }
 }
 
-/// Of who serves no operations.
+/// Metrics for a process that serves no operations.
 impl Default for Metrics {
     fn default() -> Self {
         Self::new(0)
@@ -220,7 +222,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Nothing counted yet, with room for so many operations.
+    /// Creates zeroed counters for this number of operations.
     pub fn new(operations: usize) -> Self {
         Self {
             shards: std::array::from_fn(|_| Shard::new(operations)),
@@ -233,7 +235,7 @@ impl Metrics {
         }
     }
 
-    /// Counts a call of the operation with this number that took this long from its authentication to its answer.
+    /// Counts a call of operation `number`. `took` is the time from authentication to response.
     pub fn note_call(&self, number: usize, result: CallResult, took: Duration) {
         let Some(operation) = self.shard().operations.get(number) else {
             return;
@@ -242,28 +244,28 @@ impl Metrics {
         operation.durations.note(took);
     }
 
-    /// Counts a request that became no call.
+    /// Counts a request that was rejected before it reached an operation.
     pub fn note_rejection(&self, rejection: Rejection) {
         add(&self.shard().rejections, rejection as usize);
     }
 
-    /// Counts a connection until what is returned is dropped.
+    /// Counts an open connection until the returned guard is dropped.
     pub fn connection(self: &Arc<Self>) -> Connected {
         self.connections.fetch_add(1, Ordering::Relaxed);
         Connected(Arc::clone(self))
     }
 
-    /// Counts a connection that there was no place for.
+    /// Counts a connection that was refused for lack of capacity.
     pub fn note_refused_connection(&self) {
         self.refused_connections.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts a reply of the key process that came this long after its call was made.
+    /// Records the round-trip time of a call to the key process.
     pub(crate) fn note_key_process_reply(&self, took: Duration) {
         self.shard().key_process_durations.note(took);
     }
 
-    /// Counts that a key process was started in place of one that ended.
+    /// Counts a restart of the key process.
     pub fn note_key_process_restart(&self) {
         self.key_process_restarts.fetch_add(1, Ordering::Relaxed);
     }
@@ -284,44 +286,44 @@ impl Metrics {
         counter.map_or(0, |counter| counter.load(Ordering::Relaxed))
     }
 
-    /// Counts a commit that took this long from its request to its answer.
+    /// Counts a commit and records its latency.
     pub(crate) fn note_commit(&self, result: CommitResult, took: Duration) {
         let shard = self.shard();
         add(&shard.commits, result as usize);
         shard.commit_durations.note(took);
     }
 
-    /// Counts that a cache had what was asked for.
+    /// Counts a cache hit.
     pub(crate) fn note_hit(&self, cache: CacheName) {
         add(&self.shard().hits, cache as usize);
     }
 
-    /// Counts that a cache did not have what was asked for.
+    /// Counts a cache miss.
     pub(crate) fn note_miss(&self, cache: CacheName) {
         add(&self.shard().misses, cache as usize);
     }
 
-    /// How many calls of the operation with this number ended so.
+    /// Returns the number of calls of operation `number` that had this result.
     pub fn calls(&self, number: usize, result: CallResult) -> u64 {
         self.sum(|shard| shard.operations.get(number)?.results.get(result as usize))
     }
 
-    /// How long calls of the operation with this number took.
+    /// Returns the latency histogram of operation `number`.
     pub fn call_durations(&self, number: usize) -> Spread {
         self.spread(|shard| Some(&shard.operations.get(number)?.durations))
     }
 
-    /// How many requests became no call for this reason.
+    /// Returns the number of requests that were rejected for this reason.
     pub fn rejections(&self, rejection: Rejection) -> u64 {
         self.sum(|shard| shard.rejections.get(rejection as usize))
     }
 
-    /// How many connections are open.
+    /// Returns the number of open connections.
     pub fn connections(&self) -> u64 {
         self.connections.load(Ordering::Relaxed)
     }
 
-    /// How many connections there was no place for.
+    /// Returns the number of connections that were refused for lack of capacity.
     pub fn refused_connections(&self) -> u64 {
         self.refused_connections.load(Ordering::Relaxed)
     }
@@ -336,12 +338,12 @@ impl Metrics {
         self.space_refusals.load(Ordering::Relaxed)
     }
 
-    /// How long the key process took to reply.
+    /// Returns the latency histogram of calls to the key process.
     pub fn key_process_durations(&self) -> Spread {
         self.spread(|shard| Some(&shard.key_process_durations))
     }
 
-    /// How many key processes were started in place of one that ended.
+    /// Returns the number of restarts of the key process.
     pub fn key_process_restarts(&self) -> u64 {
         self.key_process_restarts.load(Ordering::Relaxed)
     }
@@ -351,22 +353,22 @@ impl Metrics {
         self.hsm_failures.load(Ordering::Relaxed)
     }
 
-    /// How many commits ended so.
+    /// Returns the number of commits that had this result.
     pub fn commits(&self, result: CommitResult) -> u64 {
         self.sum(|shard| shard.commits.get(result as usize))
     }
 
-    /// How long commits took.
+    /// Returns the latency histogram of commits.
     pub fn commit_durations(&self) -> Spread {
         self.spread(|shard| Some(&shard.commit_durations))
     }
 
-    /// How often a cache had what was asked for.
+    /// Returns the number of hits of `cache`.
     pub fn hits(&self, cache: CacheName) -> u64 {
         self.sum(|shard| shard.hits.get(cache as usize))
     }
 
-    /// How often a cache did not have what was asked for.
+    /// Returns the number of misses of `cache`.
     pub fn misses(&self, cache: CacheName) -> u64 {
         self.sum(|shard| shard.misses.get(cache as usize))
     }
@@ -392,7 +394,7 @@ impl Metrics {
     }
 }
 
-/// An open connection, counted while this lives.
+/// A guard that counts a connection as open until it is dropped.
 pub struct Connected(Arc<Metrics>);
 
 impl Drop for Connected {

@@ -59,7 +59,7 @@ use status::Problems;
 
 /// How this server takes part in a cluster.
 pub struct NodeOptions {
-    /// What its data folder says.
+    /// The node file from its data folder.
     pub file: NodeFile,
     /// Its name for operators.
     pub name: String,
@@ -67,7 +67,7 @@ pub struct NodeOptions {
     pub address: String,
     /// Its availability zone.
     pub zone: Option<String>,
-    /// How long it serves after the shared store last confirmed its copy.
+    /// How long it may serve after the shared store last confirmed its copy.
     pub lease: Duration,
     /// Whether the other nodes can renew its lease while the shared store does not answer.
     pub serves_without_store: bool,
@@ -81,11 +81,11 @@ pub struct NodeOptions {
     pub shared: Arc<dyn SharedStore>,
     /// Returns a digest of each setting that should be equal on all nodes, by name.
     pub settings: Box<dyn Fn() -> BTreeMap<String, String> + Send + Sync>,
-    /// What answers other nodes.
+    /// The handlers for messages from other nodes.
     pub handlers: Handlers,
 }
 
-/// What an unsealed server adds to its [`NodeOptions`].
+/// The inputs of a node that exist only after unsealing, in addition to its [`NodeOptions`].
 pub struct NodeParts<'p> {
     pub env: Env,
     pub folder: &'p Folder,
@@ -114,7 +114,7 @@ pub struct Nodes {
     peers: watch::Sender<BTreeMap<NodeId, Peer>>,
     /// The highest index that a caller wants all nodes to have.
     awaited: watch::Sender<u64>,
-    /// Has one more owner for each [`Lead`].
+    /// Each [`Lead`] holds a clone, so the reference count shows whether any exist.
     leads: Arc<()>,
     changing_roster: tokio::sync::Mutex<()>,
     /// When another node last sent this one a message.
@@ -142,7 +142,7 @@ pub struct Nodes {
     is_duplicate: AtomicBool,
     /// The nodes without which an operator lets this one serve until etcd answers.
     excused: Mutex<Option<BTreeSet<NodeId>>>,
-    /// Whether etcd was last found not to continue the copy.
+    /// Whether the last check found that etcd's history does not continue the copy.
     is_stranded: AtomicBool,
     is_leaving: AtomicBool,
     /// How many guards of [`Nodes::refuse_calls`] exist.
@@ -151,8 +151,8 @@ pub struct Nodes {
     tasks: Mutex<Option<AbortHandle>>,
 }
 
-/// Permission to make changes. A node begins no new term while it has one, so work that holds it
-/// cannot commit what it decided before another leader's changes.
+/// Permission to make changes. A node begins no new term while one exists, so its holder cannot
+/// commit a decision that predates another leader's changes.
 pub struct Lead {
     _owner: Option<Arc<()>>,
 }
@@ -395,14 +395,15 @@ impl Nodes {
         self.view.borrow().position.index
     }
 
-    /// Returns the term of that commit. What a leader counts in memory holds only within one.
+    /// Returns the term of that commit. A leader's in-memory counts are valid only within one term.
     pub fn term(&self) -> u64 {
         self.view.borrow().position.term
     }
 
     /// Returns permission to make changes, if this node is the leader, holds a lease and has etcd.
     pub fn lead(&self) -> Option<Lead> {
-        // In this order, so that an election sees the owner of every term that it could follow.
+        // Take the reference before checking, so that an election sees every lead that may be
+        // granted.
         let _owner = Some(Arc::clone(&self.leads));
         (self.replica.progress().is_leading && self.is_confirmed()).then_some(Lead { _owner })
     }

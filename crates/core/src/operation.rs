@@ -1,5 +1,5 @@
-//! Services and operations as every part of the server may know them: names, protocols, permissions, and what the audit records.
-//! What an operation does stands beside its description, in the table of its service.
+//! Static metadata of services and operations: names, protocols, permissions and audit classes. The
+//! handlers are listed with this metadata in each service's table.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,69 +11,70 @@ use strongroom_aws::shape::{NotShape, OperationModel};
 use strongroom_aws::xml;
 use strongroom_base::id::Region;
 
-/// A service of the endpoint, as its folder describes it.
+/// The static description of a service.
 pub struct Service {
     /// The name in credential scopes and audit records.
     pub name: &'static str,
-    /// The name in documents.
+    /// The name in documentation.
     pub title: &'static str,
-    /// What its actions begin with (Service Authorization Reference, "Service prefix").
+    /// The prefix of its actions (Service Authorization Reference, "Service prefix").
     pub action_prefix: &'static str,
-    /// How it speaks AWS JSON, if it does.
+    /// Its AWS JSON parameters, if it supports that protocol.
     pub json: Option<JsonForm>,
-    /// How it speaks Query, if it does.
+    /// Its Query parameters, if it supports that protocol.
     pub query: Option<xml::Service>,
-    /// Its name in the paths of Smithy RPC v2 CBOR, if it speaks that.
+    /// Its name in the paths of Smithy RPC v2 CBOR, if it supports that protocol.
     pub cbor: Option<&'static str>,
-    /// What clients are told of an input that does not fit its shape.
+    /// Returns the client error for an input that does not match its shape.
     pub refuse_input: fn(&NotShape) -> Refusal,
-    /// How its errors are told in JSON and CBOR.
+    /// The format of its errors in JSON and CBOR.
     pub errors: ErrorForm,
-    /// Where it is.
+    /// Whether its endpoints and resources are regional or global.
     pub place: Place,
-    /// Whether its changes are those of what callers may do. They are made in the turn of an account's rights, for which all other
-    /// changes wait.
+    /// Whether its changes alter permissions. Such changes hold the account's permissions lock
+    /// exclusively, and all other changes of the account wait for it.
     pub changes_rights: bool,
-    /// Whether sessions of users may call it, who have no second factor (STS API, GetSessionToken and GetFederationToken).
+    /// Whether user sessions without MFA may call it (STS API, GetSessionToken and
+    /// GetFederationToken).
     pub serves_user_sessions: bool,
     /// The shapes of its operations, by name.
     pub shapes: &'static [OperationModel],
-    /// What users of AWS would notice, by operation.
+    /// The differences from AWS that users would notice, by operation.
     pub differences: &'static [(&'static str, &'static str)],
-    /// What its callers may have at most, without the quotas that a configuration can set.
+    /// Its fixed limits, excluding the configurable quotas.
     pub limits: &'static [Limit],
 }
 
-/// A limit that callers can meet: what it counts, how much there may be, and what they are answered beyond it.
+/// A limit that callers can reach: the quantity, its maximum, and the response when it is exceeded.
 pub struct Limit(pub &'static str, pub Most, pub &'static str);
 
-/// How much there may be of something.
+/// The maximum value of a limit.
 pub enum Most {
-    /// So many.
+    /// A number of items.
     Count(&'static (dyn fmt::Display + Sync)),
-    /// So many bytes.
+    /// A size in bytes.
     Bytes(usize),
-    /// So long.
+    /// A duration.
     Time(Duration),
 }
 
-/// How a service speaks AWS JSON.
+/// The parameters of a service's AWS JSON protocol.
 pub struct JsonForm {
-    /// What the targets of its operations begin with.
+    /// The prefix of its operations in the `X-Amz-Target` header.
     pub target_prefix: &'static str,
     /// The content type of requests and replies.
     pub content_type: &'static str,
 }
 
-/// How errors are told in JSON and CBOR.
+/// The format of errors in JSON and CBOR.
 #[derive(Clone, Copy)]
 pub enum ErrorForm {
-    /// By the exception's name.
+    /// The error is identified by the exception's name.
     Plain,
     /// As `Plain`, with this name for internal errors, also in Query and in audit records.
     PlainWith(&'static str),
-    /// By the name of its shape, which this function knows, with the code that Query has for it in a header (Smithy 2.0,
-    /// "aws.protocols#awsQueryCompatible").
+    /// The error is identified by the shape name that this function returns, and a header carries
+    /// its Query code (Smithy 2.0, "aws.protocols#awsQueryCompatible").
     QueryCompatible(fn(QueryException) -> String),
 }
 
@@ -90,18 +91,19 @@ impl ErrorForm {
     }
 }
 
-/// Where a service is.
+/// Whether a service's endpoints and resources are regional or global.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// In every Region, and what it has, too.
+    /// Endpoints and resources are regional.
     Regions,
-    /// It is called in every Region; what it has is in none.
+    /// Every Region has an endpoint, but resources are global.
     Endpoints,
-    /// It is called in one Region of each partition, for whichever a request is signed; what it has is in none.
+    /// Each partition has one endpoint, whichever Region a request is signed for. Resources are
+    /// global.
     Home,
 }
 
-/// Where IAM is called in each partition (AWS General Reference, "IAM endpoints").
+/// The Region of IAM's endpoint in each partition (AWS General Reference, "IAM endpoints").
 const HOMES: &[(&str, &str)] = &[
     ("aws", "us-east-1"),
     ("aws-cn", "cn-north-1"),
@@ -114,7 +116,7 @@ const HOMES: &[(&str, &str)] = &[
 ];
 
 impl Place {
-    /// Whether what the service has is in no Region.
+    /// Returns whether the service's resources are global.
     pub fn is_global(self) -> bool {
         match self {
             Self::Regions => false,
@@ -122,7 +124,7 @@ impl Place {
         }
     }
 
-    /// The Region that a request calls which is signed for `signed`.
+    /// Returns the Region that serves a request signed for `signed`.
     pub fn called(self, signed: Region) -> Region {
         match self {
             Self::Regions | Self::Endpoints => signed,
@@ -135,7 +137,7 @@ impl Place {
     }
 }
 
-/// No two services have one name.
+/// Service names are unique.
 impl PartialEq for Service {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name
@@ -148,7 +150,7 @@ impl fmt::Debug for Service {
     }
 }
 
-/// What a call brings, in its protocol.
+/// The parsed body of a request, by protocol.
 pub enum Input<'i> {
     /// AWS JSON.
     Json(Json<'i>),
@@ -167,15 +169,15 @@ pub struct Op {
     pub service: &'static Service,
     /// The actions a caller needs, in the order of the resources.
     pub actions: &'static [&'static str],
-    /// On what they are needed.
+    /// The kind of resource on which the actions are needed.
     pub resource: ResourceKind,
-    /// What the audit makes of it.
+    /// Its classification for auditing.
     pub audit: AuditClass,
-    /// What the audit records of its answer.
+    /// The part of the response that the audit record includes.
     pub answer: Answer,
-    /// How many calls a second AWS lets an account make in a Region, if the operation has a quota of its own.
+    /// AWS's quota in calls per second, account and Region, if the operation has its own.
     pub calls_per_second: Option<u32>,
-    /// Its place among all operations, by which its calls are counted.
+    /// Its index in the catalog and the metrics.
     pub number: usize,
     /// The storage priority that its service declares. [`StoragePriority::of`] returns the effective one.
     pub priority: Option<StoragePriority>,
@@ -194,7 +196,7 @@ pub enum StoragePriority {
     Cancellation,
 }
 
-/// What the audit records of an answer (CloudTrail User Guide, responseElements).
+/// The part of a response that the audit record includes (CloudTrail User Guide, responseElements).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// Nothing.
@@ -207,25 +209,26 @@ pub enum Answer {
     KeyAsTyped,
     /// `arn`: the ARN of the resource.
     Arn,
-    /// What the operation noted before its commit.
+    /// The value that the handler noted before its commit.
     Noted,
 }
 
-/// What an operation does, as the audit sees it.
+/// The classification of an operation for auditing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AuditClass {
     /// Reads metadata.
     Read,
     /// Uses a key.
     Cryptographic,
-    /// Gives out credentials. Nothing is stored, but CloudTrail counts it among changes, as of users' sessions.
+    /// Issues credentials. Nothing is stored, but CloudTrail records it as a change, as it does for
+    /// user sessions.
     Issue,
     /// Changes state: its record is committed with the change.
     Mutation,
 }
 
 impl AuditClass {
-    /// CloudTrail's readOnly.
+    /// Returns the value of CloudTrail's `readOnly` field.
     pub fn is_read_only(self) -> bool {
         match self {
             Self::Read | Self::Cryptographic => true,
@@ -234,7 +237,7 @@ impl AuditClass {
     }
 }
 
-/// On what an operation's permission is decided.
+/// The kind of resource on which an operation is authorized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResourceKind {
     /// Nothing: the caller needs no permission.
@@ -255,7 +258,7 @@ pub enum ResourceKind {
     TwoOwnKeys,
     /// An alias, and the key or keys it names before and after.
     AliasAndKeys,
-    /// A grant, which itself says who may.
+    /// A grant, whose own terms name the principals that may retire it.
     Grant,
     /// A user, group, role or managed policy: identity policies only.
     Entity,
@@ -267,13 +270,13 @@ pub enum ResourceKind {
     Bucket,
     /// A role to be assumed, which may be another account's.
     Role,
-    /// A role to be assumed by whoever has a token for it: requests are not signed.
+    /// A role to be assumed with an OIDC token. These requests are not signed.
     RoleForToken,
 }
 
 impl ResourceKind {
-    /// Whether its keys may be other accounts': KMS Developer Guide, "Allowing users in other accounts to use a KMS
-    /// key".
+    /// Returns whether the keys may belong to other accounts (KMS Developer Guide, "Allowing users
+    /// in other accounts to use a KMS key").
     pub fn reaches_other_accounts(self) -> bool {
         match self {
             Self::Key | Self::CiphertextKey | Self::TwoKeys | Self::Grant => true,

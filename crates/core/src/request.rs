@@ -1,5 +1,7 @@
-//! One call from its authentication to its answer: it is admitted, decoded, authorized and run, its audit record is written, and
-//! then the answer may leave. What is read before, who calls and which operation, is in `protocol`.
+//! The request pipeline. An authenticated call is admitted, decoded, authorized and run, and its
+//! audit record is written before the response is sent.
+//!
+//! The server's `protocol` module has already identified the caller and the operation.
 
 mod attempts;
 pub mod direct;
@@ -45,19 +47,20 @@ pub use attempts::ATTEMPTS_MAX;
 use attempts::Attempts;
 pub use scheduling::run_change;
 
-/// When a caller is told of a key that may be missing or forbidden, counted from the request's arrival: longer
-/// than either takes to find out.
+/// The minimum time from a request's arrival to a denial that hides whether a resource exists. It
+/// exceeds the look-up time of both a missing and a forbidden resource.
 const UNSEEN_REPLY_TIME: Duration = Duration::from_millis(2);
 
-/// A call under way, which ends with the body of its reply.
+/// The future of a running call, which resolves to the response body.
 pub type Running<'r> = Pin<Box<dyn Future<Output = Result<Vec<u8>, Failure>> + Send + 'r>>;
 
-/// Decodes, authorizes and runs a call of one operation: [`json`], [`query`] or [`each_protocol`] of it.
+/// A handler that decodes, authorizes and runs a call: [`json`], [`query`] or [`each_protocol`],
+/// instantiated for one operation.
 pub type Run = for<'r> fn(&'r Call<'r>) -> Running<'r>;
 
-/// Answers `call`, whose operation `run` carries out. Its audit record is written before anyone learns the outcome.
+/// Runs `call` with the handler `run`, and writes its audit record before returning the outcome.
 pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
-    // A call that another call makes has already had its turn.
+    // A nested call does not queue, because the outer call has already been scheduled.
     let party = (scope::party() == Party::Server).then(|| scheduling::party(call));
     let answering = pin!(run_and_record(call, run, party.is_some()));
     match party {
@@ -119,7 +122,8 @@ async fn admit_and_run(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<Ve
     }
 }
 
-/// A repeated revocation changes nothing, but vouches for the first one, which may still await its copy.
+/// Returns whether the call may have revoked access. A repeated revocation counts too: it changes
+/// nothing, but its success confirms the first one, which may not have been copied yet.
 fn may_have_revoked<T>(call: &Call<'_>, result: &Result<T, Failure>) -> bool {
     scope::take_revocation()
         || (call.op.audit == AuditClass::Mutation
@@ -127,7 +131,7 @@ fn may_have_revoked<T>(call: &Call<'_>, result: &Result<T, Failure>) -> bool {
             && StoragePriority::of(call.op) != StoragePriority::Ordinary)
 }
 
-/// Counts the body of the current request for the party of `call`.
+/// Charges the body of the current request to the party of `call`.
 pub fn assign_body(call: &Call<'_>) -> Result<(), Throttled> {
     body::assign(scheduling::party(call))
 }
@@ -138,14 +142,16 @@ pub fn is_left_to_leader<T>(call: &Call<'_>, result: &Result<T, Failure>) -> boo
     result.as_ref().is_err_and(Failure::is_not_leader) && !call.is_committed()
 }
 
-/// Waits where a caller may not know of what was named: how long a look-up took must not tell whether there was anything to find.
+/// Delays the response if the caller may not learn whether the resource exists, so that the
+/// duration of the look-up does not reveal it.
 pub async fn hide(call: &Call<'_>, arrived: Instant) {
     if call.is_unseen() {
         tokio::time::sleep_until(arrived + UNSEEN_REPLY_TIME).await;
     }
 }
 
-/// What `decide` decides without changing anything; again when records changed while it read them, and aside if that takes long.
+/// Runs the read-only `decide`, and retries it if records changed while it read them. A long read
+/// is retried on the thread for long reads.
 pub async fn settled<T>(
     records: &Repository,
     mut decide: impl FnMut() -> Result<T, Failure>,
@@ -162,7 +168,8 @@ pub async fn settled<T>(
     Err(Failure::Internal(Cause::Contention))
 }
 
-/// Whether `call` may be begun at all. Errors: ThrottlingException; for changes also that the disk is full.
+/// Checks the quotas and free space before `call` starts. Errors: ThrottlingException, or for a
+/// change, a full disk.
 fn admit(call: &Call<'_>) -> Result<(), Failure> {
     if let Some(quotas) = call.kms.quotas() {
         quotas.spend(
@@ -201,7 +208,7 @@ pub fn query<'r, O: Operation>(call: &'r Call<'r>) -> Running<'r> {
     })
 }
 
-/// Runs a call of a service whose clients speak three protocols.
+/// Runs a call in AWS JSON, CBOR or Query, whichever the request used.
 pub fn each_protocol<'r, O: Operation>(call: &'r Call<'r>) -> Running<'r> {
     Box::pin(async move {
         let of_form;
@@ -222,7 +229,8 @@ pub fn each_protocol<'r, O: Operation>(call: &'r Call<'r>) -> Running<'r> {
     })
 }
 
-/// Reads the input by its shape, and notes what of it the audit record may have. Errors: those of the service.
+/// Decodes the input by its shape, and notes its recordable part for the audit record. Errors: the
+/// service's validation errors.
 pub fn decode<O: Operation>(call: &Call<'_>, input: &Json<'_>) -> Result<O::Input, Refusal> {
     let decoded =
         shape::decode_json(input).map_err(|error| (call.op.service.refuse_input)(&error))?;
@@ -276,8 +284,8 @@ pub async fn lock_and_reauthorize<'r, O: Operation>(
     Ok((guard, authorize::<O>(call, input, &O::targets(input))?))
 }
 
-/// Writes the audit record of a call, unless it was committed with a change. Errors: that of the call, or that its record could
-/// not be written.
+/// Writes the audit record of a call, unless it was committed with a change. Returns `result`, or
+/// an error if the record cannot be written.
 pub async fn record(call: &Call<'_>, result: Result<Vec<u8>, Failure>) -> Result<Vec<u8>, Failure> {
     if call.is_committed() || call.is_nobodys() {
         return result;
@@ -323,7 +331,7 @@ fn durability(call: &Call<'_>) -> Durability {
     }
 }
 
-/// Notes that a call succeeded on the keys it touched, where its operation counts as a use of them.
+/// Records a use of the call's keys, if its operation counts for last-use tracking.
 fn note_use(call: &Call<'_>, time: UnixMillis) {
     let Some(operation) = KeyLastUsageTrackingOperation::named(call.op.name) else {
         return;

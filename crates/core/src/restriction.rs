@@ -1,4 +1,4 @@
-//! The one table of what a server may do, and why not (docs/design/takeover.md).
+//! The table of activities that each server state forbids (docs/design/takeover.md).
 
 use strongroom_aws::text;
 
@@ -7,7 +7,7 @@ use strongroom_aws::text;
 pub enum Activity {
     /// Answering calls.
     Serve,
-    /// Asking load balancers for clients.
+    /// Reporting readiness to load balancers.
     BeReady,
     /// Committing anything but bookkeeping.
     Change,
@@ -32,7 +32,7 @@ pub enum Restriction {
     Standby,
     /// The server follows a journal, and answers the calls that change nothing.
     ReadOnly,
-    /// It does so, but its answers could be older than its settings allow.
+    /// The server is a read-only standby whose data may be older than its settings allow.
     Stale,
     /// The key process does not answer.
     KeyProcess,
@@ -44,8 +44,8 @@ pub enum Restriction {
     Cluster,
     /// A standby has replaced the server.
     Superseded,
-    /// A serving standby may have done so: the journal could not be read since the unsealing, or it
-    /// shows a server on hold that another one has gone on.
+    /// A serving standby may have replaced the server: the journal has been unreadable since
+    /// unsealing, or the server is on hold and the journal shows that another has continued.
     MayBeSuperseded,
     /// The store lacks changes of its journal, and could not catch up.
     Behind,
@@ -55,7 +55,7 @@ pub enum Restriction {
     Restored,
     /// Another node leads.
     Follower,
-    /// The journal cannot take a copy.
+    /// Key material cannot be copied to the journal.
     JournalRequired,
     /// The store has not been compared with its journal recently.
     Uncompared,

@@ -21,7 +21,7 @@ use crate::storage::repository::Changes;
 struct Turn(tokio::sync::Mutex<()>);
 
 /// Returns the held work, or `None` if the server is not on hold. With [`Intent::Resume`] it also
-/// ends the hold, and records the journals that are `settled`. Call it on the leader.
+/// ends the hold, and records the `settled` journals. Call it on the leader.
 ///
 /// The hold ends last, so a failure leaves at most some deletions postponed.
 pub async fn review(

@@ -1,4 +1,5 @@
-//! Runs long-lived background work, and gives it its pauses, back-off, hold and end.
+//! Runs long-lived background work, and handles its pauses, back-off, suspension on hold and
+//! shutdown.
 
 use std::future::poll_fn;
 use std::pin::pin;

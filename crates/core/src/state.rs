@@ -1,5 +1,6 @@
-//! What everything may use while the domain is unsealed: clock and randomness, the records, the key process, domain time and
-//! counters. It knows no operation, no caller and no policy; who needs more is given more.
+//! The basic state of the unsealed server: clock, randomness, records, key process, domain time and
+//! metrics. It knows nothing of operations, callers or policies; code that needs those takes a
+//! `Kms`.
 
 mod clocks;
 mod domain_time;
@@ -27,23 +28,24 @@ pub use clocks::Clocks;
 use domain_time::{DomainTime, Recorded};
 pub use queues::Queues;
 
-/// Which accounts there are.
+/// The rule that determines which accounts exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccountRule {
-    /// Those that were created.
+    /// Only accounts that were created exist.
     Created,
-    /// Development: every 12-digit account, with its id as access key id and `test` as secret, and for account
-    /// 000000000000 every id that is its own secret, as `test`/`test`. Nothing is stored for them.
+    /// For development: every 12-digit account exists without being stored. Its ID is its access
+    /// key ID, and its secret is `test`. Account 000000000000 also accepts any access key ID that
+    /// equals its secret, such as `test`/`test`.
     Every,
 }
 
-/// What everything may use.
+/// The basic state that all components of the unsealed server share.
 pub struct State {
     /// Clock and randomness.
     pub env: Env,
-    /// Which accounts there are.
+    /// The rule that determines which accounts exist.
     pub accounts: AccountRule,
-    /// The services that have a socket here.
+    /// The service principals that have their own socket on this server.
     pub services: Arc<[String]>,
     /// All records.
     pub records: Repository,
@@ -51,9 +53,9 @@ pub struct State {
     local: OnceLock<Repository>,
     /// The key process.
     pub key_process: KeyProcess,
-    /// What is counted.
+    /// The server's counters.
     pub metrics: Arc<Metrics>,
-    /// The queues in which accounts take turns.
+    /// The queues that schedule accounts fairly.
     pub queues: Queues,
     domain_time: Mutex<DomainTime>,
     /// Serializes the writers of the record of domain time.
@@ -66,7 +68,8 @@ pub struct State {
 }
 
 impl State {
-    /// The state over an unsealed store. If domain time cannot be read, deletion is held back and everything else goes on.
+    /// Creates the state over an unsealed store. If domain time is unreadable, deletions are
+    /// suspended, but everything else works.
     pub(crate) fn open(
         env: Env,
         accounts: AccountRule,
@@ -94,7 +97,8 @@ impl State {
         }
     }
 
-    /// The state over `store`, which holds what is left of this one's after a reset. Domain time goes on.
+    /// Creates the state over `store`, which holds the records that remain after a reset. Domain
+    /// time continues.
     pub(crate) fn begin_again(&self, store: SealedStore) -> Self {
         Self {
             env: self.env.clone(),
@@ -167,7 +171,7 @@ impl State {
         self.records.check(activity).is_ok()
     }
 
-    /// Whether there is such an account.
+    /// Returns whether the account exists.
     pub fn account_exists(&self, id: &AccountId) -> Result<bool, Failure> {
         match self.accounts {
             AccountRule::Every => Ok(true),
@@ -175,24 +179,27 @@ impl State {
         }
     }
 
-    /// Held while a token is made and committed, so that [`State::wait_for_tokens`] sees it.
+    /// Returns a guard to hold while a key token is created and committed, so that
+    /// [`State::wait_for_tokens`] waits for it.
     pub fn making_token(&self) -> Entry<'_> {
         self.making_tokens.enter()
     }
 
-    /// Waits until every token that is being made now is committed, or given up.
+    /// Waits until every key token that is now being created is committed or abandoned.
     pub(crate) async fn wait_for_tokens(&self) {
         self.making_tokens.wait_for_earlier().await;
     }
 
-    /// Domain time, now.
+    /// Returns the current domain time.
     pub fn domain_time(&self) -> UnixMillis {
         self.domain_clock()
             .advance(self.env.clock.now(), self.env.clock.monotonic())
     }
 
-    /// The later of domain time and the wall clock. What is promised to last from now on is counted from it:
-    /// while one of them is held back, or was set back, the other would make it shorter.
+    /// Returns the later of domain time and the wall clock.
+    ///
+    /// Guaranteed periods start from this time, so that a clock that is held or was set back cannot
+    /// shorten them.
     pub fn later_time(&self) -> UnixMillis {
         self.domain_time().max(self.env.clock.now())
     }
@@ -205,12 +212,12 @@ impl State {
             && self.env.clock.now().since(changed) < LAG_MAX
     }
 
-    /// Has domain time be `time`, unless it is later already.
+    /// Advances domain time to `time`, unless it is already later.
     pub fn move_domain_time(&self, time: UnixMillis) {
         self.domain_clock().move_to(time);
     }
 
-    /// Whether timers are held because the wall clock is too far ahead.
+    /// Returns whether timers are held because the wall clock is too far ahead.
     pub fn is_time_held(&self) -> bool {
         self.domain_clock().is_held()
     }

@@ -1,4 +1,4 @@
-//! What is stored, and what of it is kept in memory.
+//! Stored records and their in-memory caches.
 
 pub mod buckets;
 pub(crate) mod cache;

@@ -1,4 +1,4 @@
-//! The threads that serve requests, and what they share.
+//! The threads that serve requests, and their shared queues, locks and state.
 
 mod abandonment;
 pub mod aside;

@@ -1,5 +1,7 @@
-//! What happens to keys by itself: deletion, rotation and expiry when their time has come, the audit
-//! outbox, and the record of domain time. Every decision is made in domain time and from the store, never from memory alone.
+//! Periodic work: the deletion, rotation and expiry of keys, the audit outbox, and the record of
+//! domain time.
+//!
+//! Every decision uses domain time and the stored records, never memory alone.
 
 pub mod unneeded_keys;
 
@@ -35,14 +37,14 @@ use crate::usage::last_use;
 use crate::usage::series;
 use crate::usage::turns::Deadline;
 
-/// How often due timers are looked for.
+/// The interval between checks for due timers.
 const TICK: Duration = Duration::from_millis(500);
 /// How often domain time is recorded.
 const TICKS_PER_CLOCK_RECORD: u32 = 120;
-/// How often the keys are looked after that sign the audit log, and how long after the opening first.
+/// The interval between maintenance rounds for the audit signing keys.
 const AUDIT_KEYS_PAUSE: Duration = Duration::from_secs(60);
 const AUDIT_KEYS_FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// How long a node that stops waits for the leader to store what it has noted.
+/// How long a stopping node waits for the leader to store its pending data.
 const NODE_FLUSH_TIME_MAX: Duration = Duration::from_secs(3);
 /// How long one tick works on due keys. Each rotation waits for the journal, so a backlog of them
 /// would hold back all other timers.
@@ -227,10 +229,10 @@ fn note_outcome(kms: &Kms, job: &'static str, result: Result<(), Failure>) {
     }
 }
 
-/// What could not be done is tried again by a later tick; it must not keep the rest from being done.
+/// Logs a failed job and continues, so that it cannot block the others. A later tick retries it.
 fn log_failure(what: &str, result: Result<(), Failure>) {
     match result {
-        // Everything was reset meanwhile: it is somebody else's to deal with.
+        // The records were closed by a reset, and the new instance takes over the work.
         Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
         // A health condition reports the cause once.
         Err(failure) if failure.is_not_leader() || failure.is_journal_refusal() => {}
@@ -241,7 +243,7 @@ fn log_failure(what: &str, result: Result<(), Failure>) {
     }
 }
 
-/// Looks after the keys that sign the audit log in the folder `log` until `kms` is closed.
+/// Maintains the signing keys of the audit log in the folder `log` until `kms` is closed.
 pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
     runner::repeat(kms, AuditKeys { log }).await;
 }
@@ -251,7 +253,7 @@ struct AuditKeys {
 }
 
 impl Routine for AuditKeys {
-    // RSA shall not compete with the first replies.
+    // RSA key generation must not compete with the first requests.
     const FIRST_PAUSE: Duration = AUDIT_KEYS_FIRST_PAUSE;
 
     async fn round(&mut self, kms: Arc<Kms>) -> Next {
@@ -264,7 +266,8 @@ impl Routine for AuditKeys {
         kms.record_job("the audit signing keys", failure);
         for result in results {
             match result {
-                // Changed meanwhile, as by a rotation of the domain: the next time finds it.
+                // A concurrent change, such as a domain rotation, interfered. The next round
+                // retries.
                 Ok(()) | Err(Failure::Conflict) => {}
                 Err(failure) => tracing::warn!(
                     %failure,
@@ -276,14 +279,15 @@ impl Routine for AuditKeys {
     }
 }
 
-/// When something happens to a key next, as the store has it now.
+/// Returns the time of the next key timer in the store, or `None` if there is none or timers may
+/// not run.
 pub fn next_due(kms: &Kms) -> Result<Option<UnixMillis>, Failure> {
     let timers = &kms.records.timers;
     timers.refresh(&kms.records)?;
     Ok(timers.next().filter(|_| kms.may(Activity::Destroy)))
 }
 
-/// Does what is due to keys.
+/// Runs all key timers that are due.
 pub async fn look_at_due_keys(kms: &Kms) {
     run_key_timers(kms, Deadline::default()).await;
     unneeded_keys::delete_due(kms).await;
@@ -298,8 +302,9 @@ async fn run_key_timers(kms: &Kms, deadline: Deadline) {
     }
     let mut result = Ok(());
     for name in timers.due(kms.deletion_time()) {
-        match look_at(kms, &name).await {
-            // Changed meanwhile, perhaps cancelled: the next tick looks again.
+        match run_due_timer(kms, &name).await {
+            // The key changed concurrently, perhaps by a cancellation. The next tick checks it
+            // again.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(other) => result = Err(other),
         }
@@ -311,8 +316,8 @@ async fn run_key_timers(kms: &Kms, deadline: Deadline) {
     log_failure("the timer index", timers.refresh(&kms.records));
 }
 
-/// Does what the key's record says is due, if anything still is.
-async fn look_at(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
+/// Rereads the key and runs its next timer, if that is still due.
+async fn run_due_timer(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
     let key = kms.records.key(name)?;
     let next = key.as_ref().and_then(|key| key.record.next_due());
     let (Some(key), Some((due, kind))) = (key, next) else {
@@ -359,10 +364,11 @@ async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
     let mut key = current
         .filter(|current| current.version == key.version)
         .ok_or(Failure::Conflict)?;
-    // In commits of their own, as one commit would not hold all; a crash in between is made good by the
-    // next tick.
+    // Grants and aliases may not fit in one commit, so they are removed in batches. After a crash,
+    // the next tick continues.
     while let Some(part) = remove_some(kms, &key.name)? {
-        // Each writes the key, too: who decided to cancel before it was due decides again, and not on half a key.
+        // Each batch also writes the key. A concurrent cancellation then conflicts and is evaluated
+        // again, instead of restoring a partly deleted key.
         let mut record = key.record.clone();
         record.deletion = Some(Millis::DELETION_BEGUN);
         let part = kms.records.change_key(part, &key, &record)?;
@@ -380,7 +386,8 @@ async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The changes that remove some grants of a key, or its aliases, unless it has none left.
+/// Returns the changes that remove the next batch of a key's grants, or else its aliases. Returns
+/// `None` if neither are left.
 fn remove_some(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
     match grants::remove_some(kms, key)? {
         Some(changes) => Ok(Some(changes)),
@@ -388,7 +395,7 @@ fn remove_some(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
     }
 }
 
-/// The changes that remove the aliases of a key, of which there are at most 50.
+/// Returns the changes that remove the aliases of a key, of which there are at most 50.
 fn remove_aliases(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
     let listed = kms.records.list_key_aliases(key, None, PAGE)?.records;
     if listed.is_empty() {
@@ -409,8 +416,8 @@ fn remove_aliases(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> 
     Ok(Some(changes))
 }
 
-/// Everything that goes with a key but its grants and aliases: a write for each of its materials and a few
-/// more, so one commit holds it.
+/// Returns the changes that remove a key and its records, except grants and aliases. They fit in
+/// one commit: one write for each material, and a few more.
 fn removal(kms: &Kms, key: &Key) -> Result<Changes, Failure> {
     let changes = Changes::default()
         .delete_key(key)
@@ -430,7 +437,7 @@ fn removal(kms: &Kms, key: &Key) -> Result<Changes, Failure> {
     Ok(changes)
 }
 
-/// Takes a replica off the lists of the keys related to it.
+/// Removes a replica from the Region lists of its related keys.
 fn leave_related(kms: &Kms, changes: Changes, key: &Arc<Key>) -> Result<Changes, Failure> {
     if !key.is_replica() {
         return Ok(changes);
@@ -443,7 +450,7 @@ fn leave_related(kms: &Kms, changes: Changes, key: &Arc<Key>) -> Result<Changes,
         record.multi_region = regions.map(|regions| regions.without_replica(&key.name.region));
         begin_window_after_last_replica(kms, record);
     }
-    // Perhaps the others waited for this one's import alone.
+    // This replica may have been the only one whose import the others were waiting for.
     imports::settle_pending(&mut left);
     multi_region::put_related(&kms.records, changes, others.iter().zip(&left))
 }
@@ -461,12 +468,12 @@ fn begin_window_after_last_replica(kms: &Kms, record: &mut KeyRecord) {
     }
 }
 
-/// Does what a tick would do, whether its time has come or not, but for deletion.
+/// Flushes the state that ticks store periodically, whether or not it is due. It deletes no keys.
 pub async fn settle(kms: &Arc<Kms>) -> Result<(), Failure> {
     settle_until(kms, Deadline::default()).await
 }
 
-/// As [`settle`], but leaves the usage of keys that it has not stored by `deadline`.
+/// As [`settle`], but stops storing usage data at `deadline`.
 pub async fn settle_until(kms: &Arc<Kms>, deadline: Deadline) -> Result<(), Failure> {
     let recorded = flush(kms, Schedule::LocalFlush).await;
     let flushed = match kms.nodes() {

@@ -1,4 +1,4 @@
-//! How much callers use: quotas, the last use of each key, and what CloudWatch shows.
+//! Usage tracking: quotas, the last use of each key, and CloudWatch metrics.
 
 pub mod credentials;
 pub mod last_use;

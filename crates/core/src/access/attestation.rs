@@ -1,11 +1,11 @@
-//! What enclaves attest of themselves. Whatever is decided by a document is decided by one that was verified.
+//! Verifies the attestation documents of enclaves. Only verified documents affect a decision.
 
 use strongroom_attestation::{Attestation, Rejected};
 use strongroom_aws::kms::{AttestationDocumentType, RecipientInfo};
 
 use crate::kms::Kms;
 
-/// What the document of a request's recipient attests, if it has one.
+/// Verifies the recipient's attestation document. Returns `None` if the request has none.
 pub fn attested(
     kms: &Kms,
     recipient: Option<&RecipientInfo>,

@@ -1,4 +1,4 @@
-//! Decides who may do what. Only this module makes an [`Authorized`]; every error means no.
+//! Authorizes calls. Only this module creates an [`Authorized`], and every error denies the call.
 
 mod buckets;
 mod conditions;
@@ -44,18 +44,18 @@ pub use decision::{Denied, Requester, Thing, Verdict};
 pub use entities::{Entity, NamedResource, ResourceKeys};
 pub use secrets::{require_on_arn, require_on_secret};
 
-/// An operation as authorization needs it: its types, what it needs permission for, and what it does with that.
+/// An API operation: its request and response types, the resources to authorize, and its handler.
 pub trait Operation: Sized + Send + Sync + 'static {
     /// The request.
     type Input: Shape + Send + Sync;
     /// The reply.
     type Output: Shape;
 
-    /// What the input names.
+    /// Returns the resources that the input names.
     fn targets(input: &Self::Input) -> Vec<Target<'_>>;
 
-    /// The condition keys that the input has for the target at `index`; keys of caller, request and resource are
-    /// known without.
+    /// Adds the input's condition keys for the target at `index`. The keys of the caller, the
+    /// request and the resource are supplied automatically.
     fn condition_keys<'i>(_input: &'i Self::Input, _index: usize, _keys: &mut Keys<'i>) {}
 
     /// Refuses input that no key or caller could make valid, before anything is looked up.
@@ -63,8 +63,8 @@ pub trait Operation: Sized + Send + Sync + 'static {
         Ok(())
     }
 
-    /// Does what the decision rests on and can be done only once, before the first decision. The call is not told of
-    /// what it may then.
+    /// Does one-time work that authorization depends on, before the first attempt. The call is not
+    /// authorized yet.
     fn prepare(
         _call: &Call<'_>,
         _input: &Self::Input,
@@ -72,40 +72,45 @@ pub trait Operation: Sized + Send + Sync + 'static {
         std::future::ready(Ok(()))
     }
 
-    /// Does it. Key state comes first, then usage and algorithm, then cryptography.
+    /// Runs the operation. It checks the key state first, then usage and algorithm, and only then
+    /// does cryptography.
     fn run(
         request: Authorized<'_, Self>,
     ) -> impl Future<Output = Result<Self::Output, Failure>> + Send;
 }
 
-/// What an operation acts on, as its input names it. The n-th target needs the n-th action of the
-/// operation's row in `OPS`, or its last.
+/// A resource that an operation acts on, as its input names it. The n-th target needs the n-th
+/// action of the operation's row, or the last action if there are fewer.
 pub enum Target<'i> {
-    /// The caller's account, in the Region where something is made or listed; only identity policies decide.
+    /// The caller's account, in the Region where something is created or listed. Only identity
+    /// policies apply.
     Account,
-    /// The caller's account, for what has no resource and whose denial names none; only identity policies decide.
+    /// The caller's account, for an action without a resource, whose denial names none. Only
+    /// identity policies apply.
     AccountUnnamed,
-    /// The caller's account in another Region, where a replica of the first target is to be made; only identity
-    /// policies decide.
+    /// The caller's account in another Region, where a replica of the first target will be created.
+    /// Only identity policies apply.
     AccountIn {
         /// The Region, as the client wrote it.
         region: &'i str,
     },
-    /// A key that is still to be made, for what is done to it at once; only identity policies decide.
+    /// A key that will be created, for further actions that the same request applies to it. Only
+    /// identity policies apply.
     NewKey {
         /// The Region of a replica, as the client wrote it.
         region: Option<&'i str>,
     },
-    /// An alias that is still to be made; only identity policies decide.
+    /// An alias that will be created. Only identity policies apply.
     NewAlias {
         /// The name.
         name: &'i str,
     },
-    /// What IAM, STS and other services act on; only identity policies decide.
+    /// A resource of IAM, STS or another service. Only identity policies apply, unless another
+    /// account shares it.
     Entity(Entity<'i>),
     /// A role to be assumed, by ARN; its trust policy decides.
     Role(&'i str),
-    /// A role to be assumed by whom a token vouches for; its trust policy decides.
+    /// A role to be assumed by the subject of an OIDC token; its trust policy decides.
     RoleForToken {
         /// The ARN.
         arn: &'i str,
@@ -116,21 +121,21 @@ pub enum Target<'i> {
     Key {
         /// As the client wrote it.
         reference: &'i str,
-        /// How it may be named.
+        /// The forms of reference that the operation accepts.
         naming: Naming,
     },
-    /// The key in another Region that a key is related to. Where there is none, nothing is decided.
+    /// The related multi-Region key in another Region. If there is none, no permission is checked.
     RelatedKey {
         /// The key, as the client wrote it.
         reference: &'i str,
         /// The other Region.
         region: &'i str,
     },
-    /// The key that made a ciphertext, unless the client names it.
+    /// The key that produced a ciphertext, or the key that the client names for it.
     Ciphertext {
-        /// The blob; nothing where the name alone counts.
+        /// The ciphertext, or an empty slice if only the reference matters.
         ciphertext: &'i [u8],
-        /// As the client wrote it, if it did.
+        /// The key as the client named it, if it did.
         reference: Option<&'i str>,
     },
     /// An existing alias and the key it names; on the alias only identity policies decide.
@@ -138,7 +143,7 @@ pub enum Target<'i> {
         /// The name.
         name: &'i str,
     },
-    /// A grant, which itself says who may end it; the key's policy has no say.
+    /// A grant to retire. Its own terms name who may do so, and the key policy does not apply.
     Grant {
         /// Its key, which must be named by ARN.
         key_arn: &'i str,
@@ -149,10 +154,10 @@ pub enum Target<'i> {
     Bucket {
         /// Its name.
         name: &'i str,
-        /// The account that must own it, if the client says so.
+        /// The expected owner, if the client specifies one.
         owner: Option<&'i str>,
     },
-    /// A bucket that is still to be made, by name; only identity policies decide.
+    /// A bucket that will be created. Only identity policies apply.
     NewBucket {
         /// Its name.
         name: &'i str,
@@ -184,7 +189,7 @@ impl<'i> Target<'i> {
         }
     }
 
-    /// A key named by id or ARN, of an operation that has an error of its own for aliases.
+    /// A key named by ID or ARN, for an operation that has a specific error for aliases.
     pub fn key_no_alias(id: &'i KeyIdType) -> Self {
         Self::Key {
             reference: id.as_str(),
@@ -200,7 +205,8 @@ impl<'i> Target<'i> {
         }
     }
 
-    /// kms:RequestAlias: the alias by which the client names the key, without the rest of its ARN.
+    /// Returns the value of kms:RequestAlias: the alias name in the request, without any ARN
+    /// prefix.
     fn alias(&self) -> Option<&'i str> {
         let reference = match *self {
             Self::Key {
@@ -217,7 +223,7 @@ impl<'i> Target<'i> {
         name.starts_with("alias/").then_some(name)
     }
 
-    /// Whether it stands for a replica that is still to be made.
+    /// Returns whether the target is a replica that will be created.
     fn is_replica(&self) -> bool {
         match self {
             Self::AccountIn { .. } => true,
@@ -254,16 +260,17 @@ impl Resource {
     }
 }
 
-/// The permission to run operation `O` on what was resolved, for one caller and input.
+/// Proof that one caller may run operation `O` with one input on the resolved resources.
 pub struct Authorized<'r, O: Operation> {
     call: &'r Call<'r>,
     input: &'r O::Input,
     resources: Vec<Resource>,
 }
 
-/// Resolves the `targets` that `input` names and decides whether the caller may. Errors in this order:
-/// InvalidGrantTokenException, for any grant token in the input whatever else it names; then for each
-/// target NotFoundException, AccessDeniedException.
+/// Resolves the `targets` that `input` names, and authorizes the caller for each.
+///
+/// Errors, in this order: InvalidGrantTokenException for any invalid grant token in the input, and
+/// then NotFoundException or AccessDeniedException for each target.
 pub fn authorize<'r, O: Operation>(
     call: &'r Call<'r>,
     input: &'r O::Input,
@@ -315,7 +322,7 @@ fn authorize_targets<'r>(
     Ok(resources)
 }
 
-/// One target of a call, being decided on.
+/// The authorization of one target of a call.
 struct Asking<'r, 'a> {
     call: &'r Call<'r>,
     requester: &'a Requester<'r>,
@@ -391,7 +398,8 @@ impl<'r> Asking<'r, '_> {
         }
     }
 
-    /// What `text` names. An account that is none is another one.
+    /// Parses a key reference. An ARN with an invalid account ID is denied like that of another
+    /// account.
     fn reference(&self, text: &str, naming: Naming) -> Result<Reference, Failure> {
         let (caller, region) = (&self.call.caller, &self.call.region);
         let reference = Reference::parse(text, naming, caller, region);
@@ -401,13 +409,13 @@ impl<'r> Asking<'r, '_> {
         })
     }
 
-    /// Decides on something of the caller's own account that only identity policies speak of.
+    /// Authorizes a resource in the caller's account to which only identity policies apply.
     fn own(&self, resource: &str, place: Where<'_>) -> Result<Resource, Failure> {
         self.decide_own(&Thing::Own(resource, &[]), place)
     }
 
-    /// Decides on what is to be made in another Region. What is no Region has nothing made in it, so there it
-    /// makes no difference.
+    /// Authorizes the creation of a resource in another Region. For an invalid Region it uses the
+    /// current one, which is harmless because nothing can be created there.
     fn own_in(&self, region: &str, place: Where<'_>) -> Result<Resource, Failure> {
         match region.parse() {
             Ok(region) => self.decide_own(&Thing::OwnIn(&region), place),
@@ -430,7 +438,8 @@ impl<'r> Asking<'r, '_> {
         Ok(Resource::Account)
     }
 
-    /// Decides on what IAM acts on, with its tags and, where the action is about them, its boundary.
+    /// Authorizes an entity, with its tags and, for the actions that use it, its permissions
+    /// boundary.
     fn entity(&self, entity: &Entity<'_>) -> Result<Resource, Failure> {
         let known = entity.look_up(self.call)?;
         if let Some(check) = self.call.delegation {
@@ -460,8 +469,8 @@ impl<'r> Asking<'r, '_> {
         decided
     }
 
-    /// A key, unless it is another account's and its owner does not let the caller in: then it makes no
-    /// difference whether it exists.
+    /// Looks up and authorizes a key. If another account's key does not admit the caller, the error
+    /// is the same as for a missing key.
     fn key_of(&self, reference: &Reference) -> Result<Arc<Key>, Failure> {
         let key = self.look_up(reference)?;
         self.allow(&key, || self.unseen())?;
@@ -485,7 +494,8 @@ impl<'r> Asking<'r, '_> {
         }
     }
 
-    /// What `reference` names as far as it is seen: on a development server an alias may be too new. Errors: NotFoundException.
+    /// Applies a development server's simulated propagation delay, under which a changed alias may
+    /// be missing or name its previous key. Errors: NotFoundException.
     fn as_seen<'n>(&self, reference: &'n Reference) -> Result<Cow<'n, Reference>, Failure> {
         let kms = self.call.kms;
         let (Some(hooks), Reference::Alias(name)) = (kms.hooks(), reference) else {
@@ -502,7 +512,8 @@ impl<'r> Asking<'r, '_> {
         }
     }
 
-    /// Decides on a key; `unseen` makes the failure of one that the caller may not know of.
+    /// Authorizes the action on `key`. `unseen` builds the error if the caller may not learn that
+    /// the key exists.
     fn allow(&self, key: &Key, unseen: impl Fn() -> Failure) -> Result<(), Failure> {
         let is_own = key.name.account == self.call.caller.account;
         if is_own {
@@ -526,7 +537,7 @@ impl<'r> Asking<'r, '_> {
             );
             return Err(refuse_with(KmsException::AccessDenied, text));
         }
-        // Of another account's key nothing is told but its name.
+        // A denial reveals nothing about another account's key except its name.
         let (thing, place) = if is_own {
             (Thing::Key(key), Where::Resource(&key.arn))
         } else if denial.is_of_callers_side() {
@@ -566,8 +577,10 @@ impl<'r> Asking<'r, '_> {
         Ok(key)
     }
 
-    /// The key that the client names for a ciphertext. AWS finds the key that made it first: if that is not here, or not for
-    /// the caller, the name of another Region or of another key changes nothing about the answer.
+    /// Authorizes the key that the client names for a ciphertext.
+    ///
+    /// AWS first looks up the key that produced the ciphertext. If that key is missing or
+    /// forbidden, naming another key or Region does not change the error.
     fn source(&self, ciphertext: &[u8], reference: &str) -> Result<Resource, Failure> {
         let named = self.named_source(reference);
         let Some(material) = ciphertext::material_id(ciphertext) else {
@@ -583,8 +596,8 @@ impl<'r> Asking<'r, '_> {
         named
     }
 
-    /// The key that the client names for a ciphertext. A related key of another Region is the right key in the
-    /// wrong place: IncorrectKeyException, where other operations do not find it.
+    /// Resolves the key that the client names for a ciphertext. A related key in another Region
+    /// causes IncorrectKeyException, whereas other operations report it as not found.
     fn named_source(&self, reference: &str) -> Result<Resource, Failure> {
         let (records, caller) = (&self.call.kms.records, &self.call.caller);
         let related = resolve::related_elsewhere(records, reference, caller, &self.call.region)?;
@@ -620,8 +633,10 @@ impl<'r> Asking<'r, '_> {
         }
     }
 
-    /// Decides whether the caller may end `grant` on `key`. CAP: an absent grant is denied as what the caller may not see;
-    /// on another account's key so is a grant that is not for the caller to end, and the key.
+    /// Authorizes the retirement of `grant` on `key`.
+    ///
+    /// CAP: a missing grant is denied like a resource that the caller may not see. In another
+    /// account, so are a missing key and a grant that does not let the caller retire it.
     fn grant(&self, key: &KeyName, grant: Option<GrantRecord>) -> Result<Resource, Failure> {
         let is_own = key.account == self.call.caller.account;
         let records = &self.call.kms.records;
@@ -657,48 +672,49 @@ impl<'r> Asking<'r, '_> {
 }
 
 impl<'r, O: Operation> Authorized<'r, O> {
-    /// The input.
+    /// Returns the input.
     pub fn input(&self) -> &'r O::Input {
         self.input
     }
 
-    /// The service.
+    /// Returns the state of the unsealed server.
     pub fn kms(&self) -> &'r Kms {
         self.call.kms
     }
 
-    /// The environment.
+    /// Returns the clock and the source of randomness.
     pub fn env(&self) -> &'r Env {
         &self.call.kms.env
     }
 
-    /// The call, for its caller, Region and trail.
+    /// Returns the call, with its caller, Region and audit trail.
     pub fn call(&self) -> &'r Call<'r> {
         self.call
     }
 
-    /// Who calls.
+    /// Returns the authenticated principal.
     pub fn caller(&self) -> &'r Caller {
         &self.call.caller
     }
 
-    /// The only key of the operation, or its first.
+    /// Returns the key of the first target.
     pub fn key(&self) -> Result<&Arc<Key>, Failure> {
         self.key_at(0)
     }
 
-    /// The keys of all targets.
+    /// Returns the keys of all targets.
     pub fn keys(&self) -> impl Iterator<Item = &Arc<Key>> {
         self.resources.iter().filter_map(Resource::key)
     }
 
-    /// The key of the target at `index`; asking for one that is none is a bug and fails the request.
+    /// Returns the key of the target at `index`. A target without a key is a bug, and fails the
+    /// request.
     pub fn key_at(&self, index: usize) -> Result<&Arc<Key>, Failure> {
         let found = self.resources.get(index).and_then(Resource::key);
         found.ok_or_else(no_such_resource)
     }
 
-    /// The key of the operation's [`Target::RelatedKey`] at `index`, unless there is none.
+    /// Returns the key of the [`Target::RelatedKey`] at `index`, if it exists.
     pub fn related_key_at(&self, index: usize) -> Result<Option<&Arc<Key>>, Failure> {
         match self.resources.get(index) {
             Some(Resource::NoRelatedKey) => Ok(None),
@@ -706,7 +722,7 @@ impl<'r, O: Operation> Authorized<'r, O> {
         }
     }
 
-    /// The alias of the operation.
+    /// Returns the alias target: its name, its record and its key.
     pub fn alias(&self) -> Result<(&AliasName, &Stored<AliasRecord>, &Arc<Key>), Failure> {
         let found = self.resources.iter().find_map(|resource| match resource {
             Resource::Alias(name, alias, key) => Some((name, &**alias, key)),
@@ -721,7 +737,7 @@ impl<'r, O: Operation> Authorized<'r, O> {
         found.ok_or_else(no_such_resource)
     }
 
-    /// The role of the operation.
+    /// Returns the role of the first target.
     pub fn role(&self) -> Result<&Arc<Role>, Failure> {
         match self.resources.first() {
             Some(Resource::Role(role)) => Ok(role),
@@ -729,7 +745,7 @@ impl<'r, O: Operation> Authorized<'r, O> {
         }
     }
 
-    /// The bucket of the operation.
+    /// Returns the bucket of the first target.
     pub fn bucket(&self) -> Result<&Arc<Bucket>, Failure> {
         match self.resources.first() {
             Some(Resource::Bucket(bucket)) => Ok(bucket),
@@ -737,7 +753,7 @@ impl<'r, O: Operation> Authorized<'r, O> {
         }
     }
 
-    /// The secret of the operation, if it exists.
+    /// Returns the secret of the first target, if it exists.
     pub fn secret(&self) -> Result<Option<&Arc<Secret>>, Failure> {
         match self.resources.first() {
             Some(Resource::Secret(secret)) => Ok(secret.as_ref()),
@@ -745,7 +761,7 @@ impl<'r, O: Operation> Authorized<'r, O> {
         }
     }
 
-    /// The grant of the operation.
+    /// Returns the grant target.
     pub fn grant(&self) -> Result<&GrantRecord, Failure> {
         let found = self.resources.iter().find_map(|resource| match resource {
             Resource::Grant(grant, _) => Some(&**grant),
@@ -765,7 +781,8 @@ impl<'r, O: Operation> Authorized<'r, O> {
         self.commit_at(self.env().clock.now(), changes).await
     }
 
-    /// As [`Authorized::commit`], the record being of `time`: for changes that decide by their time what is told.
+    /// As [`Authorized::commit`], but dates the audit record at `time`. Use it for changes whose
+    /// time determines which events are delivered.
     pub async fn commit_at(&self, time: UnixMillis, changes: Changes) -> Result<(), Failure> {
         let (call, input) = (self.call, self.input);
         let check_access = || authorize::<O>(call, input, &O::targets(input)).map(drop);

@@ -1,5 +1,7 @@
-//! Grants: whom they speak for and when, their tokens, and their end with their key. What comes of a grant that
-//! speaks is decided in `policy`; one that cannot be read is an error, and so a denial.
+//! Grants: matching them to callers, their tokens, and their removal when a key is deleted.
+//!
+//! `policy` evaluates the effect of a matching grant. An unreadable grant is an error, and
+//! therefore a denial.
 
 mod constraints;
 mod speaking;
@@ -21,8 +23,8 @@ use crate::storage::records::{GrantId, GrantRecord, GrantReference};
 use crate::storage::repository::{Changes, Repository};
 use crate::threads::locks::LockClass;
 
+pub(crate) use speaking::{matching, retiring};
 pub use speaking::{names, operation};
-pub(crate) use speaking::{retiring, speaking_for};
 
 /// Locks the grants of a key, by key name: each change replaces their count.
 pub const GRANTS_LOCK: LockClass = LockClass("kms:grants");
@@ -31,31 +33,33 @@ pub const GRANTS_LOCK: LockClass = LockClass("kms:grants");
 pub const REMOVED_AT_ONCE: usize = 60;
 const TOKENS_MEMBER: &str = "GrantTokens";
 
-/// The GrantId of a grant.
+/// Returns the GrantId as the API shows it.
 pub fn id_text(id: &GrantId) -> String {
     hex::encode(id)
 }
 
-/// The grant id that a client wrote; `None` when no grant can have it.
+/// Parses a GrantId from a request. Returns `None` if it is malformed.
 pub fn parse_id(text: &str) -> Option<GrantId> {
     let id = GrantId::try_from(hex::decode(text)?).ok()?;
     (id_text(&id) == text).then_some(id)
 }
 
-/// A new GrantToken of a grant: KMS API, CreateGrant, has every reply carry another one.
+/// Returns a new token for `grant`. KMS API, CreateGrant: every response has a different token.
 pub fn new_token(records: &Repository, grant: &GrantRecord) -> String {
     STANDARD.encode(records.seal_grant_token(&grant.reference()))
 }
 
-/// What a grant token says; `None` when no grant of this Region ever had it.
+/// Decrypts a grant token. Returns `None` unless it was issued for a grant in this Region.
 pub(crate) fn parse_token(call: &Call<'_>, token: &str) -> Option<GrantReference> {
     let token = STANDARD.decode(token).ok()?;
     let named = call.kms.records.open_grant_token(&token)?;
     (named.region == call.region).then_some(named)
 }
 
-/// Refuses a request with a grant token that no grant ever had, whatever its operation is: every shape with a
-/// member GrantTokens is asked. That of a grant that has ended is as good as none. Errors: InvalidGrantTokenException.
+/// Validates the grant tokens of any request whose shape has a `GrantTokens` member. The token of a
+/// retired or revoked grant is accepted, but has no effect.
+///
+/// Errors: InvalidGrantTokenException for a token that was never issued.
 pub(crate) fn require_tokens(call: &Call<'_>, model: &Model) -> Result<(), Failure> {
     if !has_tokens(&model.kind) {
         return Ok(());
@@ -86,8 +90,8 @@ fn has_tokens(kind: &Kind) -> bool {
     }
 }
 
-/// The changes that remove some grants of a key that is being deleted, for a commit of their own; nothing once there are
-/// none.
+/// Returns the changes that remove the next batch of a deleted key's grants, for a separate commit.
+/// Returns `None` once no grants are left.
 pub(crate) fn remove_some(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
     let page = kms.records.list_grants(key, None, REMOVED_AT_ONCE)?;
     if page.records.is_empty() {
@@ -99,7 +103,7 @@ pub(crate) fn remove_some(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, F
     Ok(Some(changes))
 }
 
-/// What is left of a key's grants once [`remove_some`] finds none.
+/// Adds the removal of a key's grant count, which remains after [`remove_some`] has finished.
 pub(crate) fn remove_count(
     records: &Repository,
     key: &KeyName,

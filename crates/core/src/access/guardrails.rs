@@ -1,5 +1,5 @@
-//! Guardrails: policies that operators put over whole accounts. A change is in force when it is answered, and
-//! leaves an audit record; nobody inside an account can change its own.
+//! Guardrails: policies that operators apply to whole accounts. A change is audited, and is in
+//! force once it is acknowledged. No principal of an account can change its guardrail.
 
 use strongroom_base::id::AccountId;
 use strongroom_policy::{Grammar, Policy};
@@ -16,13 +16,13 @@ use crate::threads::locks::LockClass;
 /// Locks the guardrail, users, groups, roles and policies of an account, by account id.
 pub const PERMISSIONS_LOCK: LockClass = LockClass("permissions");
 
-/// The longest guardrail, in bytes: twice what an SCP of AWS Organizations may have.
+/// The maximum size of a guardrail in bytes, twice that of an SCP in AWS Organizations.
 pub const GUARDRAIL_BYTES_MAX: usize = 10_240;
 
-/// Why a guardrail is not set, shown or removed.
+/// The error of an operator's command, such as setting, showing or removing a guardrail.
 #[derive(Debug)]
 pub enum Unchanged {
-    /// It was asked for wrongly; for the operator.
+    /// The command was refused, with a message for the operator.
     Refused(String),
     /// The records could not be read or written.
     Failed(Failure),
@@ -34,7 +34,7 @@ impl From<Failure> for Unchanged {
     }
 }
 
-/// Puts `document` over `account`, in place of what was there; `None` takes it away.
+/// Replaces the guardrail of `account` with `document`, or removes it if that is `None`.
 pub async fn change(kms: &Kms, account: &str, document: Option<&str>) -> Result<(), Unchanged> {
     let account = existing(kms, account)?;
     if let Some(document) = document {
@@ -51,7 +51,7 @@ pub async fn change(kms: &Kms, account: &str, document: Option<&str>) -> Result<
     .await
 }
 
-/// Changes what is recorded of `account`, and tells the audit that an operator did `operation`.
+/// Changes the record of `account`, and audits that as the operator's `operation`.
 pub(crate) async fn change_account(
     kms: &Kms,
     account: AccountId,
@@ -74,14 +74,14 @@ pub(crate) async fn change_account(
     Ok(kms.records.commit(changes).await?)
 }
 
-/// The guardrail of `account`, as it was given.
+/// Returns the guardrail of `account` as it was submitted.
 pub fn document(kms: &Kms, account: &str) -> Result<Option<String>, Unchanged> {
     let account = existing(kms, account)?;
     let stored = kms.records.account(&account)?;
     Ok(stored.and_then(|stored| stored.record.guardrail))
 }
 
-/// The account with this id, which there is.
+/// Parses an account ID, and fails unless the account exists.
 pub fn existing(kms: &Kms, account: &str) -> Result<AccountId, Unchanged> {
     let refused = |text: &str| Unchanged::Refused(text.to_owned());
     let id = account.parse();
@@ -103,7 +103,7 @@ fn check(document: &str) -> Result<(), Unchanged> {
     }
 }
 
-/// An account of development, which is stored from now on.
+/// Returns the first record of a development account that has not been stored yet.
 fn unstored(kms: &Kms, id: AccountId) -> AccountRecord {
     AccountRecord::new(id, kms.env.clock.now().into())
 }

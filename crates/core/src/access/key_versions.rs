@@ -1,7 +1,7 @@
 //! The earlier versions of an imported transit key that signs or computes HMACs.
 //!
-//! Each imported version is a KMS key of its own, with the alias `NAME/-vN`, and `NAME` is the latest.
-//! On the Vault port, that named key governs them all: its permissions and its state decide. Versions
+//! Each imported version is a KMS key of its own, with the alias `NAME/-vN`, and `NAME` is the
+//! latest. On the Vault port, the permissions and state of that named key govern them all. Versions
 //! that a rotation adds are materials of the named key.
 
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! AWS managed keys: the keys behind `alias/aws/NAME`, which come into being when they are first named.
-//! Never made for any account but the caller's own.
+//! AWS managed keys: the keys behind `alias/aws/NAME`. Each is created when a request first names
+//! it, and only in the caller's own account.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +46,7 @@ impl Message for Create {
     type Reply = Option<u64>;
 }
 
-/// Has `kms` create keys for other nodes while it leads.
+/// Registers the handler with which the leader creates keys for other nodes.
 pub fn register(kms: &Arc<Kms>) {
     kms.handle(|kms, Create(alias)| async move {
         let _lead = kms.lead()?;
@@ -62,8 +62,7 @@ pub fn register(kms: &Arc<Kms>) {
     });
 }
 
-/// Makes the AWS managed keys that `targets` name by alias and that do not exist yet, before they are
-/// looked up.
+/// Creates the missing AWS managed keys that `targets` name by alias. Call it before authorization.
 pub async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<(), Failure> {
     for target in targets {
         let Some((name, alias)) = named_by(call, target) else {
@@ -74,7 +73,7 @@ pub async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<(), Failu
         }
         // Boxed, so that this rare path does not enlarge the future of every call.
         match Box::pin(create_anywhere(call.kms, name, &alias)).await {
-            // Somebody else was first, and there is but one.
+            // After a conflict, a concurrent call has already created the key.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(other) => return Err(other),
         }

@@ -35,10 +35,10 @@ pub struct Needs {
     /// The action that lists them, if their policies can let a principal call `actions` without an
     /// identity-based policy.
     pub lists_policies: Option<&'static str>,
-    /// The actions that reveal what decides on the access to one of its resources.
+    /// The actions that read the settings that govern access to one of its resources.
     pub reads: &'static [&'static str],
-    /// The beginnings of the condition keys that a resource decides, in lower case. Each has the one
-    /// of `reads` that reveals its value, or else an empty text.
+    /// The lowercase prefixes of the condition keys whose values come from the resource. Each is
+    /// paired with the action in `reads` that reveals its value, or with an empty string.
     pub fixed_keys: &'static [(&'static str, &'static str)],
     /// The permissions that its calls check, or that a cache spares them, without an audit record.
     pub unrecorded: &'static [Unrecorded],
@@ -67,7 +67,7 @@ pub struct KeyNeed {
 pub struct Relative {
     /// Its ARN.
     pub arn: String,
-    /// What it is to the other.
+    /// Its relation to the other resource.
     pub relation: Relation,
 }
 
@@ -79,7 +79,7 @@ pub enum Relation {
     ForeignCopy,
     /// An earlier version, with its number, of the transit key that has this alias.
     Version(u32, String),
-    /// The transit key with this alias, whose permissions decide on the other on the Vault port.
+    /// The transit key with this alias, whose permissions govern the other key on the Vault port.
     Governor(String),
 }
 

@@ -1,4 +1,4 @@
-//! From what a client wrote to the key it means, with AWS's errors where it means none.
+//! Resolves key IDs, ARNs and aliases to keys, with AWS's errors for invalid or unknown references.
 
 use std::sync::Arc;
 
@@ -15,18 +15,19 @@ use crate::storage::key::{Key, KeyName, alias_arn};
 use crate::storage::records::{AliasRecord, Stored};
 use crate::storage::repository::{AliasName, Repository};
 
-/// How an operation lets a key be named.
+/// The forms of key reference that an operation accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Naming {
     /// By key id or key ARN.
     Key,
     /// By alias name or alias ARN, too.
     KeyOrAlias,
-    /// By key id or key ARN, and an alias has an error of its own: rotation and multi-Region operations.
+    /// By key ID or key ARN, with a specific error for an alias. Rotation and multi-Region
+    /// operations use this.
     KeyNoAlias,
 }
 
-/// What a key reference names, before any look-up.
+/// A parsed key reference that has not been looked up yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reference {
     /// A key.
@@ -36,7 +37,8 @@ pub enum Reference {
 }
 
 impl Reference {
-    /// Reads `text` as `caller` in `region` means it. Errors: NotFoundException.
+    /// Parses `text` relative to the account of `caller` and to `region`. Errors:
+    /// NotFoundException, or InvalidArnException for an alias under [`Naming::KeyNoAlias`].
     pub fn parse(
         text: &str,
         naming: Naming,
@@ -94,7 +96,7 @@ impl Reference {
         })
     }
 
-    /// The account that owns what is named.
+    /// Returns the account that owns the key or alias.
     pub fn account(&self) -> AccountId {
         match self {
             Self::Key(name) => name.account,
@@ -103,7 +105,7 @@ impl Reference {
     }
 }
 
-/// The key named by `reference`. Errors: NotFoundException.
+/// Returns the key that `reference` names. Errors: NotFoundException.
 pub fn key(records: &Repository, reference: &Reference) -> Result<Arc<Key>, Failure> {
     match reference {
         Reference::Key(name) => existing(records, name),
@@ -111,7 +113,7 @@ pub fn key(records: &Repository, reference: &Reference) -> Result<Arc<Key>, Fail
     }
 }
 
-/// An alias and its key. Errors: NotFoundException.
+/// Returns an alias and its key. Errors: NotFoundException.
 pub(crate) fn alias(
     records: &Repository,
     name: &AliasName,
@@ -129,7 +131,7 @@ pub(crate) fn alias(
         region: name.region.clone(),
         id: alias.record.target.clone(),
     };
-    // An alias is gone before its key, so a target that is missing is damage, or the alias changed meanwhile.
+    // An alias is deleted before its key, so a missing target means damage or a concurrent change.
     let key = records
         .key(&target)?
         .ok_or(Cause::Inconsistent("an alias's key is missing"))?;
@@ -142,7 +144,7 @@ fn existing(records: &Repository, name: &KeyName) -> Result<Arc<Key>, Failure> {
         .ok_or_else(|| not_found(text::key_not_found(&name.arn())).into())
 }
 
-/// Whether `text` is the ARN of something of KMS in `region` whose account is none.
+/// Returns whether `text` is a KMS ARN in `region` with an invalid account ID.
 pub fn is_nobodys(text: &str, region: &Region) -> bool {
     let is_nobodys = |arn: Arn| {
         arn.service() == "kms"
@@ -152,14 +154,14 @@ pub fn is_nobodys(text: &str, region: &Region) -> bool {
     text.parse().is_ok_and(is_nobodys)
 }
 
-/// Whether `text` is an ARN of another Region than `region`.
+/// Returns whether `text` is an ARN in a Region other than `region`.
 pub(crate) fn is_elsewhere(text: &str, region: &Region) -> bool {
     text.parse()
         .is_ok_and(|arn: Arn| !arn.region().is_empty() && arn.region() != region.as_str())
 }
 
-/// The key in `region` to which the key of another Region that `text` names is related, if `caller`'s
-/// account owns them.
+/// If `text` names a multi-Region key of the caller's account in another Region, returns its
+/// related key in `region`.
 pub(crate) fn related_elsewhere(
     records: &Repository,
     text: &str,
@@ -188,14 +190,15 @@ fn key_elsewhere(text: &str, caller: &Caller, region: &Region) -> Option<KeyName
     }
 }
 
-/// The material that a symmetric ciphertext names. Errors: InvalidCiphertextException when it is none of ours.
+/// Returns the material ID in a symmetric ciphertext. Errors: InvalidCiphertextException if the
+/// ciphertext does not have Strongroom's format.
 pub fn ciphertext_material(ciphertext: &[u8]) -> Result<&MaterialId, Failure> {
     let material = ciphertext::material_id(ciphertext);
     material.ok_or_else(|| refuse(KmsException::InvalidCiphertext))
 }
 
-/// The key in `region` whose material `ciphertext` names, whoever owns it; `None` when there is none. Errors:
-/// InvalidCiphertextException when it is no ciphertext of ours.
+/// Returns the key in `region`, of any account, whose material `ciphertext` names, if there is one.
+/// Errors: InvalidCiphertextException if the ciphertext does not have Strongroom's format.
 pub(crate) fn key_of_ciphertext(
     records: &Repository,
     ciphertext: &[u8],

@@ -1,5 +1,5 @@
-//! Strict audit: whether replies to an account wait until their records are on the disk. Set by operators, never by
-//! anybody inside an account; in force when it is answered.
+//! Strict audit, under which an account's responses wait until their audit records are on disk.
+//! Only operators can set it, and a change is in force once it is acknowledged.
 
 use strongroom_base::id::AccountId;
 
@@ -8,7 +8,7 @@ use crate::call::Call;
 use crate::kms::Kms;
 use crate::storage::records::{AccountRecord, Strictness};
 
-/// Sets how strict the audit of `account` is.
+/// Sets the audit strictness of `account`.
 pub async fn change(kms: &Kms, account: &str, strictness: Strictness) -> Result<(), Unchanged> {
     let account = existing(kms, account)?;
     let (operation, strict_audit) = match strictness {
@@ -19,8 +19,8 @@ pub async fn change(kms: &Kms, account: &str, strictness: Strictness) -> Result<
     change_account(kms, account, operation, change).await
 }
 
-/// How strict the audit of `call` is: the caller's account counts, and so do those whose keys were used, as they are
-/// told of it too. What cannot be read counts as strict.
+/// Returns the audit strictness of `call`. Both the caller's account and the owners of its
+/// resources count, because they all receive the event. An unreadable setting counts as strict.
 pub(crate) fn of_call(call: &Call<'_>) -> Strictness {
     let caller = std::iter::once(call.caller.account);
     of_accounts(call.kms, caller.chain(call.other_owners()))

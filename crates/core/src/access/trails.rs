@@ -1,4 +1,5 @@
-//! How trails are named. A name has one spelling: decisions are made on the ARN that comes of it.
+//! Parses the names and ARNs of trails. Each trail has one canonical ARN, on which it is
+//! authorized.
 
 use strongroom_aws::error::{CloudTrailException, Refusal};
 use strongroom_aws::text::cloudtrail as text;
@@ -11,8 +12,8 @@ const NAME_CHARACTERS_MIN: usize = 3;
 const NAME_CHARACTERS_MAX: usize = 128;
 
 impl TrailName {
-    /// The trail that `reference`, a name in this Region or an ARN, stands for. Errors: InvalidTrailNameException,
-    /// CloudTrailARNInvalidException.
+    /// Parses `reference`, which is a trail name in this Region or an ARN. Errors:
+    /// InvalidTrailNameException, CloudTrailARNInvalidException.
     pub fn parse(reference: &str, account: &AccountId, region: &Region) -> Result<Self, Refusal> {
         if is_arn(reference) {
             return Self::of_arn(reference);
@@ -25,8 +26,8 @@ impl TrailName {
         })
     }
 
-    /// The trail with this ARN. Errors: CloudTrailARNInvalidException, ResourceTypeNotSupportedException for other
-    /// things of CloudTrail's.
+    /// Parses a trail ARN. Errors: CloudTrailARNInvalidException, or
+    /// ResourceTypeNotSupportedException for another kind of CloudTrail resource.
     pub fn of_arn(arn: &str) -> Result<Self, Refusal> {
         let invalid = || {
             Refusal::new(
@@ -41,13 +42,13 @@ impl TrailName {
         }
         match check_name(&name.name) {
             Ok(()) if name.arn() == arn => Ok(name),
-            // Another spelling of an ARN, with which a policy would not match.
+            // Policies would not match a non-canonical spelling of the ARN.
             Ok(()) | Err(_) => Err(invalid()),
         }
     }
 }
 
-/// What an ARN of CloudTrail names, and its kind.
+/// Splits a CloudTrail ARN into a name and a resource type.
 fn split(arn: &str) -> Option<(TrailName, &str)> {
     let mut parts = arn.splitn(6, ':').skip(3);
     let (region, account, resource) = (parts.next()?, parts.next()?, parts.next()?);
@@ -60,7 +61,7 @@ fn split(arn: &str) -> Option<(TrailName, &str)> {
     Some((name, kind))
 }
 
-/// Whether a reference is an ARN and no name.
+/// Returns whether `reference` is an ARN rather than a name.
 pub fn is_arn(reference: &str) -> bool {
     reference.starts_with("arn:")
 }

@@ -1,4 +1,4 @@
-//! Who called, as the audit records it. Nothing here decides anything.
+//! Describes the caller for audit records. Nothing here affects authorization.
 
 use strongroom_audit::cloudtrail::STARTED_BY;
 use strongroom_audit::record::IdentityView;
@@ -11,7 +11,7 @@ use crate::identity::{Caller, Identity, User, root_arn, user_arn};
 use crate::storage::records::SessionRecord;
 
 impl Call<'_> {
-    /// Who called, as the audit records it: CloudTrail User Guide, userIdentity.
+    /// Returns the caller as the audit record describes it (CloudTrail User Guide, userIdentity).
     pub(super) fn recorded_identity(&self) -> RecordedIdentity {
         match self.web_identity.get() {
             Some(who) => self.identity_of_token(who),
@@ -19,7 +19,8 @@ impl Call<'_> {
         }
     }
 
-    /// The same of a caller without a session, borrowed; of others `None`.
+    /// Returns a borrowed form of that identity, or `None` if the caller has a session or an OIDC
+    /// token.
     pub(super) fn recorded_identity_view(&self) -> Option<IdentityView<'_>> {
         let caller = &self.caller;
         if self.web_identity.get().is_some() || caller.session.is_some() {
@@ -34,7 +35,7 @@ impl Call<'_> {
         })
     }
 
-    /// Whom a token vouches for: the subject, and `PROVIDER:audience:subject`.
+    /// Describes the subject of an OIDC token, with `PROVIDER:audience:subject` in place of an ARN.
     fn identity_of_token(&self, who: &WebIdentity) -> RecordedIdentity {
         let provider = who.provider_arn(self.caller.partition(), &self.caller.account);
         RecordedIdentity {
@@ -58,8 +59,8 @@ pub fn audit_identity(caller: &Caller) -> RecordedIdentity {
     }
 }
 
-/// Returns the name under which the records of `account` show `caller` behind a role session that
-/// it starts there. Another account learns only the IDs that its own events have.
+/// Returns the name by which the audit records of `account` identify `caller` when it starts a role
+/// session there. Another account learns only the IDs that its own events already contain.
 pub fn person_for(caller: &Caller, account: AccountId) -> Option<String> {
     match &caller.identity {
         Identity::Service | Identity::Web(_) | Identity::Anonymous => None,
@@ -111,7 +112,7 @@ pub fn session(caller: &Caller) -> Option<Session> {
     })
 }
 
-/// Whose federated user `caller` is: of `user`, or of the root.
+/// Returns the issuer of a federated user's session: `user`, or else the root.
 fn issuer(caller: &Caller, user: Option<&User>) -> Issuer {
     match user {
         Some(User { record, .. }) => Issuer {

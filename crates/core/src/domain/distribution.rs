@@ -51,7 +51,7 @@ impl Stage {
     }
 }
 
-/// Has the key process use the folder's `hsm.seal`, which may be newer than the one it started with.
+/// Loads the folder's `hsm.seal` into the key process, which may have started with an older one.
 pub async fn load(key_process: &KeyProcess, folder: &Folder) -> Result<SealVersion, DomainError> {
     let seal = folder.read_file(SEAL_FILE, SEAL_BYTES_MAX)?;
     let seal = seal.ok_or(DomainError::NoSeal)?;
@@ -72,7 +72,7 @@ pub async fn install(kms: &Kms, nodes: &Nodes, folder: &Folder) -> Result<(), Do
         let text = format!("this node lacks the current {SEAL_FILE}; copy it from another node");
         return Err(DomainError::Nodes(text));
     }
-    // What was derived from a retired key goes with it.
+    // Drop the signing keys that may derive from a retired domain key.
     kms.signers.forget_keys();
     // The anchor must know the new seal, so that a return to the old one is noticed.
     kms.records
@@ -86,7 +86,7 @@ pub async fn install(kms: &Kms, nodes: &Nodes, folder: &Folder) -> Result<(), Do
     Ok(())
 }
 
-/// Has `change` take effect on all nodes, or on none.
+/// Applies `change` on all nodes, or on none.
 pub(super) async fn commit(
     kms: &Kms,
     nodes: &Arc<Nodes>,
@@ -157,7 +157,8 @@ fn staged_name(seal: SealVersion) -> String {
     format!("{STAGED}{}", hex::encode(&seal.digest))
 }
 
-/// Returns the seals in the data folder `folder` that the records may need, but `hsm.seal` is not.
+/// Returns the paths of the staged seals in the data folder. The records may need one that is not
+/// yet installed as `hsm.seal`.
 pub fn staged_seals(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut staged = Vec::new();
     for entry in std::fs::read_dir(folder)? {

@@ -1,4 +1,4 @@
-//! The seeds of devices for a second factor, when the domain key changes.
+//! Rewraps the seeds of MFA devices when the domain key changes.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::kms::Kms;
 use crate::storage::records::{MfaDeviceRecord, Stored};
 use crate::storage::repository::Changes;
 
-/// Wraps every seed again that is not of the rotation's epoch.
+/// Rewraps every seed that is not under the rotation's epoch.
 pub(super) async fn rewrap(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let mut after = None;
@@ -38,7 +38,7 @@ async fn rewrap_one(kms: Arc<Kms>, stored: Stored<MfaDeviceRecord>) -> Result<()
     kms.records.commit(changes).await
 }
 
-/// How many seeds are wrapped under the domain key of `epoch`.
+/// Returns the number of seeds that are wrapped under the domain key of `epoch`.
 pub(super) async fn count(kms: &Kms, epoch: u32) -> Result<u64, DomainError> {
     let (mut count, mut after) = (0, None);
     loop {
@@ -50,7 +50,7 @@ pub(super) async fn count(kms: &Kms, epoch: u32) -> Result<u64, DomainError> {
             Some(cursor) => after = Some(cursor),
             None => return Ok(count),
         }
-        // Requests go on between the pages.
+        // Let requests run between pages.
         tokio::task::yield_now().await;
     }
 }

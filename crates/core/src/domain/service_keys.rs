@@ -1,4 +1,5 @@
-//! The keys that services own, when the domain key changes. There is one for each service, so they fit in one page.
+//! Rewraps the keys that services own when the domain key changes. There is one for each service,
+//! so they fit in one page.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::kms::Kms;
 use crate::storage::records::{ServiceKeyRecord, Stored};
 use crate::storage::repository::Changes;
 
-/// Wraps every key again that is not of the rotation's epoch.
+/// Rewraps every key that is not under the rotation's epoch.
 pub(super) async fn rewrap(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let page = rotation.read_page::<ServiceKeyRecord>(kms, Table::ServiceKeys, None)?;
@@ -31,7 +32,7 @@ async fn rewrap_one(kms: Arc<Kms>, stored: Stored<ServiceKeyRecord>) -> Result<(
     kms.records.commit(changes).await
 }
 
-/// How many keys are wrapped under the domain key of `epoch`.
+/// Returns the number of keys that are wrapped under the domain key of `epoch`.
 pub(super) fn count(kms: &Kms, epoch: u32) -> Result<u64, DomainError> {
     let keys = kms.records.list_service_keys(None, PAGE)?.records;
     let of_epoch = keys

@@ -53,7 +53,7 @@ pub fn account_of(state: &State, id: &str) -> Result<Option<AccountId>, Failure>
     Ok(exists.then_some(account))
 }
 
-/// Adds to `changes` what [`account_of`] needs after `key` is deleted.
+/// Adds to `changes` the record that [`account_of`] needs after `key` is deleted.
 pub fn remember_deleted(
     records: &Repository,
     changes: Changes,

@@ -1,5 +1,7 @@
-//! Accounts, access keys and sessions: who signed a request. A secret access key never comes here but to be
-//! handed out once: the key process gives the day's signing key, which is kept for a while.
+//! Authenticates requests by their access keys and sessions.
+//!
+//! The service sees a secret access key only once, to return it to its owner. For verification, the
+//! key process derives the day's signing key, which is cached here.
 
 mod bearer;
 
@@ -32,10 +34,11 @@ use crate::usage::credentials::CredentialUses;
 const SIGNING_KEYS_MAX: usize = 16_384;
 /// The most sessions kept.
 const SESSIONS_MAX: usize = 16_384;
-/// The longest session token taken, in characters: as long as all headers of a request.
+/// The maximum length of a session token in characters, which equals the limit on all request
+/// headers.
 const SESSION_TOKEN_LENGTH_MAX: usize = 32 * 1024;
 
-/// The service that tells everybody who they are, even once their role is gone.
+/// The service that still identifies a session after its role is deleted.
 const IDENTITY_SERVICE: &str = "sts";
 /// The only service that accepts Signature Version 2.
 const LINK_SERVICE: &str = "s3";
@@ -43,12 +46,12 @@ const LINK_SERVICE: &str = "s3";
 /// The account of `test`/`test`, and of every other access key id that is its own secret.
 const DEVELOPMENT_ACCOUNT: &str = "000000000000";
 const DEVELOPMENT_KEY_ID: &str = "test";
-/// The secret of access key ids that are accounts.
+/// The development secret for an access key ID that is an account ID.
 const DEVELOPMENT_SECRET: &str = "test";
 
-/// What the ids of long-term access keys begin with (IAM User Guide, "Unique identifiers").
+/// The prefix of long-term access key IDs (IAM User Guide, "Unique identifiers").
 pub const LONG_TERM_PREFIX: &str = "AKIA";
-/// What the ids of temporary access keys begin with.
+/// The prefix of temporary access key IDs.
 pub const TEMPORARY_PREFIX: &str = "ASIA";
 pub(super) const ID_ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const UNIQUE_ID_RANDOM_LENGTH: usize = 17;
@@ -90,7 +93,7 @@ impl Default for SigningKeys {
 pub enum Unverified {
     /// The signature is wrong.
     Refused(AuthFailure),
-    /// The key it should have been made with is not to be had now.
+    /// The signing key is unavailable.
     Failed(Failure),
 }
 
@@ -108,25 +111,26 @@ impl From<Failure> for Unverified {
 
 enum Owner {
     Development(AccountId),
-    /// On a development server, whoever has an access key id that nobody has.
+    /// On a development server, a caller with an unknown access key ID.
     Anybody(AccountId),
     AccessKey(Arc<Stored<AccessKeyRecord>>),
     Session(Arc<Session>),
 }
 
-/// Who signed requests lately: what would otherwise be derived, opened or asked for again with each.
+/// Caches of recently verified credentials, which save deriving or decrypting them for each
+/// request.
 pub struct Signers {
     keys: SigningKeys,
     sessions: Sessions,
     bearers: bearer::Verified,
     /// The last uses of access keys and roles.
     pub uses: CredentialUses,
-    /// Sessions that began earlier are nobody's: everything was reset since.
+    /// The time of the last reset. Sessions that began earlier are invalid.
     since: UnixMillis,
 }
 
 impl Signers {
-    /// Nobody yet, and nobody whose session began before `since`.
+    /// Creates empty caches that refuse sessions issued before `since`.
     pub(crate) fn since(since: UnixMillis) -> Self {
         Self {
             keys: SigningKeys::default(),
@@ -151,19 +155,22 @@ impl Signers {
         }
     }
 
-    /// Forgets all signing keys: each is derived again when it is next asked for.
+    /// Drops all cached signing keys. Each is derived again on its next use.
     pub fn forget_keys(&self) {
         self.keys.0.clear();
         self.bearers.clear();
     }
 
-    /// The key that a claim was verified with lately.
+    /// Returns the cached signing key that recently verified `claim`.
     pub fn key_of(&self, claim: &Claim<'_>) -> Option<Arc<SigningKey>> {
         self.keys.get(claim)
     }
 
-    /// Verifies `claim`: who signed, or `None` when there is no such access key or session. The caller's ARN is in the
-    /// partition of `home`. A signing key or session is kept only once a signature was right: others must not drive it out.
+    /// Verifies the signature of `claim`, and returns the caller, or `None` if the access key or
+    /// session is unknown. The caller's ARN is in the partition of `home`.
+    ///
+    /// Signing keys and sessions are cached only after a valid signature, so that unauthenticated
+    /// clients cannot evict them.
     pub async fn verify(
         &self,
         state: &State,
@@ -202,8 +209,9 @@ impl Signers {
         }
     }
 
-    /// Verifies a link of S3's Signature Version 2, which covers `message`: who signed, or `None` when there is no such access key or
-    /// session. The caller's ARN is in the partition of `home`.
+    /// Verifies an S3 link whose Signature Version 2 covers `message`. Returns the caller, or
+    /// `None` if the access key or session is unknown. The caller's ARN is in the partition of
+    /// `home`.
     pub async fn verify_link(
         &self,
         state: &State,
@@ -241,7 +249,7 @@ impl Signers {
         }
     }
 
-    /// The caller of a session whose signature was right.
+    /// Returns the caller of a session whose signature is valid.
     fn session_caller(
         &self,
         state: &State,
@@ -284,7 +292,7 @@ impl Signers {
     ) -> Result<Option<Owner>, Failure> {
         let is_development = state.accounts == AccountRule::Every;
         match session_token {
-            // moto has its users set all three variables to one text.
+            // Users of moto set all three credential variables to the same value.
             Some(token) if is_development && token == id => {}
             Some(token) => return Ok(self.session(state, id, token)?.map(Owner::Session)),
             None => {}
@@ -304,7 +312,7 @@ impl Signers {
         }
     }
 
-    /// The session that `token` is of; `None` unless it is one of ours, with this access key.
+    /// Decrypts a session token. Returns `None` unless this server issued it for `access_key_id`.
     fn session(
         &self,
         state: &State,
@@ -336,7 +344,7 @@ impl Signers {
     }
 }
 
-/// Has the key process verify what a secret access key signed.
+/// Asks the key process to verify a signature made with a secret access key.
 async fn verify_message(
     state: &State,
     token: &[u8],
@@ -357,8 +365,8 @@ async fn verify_message(
     }
 }
 
-/// A session's secret that the key process does not open, because the epoch it was wrapped in is retired, is
-/// nobody's any more.
+/// Derives the signing key. A session whose secret was wrapped under a retired epoch counts as an
+/// unknown access key.
 async fn signing_key(
     state: &State,
     owner: &Owner,
@@ -391,8 +399,8 @@ async fn derive(state: &State, owner: &Owner, claim: &Claim<'_>) -> Result<Signi
     Ok(SigningKey::new(state.key_process.call(&command).await?.key))
 }
 
-/// Who signs with an access key id that nobody has, on a development server. Ids in AWS's form stay unknown: they are of
-/// deleted keys, or of real accounts whose requests were never meant to come here.
+/// Returns the owner of an unknown access key ID on a development server. IDs in AWS's format stay
+/// unknown: they belong to deleted keys, or to real accounts whose requests were misdirected.
 fn anybody(id: &str) -> Option<Owner> {
     let of_aws = [LONG_TERM_PREFIX, TEMPORARY_PREFIX];
     let is_of_aws = of_aws.iter().any(|prefix| id.starts_with(prefix));
@@ -408,8 +416,8 @@ pub(crate) fn may_be_issued(id: &str) -> bool {
     random.is_some_and(|random| random.len() == 16 && !random.ends_with("EXAMPLE"))
 }
 
-/// The secret of an access key id that nothing is stored of. It is no secret, but a page in a browser that sends requests to
-/// this machine cannot sign them.
+/// Returns the development secret for an access key ID that is not stored. It is not confidential,
+/// but the required signature stops web pages from sending requests to this machine.
 fn development_secret(id: &str) -> &str {
     match id.parse::<AccountId>() {
         Ok(_) => DEVELOPMENT_SECRET,
@@ -417,7 +425,7 @@ fn development_secret(id: &str) -> &str {
     }
 }
 
-/// Takes in the secret of an access key that was chosen. Held by whoever stores it: [`State::making_token`].
+/// Imports the secret of a preset access key. Hold [`State::making_token`] until it is stored.
 pub async fn take_secret(
     state: &State,
     account: &AccountId,
@@ -434,7 +442,8 @@ pub async fn take_secret(
     })
 }
 
-/// Makes a secret access key and its wrapped form. Held by whoever stores it: [`State::making_token`].
+/// Generates a secret access key and its wrapped form. Hold [`State::making_token`] until it is
+/// stored.
 pub async fn new_secret(
     key_process: &KeyProcess,
     account: &AccountId,
@@ -451,7 +460,7 @@ pub async fn new_secret(
     })
 }
 
-/// What the token of a secret access key is bound to; `identity` is its account, `/` and its id.
+/// Returns the token attributes of a secret access key. `identity` is `ACCOUNT/ACCESS_KEY_ID`.
 fn secret_attributes(identity: &str) -> Attributes<'_> {
     Attributes {
         identity: identity.as_bytes(),
@@ -466,9 +475,9 @@ fn secret_attributes(identity: &str) -> Attributes<'_> {
     }
 }
 
-/// A secret access key that was just made.
+/// A newly created secret access key.
 pub struct NewSecret {
-    /// The secret, for whoever asked for it.
+    /// The plaintext secret, for the response.
     pub secret: Secret<String>,
     /// The secret as the key process wrapped it, for the store.
     pub token: Vec<u8>,
@@ -480,7 +489,7 @@ fn text(secret: &Secret<Vec<u8>>) -> Result<Secret<String>, Cause> {
     Ok(Secret::new(text.to_owned()))
 }
 
-/// A new unique id of an entity: its four-letter prefix and 17 random letters and digits.
+/// Generates the unique ID of an entity: a four-letter prefix and 17 random letters and digits.
 pub fn new_unique_id(env: &Env, prefix: &str) -> String {
     format!("{prefix}{}", random_letters::<UNIQUE_ID_RANDOM_LENGTH>(env))
 }

@@ -1,6 +1,8 @@
-//! The managed policies that every account has, as the texts beside this file describe them: their names are AWS's, and so
-//! are their permissions for the actions that we serve, which `test_managed_policies.py` compares. Other services are
-//! abridged. Never changed at run time.
+//! The AWS managed policies, defined by the text files in `aws_managed/`. They never change at run
+//! time.
+//!
+//! Their names match AWS's, and so do their permissions for the actions that Strongroom serves,
+//! which `test_managed_policies.py` checks. Permissions for other services are abridged.
 
 mod statements;
 
@@ -10,8 +12,10 @@ use std::sync::{Arc, LazyLock, OnceLock};
 
 use strongroom_policy::{CompiledPolicy, Grammar};
 
-/// Policies, with an empty line between two. The first line of each has the name, with a path if that is not `/`, and the id; the
-/// second says what it is for; then come the statements. Lines of `#` are comments.
+/// The policy definitions, separated by empty lines.
+///
+/// The first line of each has its name, preceded by any path other than `/`, and its ID. The second
+/// is its description, and the statements follow. Lines that begin with `#` are comments.
 pub const TEXTS: &[&str] = &[
     include_str!("aws_managed/general.txt"),
     include_str!("aws_managed/security.txt"),
@@ -20,7 +24,7 @@ pub const TEXTS: &[&str] = &[
     include_str!("aws_managed/operations.txt"),
 ];
 
-/// All of them, in the order of their names, case ignored.
+/// All AWS managed policies, sorted by name and ignoring case.
 pub static AWS_MANAGED_POLICIES: LazyLock<Vec<AwsManagedPolicy>> = LazyLock::new(|| {
     let mut all: Vec<_> = DOCUMENTS
         .iter()
@@ -38,13 +42,13 @@ static DOCUMENTS: LazyLock<Vec<Document>> = LazyLock::new(|| {
 
 /// A managed policy that every account has.
 pub struct AwsManagedPolicy {
-    /// Its name, which no other has, whatever the path.
+    /// Its name, which is unique across all paths.
     pub name: &'static str,
     /// Its path, `/` or `/…/`.
     pub path: &'static str,
     /// Its unique id.
     pub id: &'static str,
-    /// What it is for.
+    /// Its description.
     pub description: &'static str,
     /// The document.
     pub document: &'static Document,
@@ -52,19 +56,19 @@ pub struct AwsManagedPolicy {
 }
 
 impl AwsManagedPolicy {
-    /// The one with this name, whatever its case.
+    /// Looks up a policy by name, ignoring case.
     pub fn named(name: &str) -> Option<&'static Self> {
         let all = &*AWS_MANAGED_POLICIES;
         let place = all.binary_search_by(|policy| compare(policy.name, name));
         place.ok().and_then(|place| all.get(place))
     }
 
-    /// Its ARN.
+    /// Returns the ARN.
     pub fn arn(&self, partition: &str) -> String {
         ["arn:", partition, ":iam::aws:policy", self.path, self.name].concat()
     }
 
-    /// The document, compiled; none if it were broken, which a test excludes.
+    /// Returns the compiled document. A test ensures that this is never `None`.
     pub fn compiled(&self) -> Option<&Arc<CompiledPolicy>> {
         let compile = || {
             let policy = super::compile(self.document, Grammar::Identity);
@@ -90,7 +94,7 @@ impl AwsManagedPolicy {
     }
 }
 
-/// A policy's document, as JSON. Few are ever asked for, so each is written when that happens.
+/// The JSON document of a policy. It is generated on first use, because most are never needed.
 pub struct Document {
     head: &'static str,
     description: &'static str,
@@ -120,7 +124,7 @@ impl Deref for Document {
     }
 }
 
-/// Orders names as lists have them, whatever their case.
+/// Compares names case-insensitively, which is the order of listings.
 fn compare(one: &str, other: &str) -> Ordering {
     folded(one).cmp(folded(other))
 }

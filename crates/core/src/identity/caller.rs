@@ -1,4 +1,5 @@
-//! Who calls, and what policies may ask of them. Never what they may: that is decided in `policy`.
+//! The authenticated caller, and the attributes of it that policies can test. `policy` decides its
+//! permissions.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -22,20 +23,20 @@ use crate::storage::repository::Repository;
 pub struct Caller {
     /// The account.
     pub account: AccountId,
-    /// The access key that signed; "" of a service on its own socket.
+    /// The ID of the signing access key. Empty for a service on its own socket.
     pub access_key_id: String,
-    /// The principal's ARN; of a service its name.
+    /// The principal's ARN, or for a service, its name.
     pub arn: String,
-    /// aws:userid: the account of a root, `AIDA…` of a user, `AROA…:name` of a role's session,
-    /// `account:name` of a federated user.
+    /// The value of aws:userid: the account for a root, `AIDA…` for a user, `AROA…:name` for a role
+    /// session, and `account:name` for a federated user.
     pub user_id: String,
-    /// What it is.
+    /// The kind of principal, with its user or role.
     pub identity: Identity,
     /// The session that temporary credentials belong to.
     pub session: Option<Arc<Session>>,
 }
 
-/// What a caller is.
+/// The kind of a caller, with its user or role.
 #[derive(Clone)]
 pub enum Identity {
     /// The root of the account.
@@ -44,21 +45,22 @@ pub enum Identity {
     User(Arc<User>),
     /// A session of a role, with the role's ARN.
     Role(Arc<Role>, String),
-    /// A federated user of a user, or of the root.
+    /// A federated user, with the user who started the session, or `None` for the root.
     FederatedUser(Option<Arc<User>>),
     /// A service.
     Service,
-    /// Whoever sends an unsigned request: whom a token vouches for, once it is verified.
+    /// The sender of an unsigned request with an OIDC token, with the token's subject once it is
+    /// verified.
     Web(Option<Arc<WebIdentity>>),
-    /// A session of a role that is gone, with the ARN that the role had. It may ask who it is, and nothing else.
+    /// A session of a deleted role, with the role's former ARN. It may only call GetCallerIdentity.
     FormerRole(String),
-    /// Whoever signs nothing. Only policies of resources speak of them.
+    /// An unauthenticated caller, to which only resource policies apply.
     Anonymous,
 }
 
 /// A session with its inline policy compiled.
 pub struct Session {
-    /// What its token says.
+    /// The contents of its token.
     pub record: SessionRecord,
     /// Its inline policy.
     pub policy: Option<Arc<CompiledPolicy>>,
@@ -66,7 +68,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// The session that a token says. Errors: a session policy that cannot be read.
+    /// Creates a session from the contents of its token. Fails if its session policy is unreadable.
     pub fn new(record: SessionRecord) -> Result<Self, Unreadable> {
         let policy = record.policy.as_deref();
         let policy = policy.map(|document| compile(document, Grammar::Identity).map(Arc::new));
@@ -88,7 +90,7 @@ fn gone() -> Failure {
 }
 
 impl Caller {
-    /// The root of `account`; the partition is that of the Region called.
+    /// Returns the root of `account`, in the partition of `region`.
     pub fn root(account: AccountId, access_key_id: String, region: &Region) -> Self {
         Self {
             account,
@@ -100,7 +102,7 @@ impl Caller {
         }
     }
 
-    /// The user.
+    /// Returns `user` as a caller.
     pub fn user(user: Arc<User>, access_key_id: String, region: &Region) -> Self {
         let entity = &user.record.entity;
         Self {
@@ -113,7 +115,7 @@ impl Caller {
         }
     }
 
-    /// A service on its own socket, acting in `account`.
+    /// Returns a service that calls over its own socket and acts in `account`.
     pub fn service(principal: &str, account: AccountId) -> Self {
         Self {
             account,
@@ -125,8 +127,8 @@ impl Caller {
         }
     }
 
-    /// Whoever sends an unsigned request about `account`. `provider` is the name under which trust policies may
-    /// know who vouches: host or ARN; "" names nobody.
+    /// Returns the sender of an unsigned request with an OIDC token for `account`. `provider` is
+    /// the host or ARN by which trust policies name the provider; an empty string matches none.
     pub fn web_identity(
         account: AccountId,
         provider: &str,
@@ -142,7 +144,7 @@ impl Caller {
         }
     }
 
-    /// Whoever signs nothing, before something that `owner` has.
+    /// Returns an anonymous caller of a resource that belongs to `owner`.
     pub fn anonymous(owner: AccountId) -> Self {
         Self {
             account: owner,
@@ -154,7 +156,7 @@ impl Caller {
         }
     }
 
-    /// Whose long-term access key it is; `None` when its user is gone.
+    /// Returns the owner of a long-term access key, or `None` if its user was deleted.
     pub(crate) fn of_access_key(
         records: &Repository,
         key: &AccessKeyRecord,
@@ -167,7 +169,8 @@ impl Caller {
         Ok(user.map(|user| Self::user(user, key.id.clone(), region)))
     }
 
-    /// Whose session it is; `None` when the user or role is gone, or the session was ended.
+    /// Returns the caller of `session`, or `None` if the session was ended, or its user or role
+    /// deleted.
     pub fn of_session(
         records: &Repository,
         session: Arc<Session>,
@@ -204,8 +207,10 @@ impl Caller {
         }))
     }
 
-    /// Whose session it was, when that was a role that is gone; `None` of all others, and of sessions that do not tell. STS API,
-    /// GetCallerIdentity, answers them, and no other service may take them for anybody.
+    /// Returns the caller of a session whose role was deleted. Returns `None` for other kinds of
+    /// session, and for tokens that do not record their role.
+    ///
+    /// STS API, GetCallerIdentity, answers such callers. No other service may accept them.
     pub(crate) fn of_former_role(session: Arc<Session>, region: &Region) -> Option<Self> {
         let record = &session.record;
         let SessionOf::Role(id) = &record.of else {
@@ -222,8 +227,11 @@ impl Caller {
         })
     }
 
-    /// The caller as the records have it now: a call may have waited since its signature was verified. Errors:
-    /// AccessDeniedException when its access key does not count any more, or its user or role is gone.
+    /// Reloads the caller from the current records, because a call may have waited since
+    /// authentication.
+    ///
+    /// Errors: AccessDeniedException if its access key or session is no longer valid, or its user
+    /// or role was deleted.
     pub fn now(&self, records: &Repository) -> Result<Cow<'_, Self>, Failure> {
         self.require_access_key(records)?;
         if let Some(session) = &self.session
@@ -256,7 +264,8 @@ impl Caller {
         })
     }
 
-    /// Sessions are checked by their sources; ids of another form are of development and of services.
+    /// Requires a long-term access key to be active. Sessions are checked by their sources instead,
+    /// and IDs of other forms belong to development servers and services.
     fn require_access_key(&self, records: &Repository) -> Result<(), Failure> {
         if self.session.is_some() || !self.access_key_id.starts_with(LONG_TERM_PREFIX) {
             return Ok(());
@@ -268,7 +277,7 @@ impl Caller {
         }
     }
 
-    /// What `known` is now, if it changed.
+    /// Returns the current record of `known`, if it has changed.
     fn user_now(
         &self,
         records: &Repository,
@@ -279,7 +288,7 @@ impl Caller {
         Ok(Some(now).filter(|now| !Arc::ptr_eq(now, known)))
     }
 
-    /// The same caller with what its user or role is now; a user may have another name.
+    /// Returns this caller with an updated user or role. A renamed user gets a new ARN.
     fn with(&self, identity: Identity) -> Self {
         let arn = match &identity {
             Identity::User(user) => user_arn(self.partition(), &user.record.entity),
@@ -321,7 +330,7 @@ impl Caller {
         }
     }
 
-    /// The caller as policies speak of it.
+    /// Returns the caller in the form that `policy` evaluates.
     pub fn principal(&self) -> policy::Caller<'_> {
         let kind = match &self.identity {
             Identity::Root => CallerKind::Root,
@@ -338,9 +347,9 @@ impl Caller {
             Identity::Web(_) => CallerKind::WebIdentity {
                 provider: &self.arn,
             },
-            // No policy names nobody, not even by `*`.
+            // An empty provider matches no principal, not even `*`.
             Identity::FormerRole(_) => CallerKind::WebIdentity { provider: "" },
-            // As a service without a name: `*` names it, and no account's policies speak of it.
+            // A service without a name matches `*`, and no account's policies apply to it.
             Identity::Anonymous => CallerKind::Service { principal: "" },
         };
         policy::Caller {
@@ -350,7 +359,7 @@ impl Caller {
         }
     }
 
-    /// The partition of the Region called.
+    /// Returns the partition of the Region that was called.
     pub fn partition(&self) -> &str {
         let mut parts = self.arn.split(':');
         match (parts.next(), parts.next()) {
@@ -365,7 +374,7 @@ impl Caller {
         self.user_id.split(':').next().unwrap_or_default()
     }
 
-    /// aws:PrincipalArn: of a session of a role, the role's.
+    /// Returns aws:PrincipalArn. For a role session, that is the role's ARN.
     pub fn principal_arn(&self) -> &str {
         match &self.identity {
             Identity::Role(_, arn) | Identity::FormerRole(arn) => arn,
@@ -391,8 +400,8 @@ impl Caller {
         }
     }
 
-    /// The tag whose key is `key`, in lower case, for aws:PrincipalTag: those of the session come before those of the user
-    /// or role.
+    /// Returns the value of aws:PrincipalTag for the lowercase `key`. Session tags take precedence
+    /// over those of the user or role.
     pub fn tag(&self, key: &str) -> Option<&str> {
         let of_session = self.session.as_deref().map(|session| &session.record.tags);
         let own = match &self.identity {
@@ -410,7 +419,7 @@ impl Caller {
         all.into_iter().find(named).map(|tag| tag.value.as_str())
     }
 
-    /// The tags of the caller's session that sessions it begins inherit.
+    /// Returns the session tags that chained sessions inherit.
     pub fn transitive_tags(&self) -> impl Iterator<Item = &TagRecord> {
         let record = self.session.as_deref().map(|session| &session.record);
         let inherited = |session: &'_ SessionRecord, tag: &TagRecord| {
@@ -423,15 +432,17 @@ impl Caller {
         })
     }
 
-    /// Whether it is a session that GetSessionToken or GetFederationToken began, of a user or the root and not of a role, and that
-    /// has no second factor.
+    /// Returns whether this is a session from GetSessionToken or GetFederationToken without MFA.
+    /// Such a session belongs to a user or the root, never to a role.
     pub fn is_user_session(&self) -> bool {
         let is_of_role = matches!(self.identity, Identity::Role(..) | Identity::FormerRole(_));
         self.session.is_some() && !is_of_role && self.second_factor().is_none()
     }
 
-    /// When the second factor of the caller's session was verified, if it began with one. IAM User Guide, "Secure API access with MFA":
-    /// a code lets its user into a role, and says nothing of the role's session.
+    /// Returns when MFA was verified, if the session began with it.
+    ///
+    /// IAM User Guide, "Secure API access with MFA": a code lets its user assume a role, but the
+    /// role session has no MFA state.
     pub fn second_factor(&self) -> Option<UnixMillis> {
         if matches!(self.identity, Identity::Role(..) | Identity::FormerRole(_)) {
             return None;
@@ -458,7 +469,7 @@ impl Caller {
         }
     }
 
-    /// The source identity of the caller's session, which sessions it begins inherit.
+    /// Returns the source identity of the caller's session, which chained sessions inherit.
     pub fn source_identity(&self) -> Option<&str> {
         let session = self.session.as_deref()?;
         session.record.source_identity.as_deref()

@@ -29,7 +29,8 @@ pub use sources::{FEDERATION, OWN_SESSION, Source, sources_for};
 pub const SESSION_MAX: Duration = Duration::from_secs(36 * 60 * 60);
 /// STS API, AssumeRole: the longest session of a role.
 pub const ROLE_SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
-/// The most rights whose sessions one source can keep. It bounds the size of a record.
+/// The maximum number of rights whose sessions survive the end of one source. It bounds the size of
+/// a record.
 pub const KEPT_RIGHTS_MAX: usize = 4096;
 /// Covers the differences between the clocks of nodes.
 const CLOCK_MARGIN: Duration = Duration::from_secs(5 * 60);
@@ -67,7 +68,8 @@ pub(crate) struct EndedSourceRecord {
     /// When all sessions that it ends have expired.
     #[n(3)]
     expires: Millis,
-    /// The rights whose sessions go on, each with the earliest mark that these may have.
+    /// The rights whose sessions remain valid, each with the earliest mark that those sessions may
+    /// have.
     #[n(4)]
     kept: BTreeMap<String, Millis>,
 }
@@ -116,12 +118,13 @@ pub struct End {
 }
 
 impl End {
-    /// All of them.
+    /// Ends all sessions of `source`.
     pub fn all(source: Source<'_>) -> Self {
         Self::except(source, BTreeSet::new())
     }
 
-    /// All but those that `source` started with one of at most [`KEPT_RIGHTS_MAX`] rights.
+    /// Ends all sessions of `source`, except those that it started with a right in `kept`. That set
+    /// may have at most [`KEPT_RIGHTS_MAX`] entries.
     pub fn except(source: Source<'_>, kept: BTreeSet<String>) -> Self {
         let name = source.name();
         Self { name, kept }

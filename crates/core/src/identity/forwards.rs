@@ -1,5 +1,8 @@
-//! For whom the gateway of S3 stands towards KMS, for some minutes each, and by which keys the chunks of uploads are signed. Kept in
-//! memory only. A session says who it is, never what they may: that is decided again with each call.
+//! The forwarding sessions in which the S3 gateway calls KMS on behalf of a caller, and the signing
+//! keys of chunked uploads. Both are kept only in memory.
+//!
+//! A session lasts a few minutes. It identifies the caller but grants nothing: each call is
+//! authorized again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,38 +15,38 @@ use strongroom_base::{Env, Instant, hex};
 
 use super::Caller;
 
-/// The most callers for whom the gateway stands at one time.
+/// The maximum number of concurrent forwarding sessions.
 pub const SESSIONS_MAX: usize = 65_536;
-/// How long it stands for one.
+/// The lifetime of a forwarding session.
 pub(crate) const SESSION_TIME: Duration = Duration::from_secs(5 * 60);
-/// A session that is younger serves further requests of its caller, too.
+/// A session younger than this is reused for further requests of the same caller.
 const FRESH_TIME: Duration = Duration::from_secs(60);
 /// The most uploads with signed chunks at one time.
 pub const UPLOADS_MAX: usize = 65_536;
 /// How long the chunks of one upload may take.
 const UPLOAD_TIME: Duration = Duration::from_secs(12 * 60 * 60);
 
-/// Whom the gateway stands for.
+/// A session in which the gateway acts on behalf of a caller.
 pub struct Forward {
-    /// Who it is. What they may is looked up with each call.
+    /// The caller, whose permissions are looked up on each call.
     pub caller: Caller,
-    /// Where the buckets are that the caller's request names, and so their keys.
+    /// The Regions of the buckets that the request names, and therefore of their keys.
     pub regions: Vec<Region>,
     begun: Instant,
 }
 
-/// What signs the chunks of an upload.
+/// The parameters for verifying the chunk signatures of an upload.
 pub struct ChunkKey {
     /// The key.
     pub key: Arc<SigningKey>,
     /// The time of the request in seconds since the epoch.
     pub timestamp: i64,
-    /// What follows the access key in the credential of the request.
+    /// The credential scope, which follows the access key ID in the request's credential.
     pub scope: String,
     begun: Instant,
 }
 
-/// All that the gateway has of callers.
+/// The gateway's forwarding sessions and chunk signing keys.
 pub struct Forwards {
     sessions: Cache<String, Arc<Forward>>,
     /// The newest session of a caller.
@@ -62,7 +65,7 @@ impl Default for Forwards {
 }
 
 impl Forwards {
-    /// A session that stands for `caller` where `regions` are.
+    /// Returns the ID of a new or recent session that acts for `caller` in `regions`.
     pub fn begin(&self, env: &Env, caller: &Caller, regions: Vec<Region>) -> String {
         let now = env.clock.monotonic();
         let who = named(caller, &regions);
@@ -83,14 +86,14 @@ impl Forwards {
         session
     }
 
-    /// Whom `session` stands for, if it still does.
+    /// Looks up `session`, unless it has expired.
     pub fn find(&self, env: &Env, session: &str) -> Option<Arc<Forward>> {
         let found = self.sessions.get(session)?;
         let age = env.clock.monotonic().since(found.begun);
         (age < SESSION_TIME).then_some(found)
     }
 
-    /// Keeps what signs the chunks of an upload: the name under which it is found again.
+    /// Stores the chunk signing key of an upload, and returns the name for looking it up.
     pub fn begin_upload(
         &self,
         env: &Env,
@@ -109,7 +112,7 @@ impl Forwards {
         name
     }
 
-    /// What [`Forwards::begin_upload`] kept.
+    /// Returns the key that [`Forwards::begin_upload`] stored, unless it has expired.
     pub fn upload(&self, env: &Env, name: &str) -> Option<Arc<ChunkKey>> {
         let found = self.uploads.get(name)?;
         let age = env.clock.monotonic().since(found.begun);
@@ -121,7 +124,7 @@ fn new_id(env: &Env) -> String {
     hex::encode(&env.random_bytes::<16>())
 }
 
-/// Tells callers apart, with the credentials they signed with.
+/// Returns a cache key that distinguishes callers, their credentials and the Regions.
 fn named(caller: &Caller, regions: &[Region]) -> String {
     let mut name = format!("{} {} {}", caller.access_key_id, caller.user_id, caller.arn);
     for region in regions {

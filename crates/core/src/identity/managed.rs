@@ -1,5 +1,7 @@
-//! Managed policies by ARN and by reference. Case makes no difference in an ARN (CAP), so whoever decides by one takes
-//! that of what was found, or another spelling would get around a policy that names it (iam:PolicyARN).
+//! Looks up managed policies by ARN or by stored reference.
+//!
+//! ARNs are case-insensitive (CAP), so authorization must use the ARN of the policy that was found.
+//! Otherwise another spelling would bypass a condition on iam:PolicyARN.
 
 use std::sync::Arc;
 
@@ -13,14 +15,14 @@ use crate::storage::repository::{EntityName, Repository};
 
 /// A managed policy that a caller may use.
 pub enum Managed {
-    /// One of the caller's account.
+    /// A customer managed policy of the caller's account.
     Customer(Arc<ManagedPolicy>),
-    /// One that every account has.
+    /// An AWS managed policy, which every account has.
     Aws(&'static AwsManagedPolicy),
 }
 
 impl Managed {
-    /// What records keep of it.
+    /// Returns the reference that records store for this policy.
     pub fn reference(&self) -> PolicyReference {
         match self {
             Self::Customer(policy) => {
@@ -30,7 +32,7 @@ impl Managed {
         }
     }
 
-    /// Its name as it was given.
+    /// Returns the name in its original case.
     pub fn name(&self) -> &str {
         match self {
             Self::Customer(policy) => &policy.record.entity.name,
@@ -38,7 +40,7 @@ impl Managed {
         }
     }
 
-    /// Its path, `/` or `/…/`.
+    /// Returns the path, `/` or `/…/`.
     pub fn path(&self) -> &str {
         match self {
             Self::Customer(policy) => &policy.record.entity.path,
@@ -46,7 +48,7 @@ impl Managed {
         }
     }
 
-    /// Its ARN.
+    /// Returns the ARN.
     pub fn arn(&self, partition: &str) -> String {
         match self {
             Self::Customer(policy) => policy_arn(partition, &policy.record.entity),
@@ -54,7 +56,7 @@ impl Managed {
         }
     }
 
-    /// The version in force, compiled.
+    /// Returns the compiled default version.
     pub(super) fn compiled(&self) -> Result<&Arc<CompiledPolicy>, Cause> {
         match self {
             Self::Customer(policy) => Ok(&policy.policy),
@@ -64,7 +66,7 @@ impl Managed {
         }
     }
 
-    /// The document of the version in force.
+    /// Returns the document of the default version.
     pub fn document(&self) -> Result<&str, Cause> {
         match self {
             Self::Customer(policy) => policy
@@ -76,7 +78,7 @@ impl Managed {
     }
 }
 
-/// The managed policy with this ARN, of the caller's account or AWS's; `None` when there is none.
+/// Looks up a policy of the caller's account, or an AWS managed policy, by ARN.
 pub fn managed_with_arn(
     records: &Repository,
     caller: &Caller,
@@ -91,7 +93,7 @@ pub fn managed_with_arn(
     Ok(known.map(Managed::Aws))
 }
 
-/// The managed policy of the caller's account with this ARN; `None` when there is none.
+/// Looks up a managed policy of the caller's account by ARN.
 pub fn policy_with_arn(
     records: &Repository,
     caller: &Caller,
@@ -105,7 +107,7 @@ pub fn policy_with_arn(
     }))
 }
 
-/// What a record of `account` refers to; `None` when it was deleted.
+/// Resolves a policy reference in `account`. Returns `None` if the policy was deleted.
 pub(super) fn managed_in(
     records: &Repository,
     account: AccountId,
@@ -123,7 +125,8 @@ pub(super) fn managed_in(
     })
 }
 
-/// What a record of the caller's account refers to; what is referred to cannot have been deleted.
+/// Resolves a policy reference in the caller's account. An attached policy cannot be deleted, so a
+/// missing one is an error.
 pub fn account_policy(
     records: &Repository,
     caller: &Caller,
@@ -133,7 +136,7 @@ pub fn account_policy(
     found.ok_or_else(|| Cause::Inconsistent("an attached policy is missing").into())
 }
 
-/// The ARN of what a record of the caller's account refers to.
+/// Returns the ARN of a referenced policy in the caller's account.
 pub fn reference_arn(
     records: &Repository,
     caller: &Caller,

@@ -1,6 +1,8 @@
-//! Identity providers (OpenID Connect) whose tokens AssumeRoleWithWebIdentity takes. Their keys come from
-//! files or from [`discovery`]. Whom the tokens of a provider may be for, the configuration says to
-//! all accounts, and each account to itself once it created the provider in IAM.
+//! The OpenID Connect providers whose tokens AssumeRoleWithWebIdentity accepts. Their keys come
+//! from files or from [`discovery`].
+//!
+//! The configuration sets a provider's audiences for all accounts. An account that creates the
+//! provider in IAM sets its own instead.
 
 pub mod discovery;
 mod jwk;
@@ -29,7 +31,7 @@ pub const PROVIDERS_MAX: usize = 100;
 pub const AUDIENCES_MAX: usize = 100;
 /// The longest issuer, in characters (IAM API, OpenIDConnectProviderUrlType).
 const ISSUER_LENGTH_MAX: usize = 255;
-/// How far the clock of a provider may be off, in seconds.
+/// The tolerated clock skew of a provider, in seconds.
 const SKEW: i64 = 300;
 /// The issuer of Google's tokens.
 pub const GOOGLE: &str = "https://accounts.google.com";
@@ -64,7 +66,7 @@ impl Summary {
         self.keys.len()
     }
 
-    /// Returns whether both have one public key, under whatever ID.
+    /// Returns whether both have a public key in common, regardless of key IDs.
     pub fn shares_key_with(&self, other: &Self) -> bool {
         let mut keys = self.keys.iter();
         keys.any(|key| other.keys.iter().any(|it| it.spki == key.spki))
@@ -117,7 +119,7 @@ impl Provider {
     }
 }
 
-/// Why an identity provider cannot be taken, in words for an operator.
+/// The reason why an identity provider is invalid, as a message for the operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidProvider(&'static str);
 
@@ -129,18 +131,18 @@ impl std::fmt::Display for InvalidProvider {
 
 impl std::error::Error for InvalidProvider {}
 
-/// What an account itself says of a provider.
+/// An account's own registration of a provider in IAM.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Registration {
-    /// Nothing: the configuration counts.
+    /// The account has none, so the server's configuration applies.
     None,
-    /// Whom tokens may be for, whatever the configuration says.
+    /// The accepted audiences, which replace those of the configuration.
     ClientIds(Vec<String>),
-    /// That it takes none of its tokens.
+    /// The account has deleted the provider, and accepts none of its tokens.
     Deleted,
 }
 
-/// A token of which nothing is known but who is said to have issued it.
+/// A parsed but unverified token, with its claimed issuer.
 pub struct Unverified<'t> {
     token: Token<'t>,
     issuer: String,
@@ -148,7 +150,7 @@ pub struct Unverified<'t> {
 }
 
 impl<'t> Unverified<'t> {
-    /// Errors: InvalidIdentityToken.
+    /// Parses a token without verifying it. Errors: InvalidIdentityToken.
     pub fn read(token: &'t str) -> Result<Self, Refusal> {
         let token = Token::parse(token).ok_or_else(|| invalid(text::NOT_A_JWT))?;
         let issuer = token.claim_text("iss").map(issuer_url).map(str::to_owned);
@@ -167,7 +169,7 @@ impl<'t> Unverified<'t> {
         self
     }
 
-    /// The iss claim; nothing of what cannot be the URL of a provider.
+    /// Returns the `iss` claim, if it is a valid issuer URL.
     pub(crate) fn issuer(&self) -> Option<&str> {
         Some(self.issuer.as_str()).filter(|issuer| is_issuer(issuer))
     }
@@ -203,8 +205,8 @@ impl Providers {
         })
     }
 
-    /// Adds the provider `issuer`, an https URL as its tokens write it, with the audiences it may issue tokens to
-    /// and its keys as a JWK set (RFC 7517 §5). Keys of other kinds than tokens are verified with are passed over.
+    /// Adds a provider with its accepted audiences and its JWK set (RFC 7517 §5). `issuer` is the
+    /// https URL that its tokens contain. Keys that cannot verify tokens are ignored.
     pub fn add(
         &mut self,
         issuer: &str,
@@ -290,7 +292,7 @@ impl Providers {
         Ok(())
     }
 
-    /// Whether the configuration has the provider with this host and path.
+    /// Returns whether a provider with this host and path is configured.
     pub fn has_host(&self, host: &str) -> bool {
         let mut providers = self.0.iter();
         providers.any(|provider| host_of(&provider.issuer) == host)
@@ -305,8 +307,10 @@ impl Providers {
         self.0.iter().find(|provider| provider.issuer == issuer)
     }
 
-    /// Whom the token vouches for at `now`, in seconds since the epoch, in an account that says this of its issuer. Errors:
-    /// InvalidIdentityToken, ExpiredTokenException, IDPRejectedClaim. Of an unverified token nothing is told but its issuer.
+    /// Verifies a token at `now`, in seconds since the epoch, under an account's `registration` of
+    /// its issuer. Errors reveal nothing of an unverified token except its issuer.
+    ///
+    /// Errors: InvalidIdentityToken, ExpiredTokenException, IDPRejectedClaim.
     pub fn verify(
         &self,
         unverified: Unverified<'_>,
@@ -382,7 +386,7 @@ fn audience(
     Ok(known.to_owned())
 }
 
-/// RFC 7519 §4.1.4 to 4.1.6: exp and iat must be there, nbf may.
+/// RFC 7519 §4.1.4 to 4.1.6. Here `exp` and `iat` are required, and `nbf` is optional.
 fn check_times(token: &Token<'_>, now: i64) -> Result<(), Refusal> {
     let required = |name| {
         let time = token.claim_time(name);
@@ -413,7 +417,8 @@ pub fn issuer_url(claim: &str) -> &str {
     }
 }
 
-/// Host, port and path of an issuer, as ARNs, trust policies and condition keys write it.
+/// Returns the host, port and path of an issuer, as ARNs, trust policies and condition keys write
+/// it.
 pub fn host_of(issuer: &str) -> &str {
     issuer.strip_prefix(SCHEME).unwrap_or(issuer)
 }

@@ -1,5 +1,7 @@
-//! Every policy that speaks for or limits a caller at this moment. One reader finds those that a decision compares
-//! and the documents of those who are shown which statement decided, so that both are in one order.
+//! Collects the current policies that allow or limit a caller.
+//!
+//! One reader returns both the compiled policies for evaluation and the documents for explanations,
+//! so that both have the same order.
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ use crate::failure::{Cause, Failure};
 use crate::storage::records::{PoliciesRecord, PolicyReference};
 use crate::storage::repository::Repository;
 
-/// The name of a policy, for those who are told which one decided.
+/// The name of a policy, for reporting which one decided a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PolicyName {
     /// A policy that is part of a user, group or role, by its bare name.
@@ -23,7 +25,7 @@ pub enum PolicyName {
     Session,
 }
 
-/// Who has a policy.
+/// The identity to which a policy is attached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Holder {
     /// A user, by name.
@@ -38,7 +40,7 @@ pub enum Holder {
     Root,
 }
 
-/// A policy as it is found.
+/// A borrowed policy, from which a [`Named`] or a [`Document`] is built.
 pub(crate) struct Found<'f> {
     compiled: &'f Arc<CompiledPolicy>,
     document: &'f str,
@@ -46,7 +48,7 @@ pub(crate) struct Found<'f> {
     holder: &'f Holder,
 }
 
-/// A policy to decide by, and its name.
+/// A compiled policy and its name.
 #[derive(Clone)]
 pub struct Named {
     /// The policy.
@@ -64,12 +66,12 @@ impl From<Found<'_>> for Named {
     }
 }
 
-/// A policy to be shown.
+/// A policy document for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Document {
     /// Its name.
     pub name: PolicyName,
-    /// Through whom the caller has it.
+    /// The identity through which the policy applies to the caller.
     pub holder: Holder,
     /// The document as it was given.
     pub text: String,
@@ -106,15 +108,15 @@ impl<P> Default for Policies<P> {
     }
 }
 
-/// Every policy that a decision on a request of a caller compares, but for the resource's.
+/// All policies that apply to a caller's request, except the resource policy.
 pub struct CallerPolicies {
-    /// What limits the account.
+    /// The account's guardrail.
     pub guardrail: Option<Arc<Guardrail>>,
-    /// The caller's own.
+    /// The caller's own policies.
     pub own: Policies<Named>,
 }
 
-/// The policies of `caller`, which is as the records have it now ([`Caller::now`]).
+/// Returns the policies of `caller`, which must be up to date ([`Caller::now`]).
 pub fn policies_of(records: &Repository, caller: &Caller) -> Result<CallerPolicies, Failure> {
     let guardrail = match caller.identity {
         Identity::Service | Identity::Web(_) | Identity::FormerRole(_) | Identity::Anonymous => {
@@ -126,12 +128,12 @@ pub fn policies_of(records: &Repository, caller: &Caller) -> Result<CallerPolici
     Ok(CallerPolicies { guardrail, own })
 }
 
-/// The documents of `caller`'s policies, in the order of [`policies_of`].
+/// Returns the documents of `caller`'s policies, in the order of [`policies_of`].
 pub fn documents_of(records: &Repository, caller: &Caller) -> Result<Policies<Document>, Failure> {
     Reader::of(records, caller).caller(caller)
 }
 
-/// The documents of the policies of a user of `caller`'s account.
+/// Returns the policy documents of a user in `caller`'s account.
 pub fn documents_of_user(
     records: &Repository,
     caller: &Caller,
@@ -140,7 +142,7 @@ pub fn documents_of_user(
     Reader::of(records, caller).user(user)
 }
 
-/// The documents of the policies of a group of `caller`'s account.
+/// Returns the policy documents of a group in `caller`'s account.
 pub fn documents_of_group(
     records: &Repository,
     caller: &Caller,
@@ -151,7 +153,7 @@ pub fn documents_of_group(
     Ok(policies)
 }
 
-/// The documents of the policies of a role of `caller`'s account.
+/// Returns the policy documents of a role in `caller`'s account.
 pub fn documents_of_role(
     records: &Repository,
     caller: &Caller,
@@ -183,7 +185,8 @@ impl<'r> Reader<'r> {
         let policies = match &caller.identity {
             Identity::User(user) | Identity::FederatedUser(Some(user)) => self.user(user)?,
             Identity::Role(role, _) => self.role(role)?,
-            // STS API, GetFederationToken: by a root, the session policies alone limit what everything allows.
+            // STS API, GetFederationToken: a root's federated user is limited only by its session
+            // policies.
             Identity::FederatedUser(None) => {
                 let everything = PolicyReference::Aws("AdministratorAccess".to_owned());
                 Policies {
@@ -210,8 +213,8 @@ impl<'r> Reader<'r> {
         let holder = Holder::User(user.record.entity.name.clone());
         let mut policies = self.held(&user.inline, &user.record.policies, &holder)?;
         for group in &user.record.group_ids {
-            // A group with users in it cannot be deleted, so one that is missing is damage, or the user left it
-            // since the caller was looked up: either way not everything is known that denies.
+            // A group with members cannot be deleted, so a missing group means damage, or that the
+            // user has left it since the look-up. Either way a Deny could be missed, so this fails.
             let group = match self.uncommitted.and_then(|all| all.group(group)) {
                 Some(group) => group,
                 None => self
@@ -295,7 +298,7 @@ impl<'r> Reader<'r> {
         let mut policies: Vec<P> = inline.collect();
         for managed in &session.record.policies {
             let Some(found) = self.find(managed, &Holder::Session)? else {
-                // What it denied is no longer known, so nothing is allowed.
+                // The deleted policy may have had a Deny, so the session is allowed nothing.
                 return Ok(Some(Vec::new()));
             };
             policies.push(found);

@@ -1,5 +1,6 @@
-//! Principals in stored documents and grants: bound to unique ids when written, shown as ARNs while they
-//! exist. What is deleted and made again under its old name is somebody else.
+//! The principals in stored policies and grants. They are stored as unique IDs, and shown as ARNs
+//! while they exist. A principal that is deleted and recreated under the same name is a different
+//! one.
 
 use strongroom_base::id::AccountId;
 use strongroom_policy::{Arn, IdentityKind, Policy, Principal, is_aws_service};
@@ -12,9 +13,10 @@ use crate::storage::repository::{EntityName, Repository};
 /// A principal of a policy or grant, after its look-up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bound {
-    /// It exists, and is kept as it was written.
+    /// The principal exists, and is stored as written.
     AsWritten,
-    /// It exists, and is kept by its unique id; of a role's session followed by `:` and its name.
+    /// The principal exists, and is stored by its unique ID. For a role session, `:` and the
+    /// session name follow.
     ById(AccountId, String),
     /// There is no such principal.
     Absent,
@@ -28,12 +30,12 @@ pub struct AbsentPrincipal {
     pub value: String,
 }
 
-/// The policy as it is stored; `None` when it names a principal that does not exist.
+/// Returns the policy in its stored form, or `None` if it names a principal that does not exist.
 pub fn bind(state: &State, policy: &Policy, partition: &str) -> Result<Option<Policy>, Failure> {
     Ok(bind_or_name(state, policy, partition)?.ok())
 }
 
-/// The policy as it is stored, or the first principal in it that does not exist.
+/// Returns the policy in its stored form, or else its first principal that does not exist.
 pub fn bind_or_name(
     state: &State,
     policy: &Policy,
@@ -80,18 +82,18 @@ pub fn bound(state: &State, member: &str, value: &str, partition: &str) -> Resul
             bound_identity(state, kind, account, arn.resource())
         }
         Some(Principal::UniqueId(id)) => bound_id(&state.records, &id),
-        // Which providers there are is known to those who check their tokens.
+        // Whether the provider exists is checked only when one of its tokens is verified.
         Some(Principal::Federated(name)) => Ok(as_written(is_provider(&name, partition))),
         Some(Principal::Identity { .. } | Principal::CanonicalUser(_)) | None => Ok(Bound::Absent),
     }
 }
 
-/// Whether a service can call by this name: one of AWS's, or one that has a socket here.
+/// Returns whether `name` is an AWS service principal, or has its own socket on this server.
 pub fn service_exists(state: &State, name: &str) -> bool {
     is_aws_service(name) || state.services.iter().any(|own| own == name)
 }
 
-/// IAM User Guide, "Principal": a provider is named by its host, or by the ARN of what IAM knows of it.
+/// IAM User Guide, "Principal": a provider is named by its host, or by its ARN in IAM.
 fn is_provider(name: &str, partition: &str) -> bool {
     let Ok(arn) = name.parse::<Arn>() else {
         return true;
@@ -138,8 +140,8 @@ fn bound_identity(
             let (role, session) = resource.rsplit_once('/').unwrap_or_default();
             let (_, written) = role.split_once('/').unwrap_or_default();
             let role = records.role(&EntityName::new(account, written))?;
-            // Another case is another name: a policy that names the session (kms:GranteePrincipal) must not be got
-            // around by it.
+            // The case must match, so that another spelling cannot bypass a policy that names the
+            // session (kms:GranteePrincipal).
             let role = role.filter(|role| role.record.entity.name == written);
             role.map(|role| format!("{}:{session}", role.record.entity.id))
         }
@@ -171,7 +173,8 @@ fn entity_and_session(id: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// A stored policy document as it is shown: unique ids become the ARNs of those who still have them.
+/// Returns a stored policy for display, with the unique IDs of existing principals replaced by
+/// ARNs.
 pub fn show(records: &Repository, policy: &Policy, partition: &str) -> Result<Policy, Failure> {
     let mut failed = None;
     let shown = policy.map_principals(|member, value| {
@@ -191,7 +194,7 @@ pub fn show(records: &Repository, policy: &Policy, partition: &str) -> Result<Po
     }
 }
 
-/// The ARN of the user, role or role's session with this unique id; `None` when nothing has it now.
+/// Returns the ARN of the user, role or role session with this unique ID, if it still exists.
 pub fn principal_with_id(
     records: &Repository,
     id: &str,
@@ -208,43 +211,43 @@ pub fn principal_with_id(
     }))
 }
 
-/// The ARN of an account's root.
+/// Returns the ARN of an account's root.
 pub fn root_arn(partition: &str, account: &AccountId) -> String {
     iam_arn(partition, account, "root")
 }
 
-/// The ARN of a user.
+/// Returns the ARN of a user.
 pub fn user_arn(partition: &str, entity: &Entity) -> String {
     entity_arn(partition, "user", entity)
 }
 
-/// The ARN of a group.
+/// Returns the ARN of a group.
 pub fn group_arn(partition: &str, entity: &Entity) -> String {
     entity_arn(partition, "group", entity)
 }
 
-/// The ARN of a role.
+/// Returns the ARN of a role.
 pub fn role_arn(partition: &str, entity: &Entity) -> String {
     entity_arn(partition, "role", entity)
 }
 
-/// The ARN of a managed policy of an account.
+/// Returns the ARN of a customer managed policy.
 pub fn policy_arn(partition: &str, entity: &Entity) -> String {
     entity_arn(partition, "policy", entity)
 }
 
-/// The ARN of a session of a role: the role's path is not in it.
+/// Returns the ARN of a role session, which omits the role's path.
 pub fn session_arn(partition: &str, role: &Entity, session: &str) -> String {
     let (account, name) = (&role.account, &role.name);
     format!("arn:{partition}:sts::{account}:assumed-role/{name}/{session}")
 }
 
-/// The ARN of a federated user.
+/// Returns the ARN of a federated user.
 pub fn federated_user_arn(partition: &str, account: &AccountId, name: &str) -> String {
     format!("arn:{partition}:sts::{account}:federated-user/{name}")
 }
 
-/// The ARN of what IAM has in an account under `resource`, as in `user/path/name`.
+/// Returns the IAM ARN of `resource`, such as `user/path/name`, in `account`.
 pub fn iam_arn(partition: &str, account: &AccountId, resource: &str) -> String {
     let account = account.as_str();
     ["arn:", partition, ":iam::", account, ":", resource].concat()

@@ -1,5 +1,7 @@
-//! Devices for a second factor, and what comes of their codes. A code counts once, and after wrong ones a device takes
-//! none for a while: both are durable before anybody learns whether a code was right. Seeds stay in the key process.
+//! MFA devices and the verification of their codes. Seeds stay in the key process.
+//!
+//! A code is valid once, and repeated wrong codes lock a device for a while. Both facts are durable
+//! before the caller learns whether a code was right.
 
 use std::time::Duration;
 
@@ -21,40 +23,41 @@ use crate::state::State;
 use crate::storage::records::{MfaDeviceRecord, Stored};
 use crate::storage::repository::{Changes, DeviceName};
 
-/// How many wrong codes in a row a device takes before it pauses (RFC 4226 §7.3).
+/// The number of consecutive wrong codes that locks a device (RFC 4226 §7.3).
 const WRONG_CODES_MAX: u32 = 5;
-/// The first pause. Each wrong code after it doubles the next.
+/// The first lockout period. Each further wrong code doubles it.
 const PAUSE: Duration = Duration::from_secs(60);
-/// The longest pause.
+/// The longest lockout period.
 const PAUSE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
-/// How often a code is verified again when its device was changed meanwhile.
+/// The maximum number of attempts to verify a code while its device changes concurrently.
 const ATTEMPTS_MAX: usize = 16;
 
-/// What is shown of a device.
+/// The codes that a caller submits for a device.
 #[derive(Clone, Copy)]
 pub enum Shown<'c> {
     /// A code.
     Code(&'c str),
-    /// Two codes that follow each other, which tell how far the device's clock is ahead.
+    /// Two consecutive codes, which determine the device's clock drift.
     Codes(&'c str, &'c str),
 }
 
-/// What came of it. Whoever is told has stored the device as it is now.
+/// The result of checking codes. Store the updated device record before revealing the result.
 pub enum Judged {
-    /// It counts.
+    /// The codes are valid.
     Right(MfaDeviceRecord),
-    /// It does not.
+    /// The codes are invalid.
     Wrong(MfaDeviceRecord),
-    /// The device takes no codes now. Nothing is to be stored, and nobody told this from a wrong code.
+    /// The device is locked. Nothing needs storing, and the client must get the same error as for a
+    /// wrong code.
     Paused,
 }
 
-/// The serial number of a device: its ARN.
+/// Returns the serial number of a device, which is its ARN.
 pub fn serial_number(partition: &str, device: &DeviceName) -> String {
     iam_arn(partition, &device.account, &device.resource())
 }
 
-/// Makes the seed of a device. Held by whoever stores it: [`State::making_token`].
+/// Generates the seed of a device. Hold [`State::making_token`] until it is stored.
 pub async fn new_seed(state: &State, identity: &[u8]) -> Result<NewSecret, Failure> {
     let command = GenerateCodeSeed {
         attributes: Attributes {
@@ -72,13 +75,13 @@ pub async fn new_seed(state: &State, identity: &[u8]) -> Result<NewSecret, Failu
     Ok(state.key_process.call(&command).await?)
 }
 
-/// Judges what is shown of a device.
+/// Checks the submitted codes against a device.
 pub async fn judge(
     state: &State,
     device: &MfaDeviceRecord,
     shown: Shown<'_>,
 ) -> Result<Judged, Failure> {
-    // It could neither spend a right code nor count a wrong one, so its answer would help to guess.
+    // A standby can neither consume a right code nor count a wrong one, so it would allow guessing.
     if state.records.is(Restriction::ReadOnly) {
         return Err(Restriction::ReadOnly.into());
     }
@@ -98,7 +101,7 @@ pub async fn judge(
     })
 }
 
-/// The step that is shown, and how far the device's clock is ahead; `None` when it is none that counts.
+/// Returns the time step of the codes and the device's clock drift, or `None` if they are invalid.
 async fn counted(
     state: &State,
     device: &MfaDeviceRecord,
@@ -136,7 +139,7 @@ async fn counted(
     }
 }
 
-/// How long nothing is taken after so many wrong ones in a row.
+/// Returns the lockout period after `wrong` consecutive failures, if any.
 pub fn pause_after(wrong: u32) -> Option<Duration> {
     let more = wrong.checked_sub(WRONG_CODES_MAX)?;
     let doubled = PAUSE.saturating_mul(2_u32.saturating_pow(more));
@@ -153,8 +156,8 @@ fn after_wrong_code(device: &MfaDeviceRecord, now: UnixMillis) -> MfaDeviceRecor
     }
 }
 
-/// Verifies the code that a request brings of a device of its caller: when, or `None` when it brings none. Errors:
-/// AccessDenied.
+/// Verifies a request's MFA code against a device of its caller. Returns the time of verification,
+/// or `None` if the request has no code. Errors: AccessDenied.
 pub async fn verify(
     state: &State,
     caller: &Caller,
@@ -171,7 +174,7 @@ pub async fn verify(
         let device = device_of(state, caller, serial_number)?;
         let device = device.ok_or_else(|| denied(text::UNKNOWN_DEVICE))?;
         match verify_once(state, &device, code).await {
-            // Somebody else showed a code of it, or its token was wrapped again.
+            // Another request used the device, or its token was rewrapped.
             Err(failure @ (Failure::Conflict | Failure::Stale(_))) => met = failure,
             ended => return ended.map(Some),
         }
@@ -194,13 +197,13 @@ async fn verify_once(
     end
 }
 
-/// Stores what became of a device by its codes.
+/// Stores the device record that results from checking a code.
 pub async fn store(state: &State, version: u64, record: &MfaDeviceRecord) -> Result<(), Failure> {
     let changes = Changes::default().put_mfa_device(Expect::At(version), record);
     state.records.commit(changes).await
 }
 
-/// The device with this serial number, if the caller is a user who has it.
+/// Returns the device with this serial number, if it is assigned to the calling user.
 fn device_of(
     state: &State,
     caller: &Caller,

@@ -1,14 +1,14 @@
-//! What the roles of AWS's services are called (IAM User Guide, "Service-linked roles"; each service's own guide). No
-//! other role is called so, and nobody but the service changes them.
+//! The names and paths of service-linked roles (IAM User Guide, "Service-linked roles", and each
+//! service's guide). No other role may use them, and only the service can change these roles.
 
 use crate::storage::records::Entity;
 
-/// What the paths of these roles begin with, and of no others.
+/// The path prefix that is reserved for service-linked roles.
 pub const PATH_PREFIX: &str = "/aws-service-role/";
-/// What their names begin with, and of no others.
+/// The name prefix that is reserved for service-linked roles.
 pub const NAME_PREFIX: &str = "AWSServiceRoleFor";
 
-/// What follows [`NAME_PREFIX`] in the names of roles, where that is not the service's own name.
+/// The part of a role name after [`NAME_PREFIX`], where it differs from the service's own name.
 const NAMES: &[(&str, &str)] = &[
     ("access-analyzer.amazonaws.com", "AccessAnalyzer"),
     ("autoscaling.amazonaws.com", "AutoScaling"),
@@ -66,24 +66,24 @@ const NAMES: &[(&str, &str)] = &[
     ("transitgateway.amazonaws.com", "VPCTransitGateway"),
     ("trustedadvisor.amazonaws.com", "TrustedAdvisor"),
 ];
-/// The services that can have several of these roles, told apart by what their names end with.
+/// The services that can have several service-linked roles, distinguished by a name suffix.
 const WITH_SUFFIX: &[&str] = &[
     "autoscaling.amazonaws.com",
     "connect.amazonaws.com",
     "lexv2.amazonaws.com",
 ];
 
-/// Whether the service can have several of these roles.
+/// Returns whether `service` can have several service-linked roles.
 pub fn takes_suffix(service: &str) -> bool {
     WITH_SUFFIX.contains(&service)
 }
 
-/// The path of the roles of a service.
+/// Returns the path of the roles of `service`.
 pub fn path_of(service: &str) -> String {
     format!("{PATH_PREFIX}{service}/")
 }
 
-/// The name of the role of a service.
+/// Returns the name of the role of `service`.
 pub fn name_of(service: &str, suffix: Option<&str>) -> String {
     let known = NAMES.iter().find(|(name, _)| *name == service);
     let own = match known {
@@ -96,7 +96,7 @@ pub fn name_of(service: &str, suffix: Option<&str>) -> String {
     }
 }
 
-/// The service that a role belongs to, if it belongs to one.
+/// Returns the service that `role` is linked to, if any.
 pub fn service_of(role: &Entity) -> Option<&str> {
     let service = role.path.strip_prefix(PATH_PREFIX)?.strip_suffix('/')?;
     Some(service)

@@ -1,18 +1,18 @@
-//! How long things took: counts by upper bounds that fit what a key management service does, from an answer out of
-//! its caches to a key pair of RSA. Never which thing it was.
+//! Latency histograms. Their buckets range from a cached response to the generation of an RSA key
+//! pair. They record nothing about individual requests.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 const BOUNDS: usize = 17;
 
-/// Upper bounds of the buckets, in microseconds; one more bucket has none.
+/// The upper bounds of the buckets, in microseconds. One further bucket is unbounded.
 const BOUNDS_MICROS: [u32; BOUNDS] = [
     50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
     1_000_000, 2_500_000, 5_000_000, 10_000_000,
 ];
 
-/// Counted durations.
+/// A histogram with atomic counters.
 #[derive(Debug, Default)]
 pub(super) struct Durations {
     buckets: [AtomicU64; BOUNDS + 1],
@@ -20,7 +20,7 @@ pub(super) struct Durations {
 }
 
 impl Durations {
-    /// Counts one. The sum overflows after 584 years.
+    /// Records one duration. The sum overflows after 584 years.
     pub(super) fn note(&self, took: Duration) {
         let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
         let is_below = |bound: &u32| u64::from(*bound) * 1_000 < nanos;
@@ -31,7 +31,7 @@ impl Durations {
     }
 }
 
-/// Durations as they are told.
+/// A snapshot of a latency histogram, for reporting.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Spread {
     buckets: [u64; BOUNDS + 1],
@@ -39,7 +39,7 @@ pub struct Spread {
 }
 
 impl Spread {
-    /// These and those of `more`.
+    /// Adds the counts of `more`.
     pub(super) fn with(mut self, more: &Durations) -> Self {
         for (sum, bucket) in self.buckets.iter_mut().zip(&more.buckets) {
             *sum += bucket.load(Ordering::Relaxed);
@@ -48,17 +48,18 @@ impl Spread {
         self
     }
 
-    /// How many there are.
+    /// Returns the number of recorded durations.
     pub fn count(&self) -> u64 {
         self.buckets.iter().sum()
     }
 
-    /// Their sum in seconds.
+    /// Returns their sum in seconds.
     pub fn seconds(&self) -> f64 {
         Duration::from_nanos(self.nanos).as_secs_f64()
     }
 
-    /// How many there are in each bucket alone, with its upper bound in seconds; the last bound is infinite.
+    /// Returns the upper bound of each bucket in seconds, with its non-cumulative count. The last
+    /// bound is infinite.
     pub fn buckets(&self) -> [(f64, u64); BOUNDS + 1] {
         let mut told = [(f64::INFINITY, 0); BOUNDS + 1];
         for (told, bound) in told.iter_mut().zip(BOUNDS_MICROS) {

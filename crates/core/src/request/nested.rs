@@ -1,5 +1,5 @@
-//! Calls that one service makes of another for its caller. Each is authorized and audited as a call
-//! of its own.
+//! Calls that one service makes to another on behalf of its caller. Each is authorized and audited
+//! separately.
 
 use std::net::Ipv4Addr;
 

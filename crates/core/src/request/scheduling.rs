@@ -1,4 +1,4 @@
-//! Decides whose share a call spends, and in which queues it waits before it starts.
+//! Selects the party that a call is charged to, and the queues in which it waits before it starts.
 
 use std::pin::{Pin, pin};
 

@@ -1,5 +1,5 @@
-//! Calls on a serving standby: which it answers, and how one that fails gets a second look at the
-//! journal (docs/design/journal.md).
+//! Runs calls on a serving standby. It selects the operations that a standby answers, and retries a
+//! failed call after catching up with the journal (docs/design/journal.md).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ const SERVICES: [&str; 7] = [
 ];
 /// The permission of operations that read the audit log, which has only this site's calls.
 const READS_AUDIT_LOG: &str = "cloudtrail:LookupEvents";
-/// Parts of the names of the KMS operations that only open or check an earlier result.
+/// Substrings of the names of the KMS operations that only decrypt or verify an earlier result.
 const OPENING: [&str; 3] = ["Decapsulate", "Decrypt", "Verify"];
 /// The main site writes the file that confirms an intent within about a second.
 const CONFIRMATION_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -46,8 +46,8 @@ pub fn refusal(following: &Following) -> Failure {
     refuse_with(KmsException::UnsupportedOperation, message)
 }
 
-/// Runs `call`, and once more if it fails and the journal has news. An unknown key, version or grant
-/// has many errors, because a caller may not learn which exist, so every failure counts.
+/// Runs `call`, and retries it if it fails and the journal has new entries. Any refusal may be due
+/// to an unknown key, version or grant, because errors hide which of those exist.
 pub(super) async fn run(
     call: &Call<'_>,
     following: &Following,
@@ -73,7 +73,7 @@ pub(super) async fn run(
                 following.is_read() && start.elapsed() < CONFIRMATION_WAIT_MAX
             }
             failure if failure.refusal().exception == KmsException::Throttling.into() => false,
-            // The outer call looks again, and has the turn.
+            // Only the outermost call retries, because it is the one that was scheduled.
             Failure::Refused(_) => needs_turn && !has_looked,
             // A promotion or a new domain key can interrupt the second attempt too.
             _ => start.elapsed() < CONFIRMATION_WAIT_MAX,

@@ -1,6 +1,8 @@
-//! Domain time: the clock of deletion and every other timer that cannot be undone. A wall clock
-//! that jumps ahead cannot make anything happen early: time that no running server has seen pass
-//! stays unproven for a day, and only that part is taken back when the wall clock is corrected.
+//! Domain time: the clock for deletion and every other irreversible timer.
+//!
+//! A wall clock that jumps ahead cannot make anything happen early. Time that no running server has
+//! observed stays unproven for a day, and only that part is taken back when the wall clock is
+//! corrected.
 
 use std::time::Duration;
 
@@ -10,7 +12,8 @@ use strongroom_base::{Instant, UnixMillis};
 pub(super) const STEP_FOLLOWED_MAX: Duration = Duration::from_secs(2 * 60);
 /// A wall clock this much ahead is followed at once after a restart (the server was off).
 const GAP_FOLLOWED_MAX: Duration = Duration::from_secs(24 * 60 * 60);
-/// A wall clock further ahead is followed only after the server ran this long beside it.
+/// A wall clock that is further ahead is followed only after the server has observed it for this
+/// long.
 const HOLD: Duration = Duration::from_secs(24 * 60 * 60);
 /// A smaller difference comes from reading two clocks, not from setting one.
 const JITTER_MAX: Duration = Duration::from_secs(1);
@@ -20,7 +23,7 @@ const JITTER_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct Recorded {
     /// Domain time.
     pub time: UnixMillis,
-    /// How long the server has run beside a wall clock that is too far ahead.
+    /// How long the server has observed a wall clock that is too far ahead.
     pub held: Duration,
     /// How far that wall clock was ahead, if it is known.
     pub lead: Option<Duration>,
@@ -49,7 +52,7 @@ pub(crate) struct DomainTime {
     held: Duration,
     /// How far the wall clock was ahead when it was last held back.
     lead: Duration,
-    /// The part of `time` for which there is only the word of the wall clock.
+    /// The part of `time` that only the wall clock confirms.
     unproven: Duration,
     /// How long the server has run with an unproven part.
     watched: Duration,
@@ -68,7 +71,7 @@ impl DomainTime {
             unproven,
             watched,
         } = recorded;
-        // What the earlier run held back, a restart does not let through.
+        // A restart must not accept a jump that the previous run was holding back.
         let gap_max = if held.is_zero() {
             GAP_FOLLOWED_MAX
         } else {
@@ -121,7 +124,7 @@ impl DomainTime {
         self.time = self.time.plus(ran);
         self.update_unproven(wall, ran);
         let ahead = wall.since(self.time);
-        // One that jumps again is beside the server from then on, however long it was ahead by less.
+        // Another jump restarts the observation period, however long the smaller lead had lasted.
         let has_jumped = ahead > self.lead.saturating_add(STEP_FOLLOWED_MAX);
         let is_believed = self.held >= HOLD && !has_jumped;
         self.lead = ahead;
@@ -164,14 +167,14 @@ impl DomainTime {
         }
     }
 
-    /// Moves ahead to `time`. Only a development server may: what is due by then happens.
+    /// Advances to `time`, which makes earlier timers due. Only a development server may call this.
     pub(crate) fn move_to(&mut self, time: UnixMillis) {
         self.time = self.time.max(time);
         self.unproven = Duration::ZERO;
     }
 
-    /// Domain time when the record of it cannot be read: nothing is due until the wall clock has been
-    /// watched for [`HOLD`].
+    /// Returns the domain time to use if its record is unreadable. Nothing is due until the wall
+    /// clock has been observed for [`HOLD`].
     pub(crate) fn unknown(monotonic: Instant) -> Self {
         Self {
             known: false,
@@ -184,8 +187,8 @@ impl DomainTime {
         !self.held.is_zero()
     }
 
-    /// What to record for the next start; nothing while an earlier record could not be read, which may
-    /// yet be read then.
+    /// Returns the record for the next start. Returns `None` while the stored record is unreadable,
+    /// so that it is kept in case the next start can read it.
     pub(crate) fn record(&self) -> Option<Recorded> {
         self.known.then_some(Recorded {
             time: self.time,
@@ -197,8 +200,8 @@ impl DomainTime {
     }
 }
 
-/// The lead that a later one is compared with: that of now, unless the wall clock was set further ahead meanwhile than
-/// the server may have been off.
+/// Returns the baseline for detecting later jumps. That is the current lead of the wall clock,
+/// unless it has grown by more than downtime can explain.
 fn lead_at_start(recorded: Option<Duration>, ahead: Duration) -> Duration {
     match recorded {
         Some(lead) if ahead > lead.saturating_add(GAP_FOLLOWED_MAX) => lead,

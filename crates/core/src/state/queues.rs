@@ -6,7 +6,8 @@ use crate::threads::queue::{PartyLimit, Queue, Resource};
 
 /// The queues of the core. The repository has the one for commits.
 pub struct Queues {
-    /// They narrow together, because the workers share the processors.
+    /// One queue for each worker thread. They narrow together, because the workers share the
+    /// processors.
     pub workers: PerWorker<Queue>,
     pub private_keys: Queue,
     pub rsa_generation: Queue,

@@ -23,7 +23,8 @@ use crate::threads::aside::aside;
 /// The name of the job.
 pub const JOB: &str = "the deletion of keys that are no longer needed";
 
-/// A held key is searched again and again, so the pause is a multiple of the time that this takes.
+/// The search repeats while dependents block a deletion, so the pause is a multiple of its
+/// duration.
 const PAUSE_FACTOR: u32 = 100;
 const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 
@@ -61,7 +62,8 @@ pub(super) async fn delete_due(kms: &Kms) -> Duration {
         }
         for key in unneeded {
             match delete_if_still_due(kms, &key.name).await {
-                // Changed meanwhile, perhaps cancelled: the next round looks again.
+                // The key changed concurrently, perhaps by a cancellation. The next round checks it
+                // again.
                 Ok(()) | Err(Failure::Conflict) => {}
                 Err(failure) => result = Err(failure),
             }

@@ -1,4 +1,5 @@
-//! Buckets of S3: their policies let in whom those of identities do not, and other accounts need both.
+//! Authorizes access to S3 buckets. In the owner's account, either an identity policy or the bucket
+//! policy suffices. Other accounts need both.
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use crate::identity::Identity;
 use crate::storage::buckets::{Bucket, bucket_arn};
 
 impl Asking<'_, '_> {
-    /// The bucket with this name. Errors: NoSuchBucket, whoever asks; AccessDenied.
+    /// Looks up and authorizes a bucket. Errors: NoSuchBucket, which any caller may learn, and
+    /// AccessDenied.
     pub(super) fn bucket(&self, name: &str, owner: Option<&str>) -> Result<Arc<Bucket>, Failure> {
         let bucket = self.call.kms.records.bucket(name)?;
         let absent = || refuse_with(Code::NoSuchBucket, Code::NoSuchBucket.message());
@@ -38,7 +40,7 @@ impl Asking<'_, '_> {
         }
     }
 
-    /// The right to make a bucket with this name.
+    /// Authorizes the creation of a bucket with this name.
     pub(super) fn new_bucket(&self, name: &str) -> Result<Resource, Failure> {
         let arn = bucket_arn(&self.call.region, name);
         self.call.note_resource(arn.clone());
@@ -46,8 +48,8 @@ impl Asking<'_, '_> {
     }
 }
 
-/// The refusal of `action` on something in a bucket. Only callers of the owner's account learn why (S3 User Guide, "Troubleshoot
-/// access denied (403 Forbidden) errors").
+/// Returns the error for a denied `action` in a bucket. Only callers in the owner's account learn
+/// the reason (S3 User Guide, "Troubleshoot access denied (403 Forbidden) errors").
 pub fn denied_in_bucket(
     requester: &Requester<'_>,
     action: &str,
@@ -66,7 +68,7 @@ pub fn denied_in_bucket(
     }
 }
 
-/// S3 alone writes ARNs so.
+/// Unlike other services, S3 quotes ARNs in its denials.
 fn quoted(arn: &str) -> String {
     format!("\"{arn}\"")
 }

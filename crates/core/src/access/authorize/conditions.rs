@@ -1,7 +1,8 @@
-//! Condition keys: what a policy may ask of a request, its caller and its key. A value that cannot be
-//! determined makes the decision a denial; a key that is not known here is absent.
+//! The condition keys of a request, its caller and its resource. A value that cannot be determined
+//! causes a denial, and an unknown key is absent.
 //!
-//! Source: KMS Developer Guide, "AWS KMS condition keys"; IAM User Guide, "AWS global condition context keys".
+//! Source: KMS Developer Guide, "AWS KMS condition keys"; IAM User Guide, "AWS global condition
+//! context keys".
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -26,14 +27,15 @@ use crate::storage::secrets::{DEFAULT_KEY, qualified_key_id};
 use crate::usage::last_use;
 use crate::usage::quotas::ALIASES_PER_KEY_MAX;
 
-/// Whether the caller showed a code of a device for a second factor, and how many seconds ago. Those with long-term
-/// credentials have neither key but in the request that brings a code (IAM User Guide, "Secure API access with MFA").
+/// The keys for whether the caller used MFA, and how many seconds ago. With long-term credentials,
+/// they exist only in a request that contains an MFA code (IAM User Guide, "Secure API access with
+/// MFA").
 const MULTI_FACTOR_AUTH_PRESENT: &str = "aws:multifactorauthpresent";
 const MULTI_FACTOR_AUTH_AGE: &str = "aws:multifactorauthage";
 
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
-/// The actions of KMS that no condition key of KMS belongs to but those of an attestation (Service
+/// The KMS actions that have no `kms:` condition keys except those of attestation (Service
 /// Authorization Reference, "Actions defined by AWS Key Management Service").
 const WITHOUT_CALLER_KEYS: &[&str] = &[
     "kms:GenerateRandom",
@@ -41,7 +43,8 @@ const WITHOUT_CALLER_KEYS: &[&str] = &[
     "kms:ListKeys",
     "kms:ListRetirableGrants",
 ];
-/// Likewise: the actions on custom key stores, which no service takes for its callers.
+/// The actions on custom key stores. They have no kms:ViaService, because no service performs them
+/// for a caller (same source).
 const OF_CUSTOM_KEY_STORES: &[&str] = &[
     "kms:ConnectCustomKeyStore",
     "kms:CreateCustomKeyStore",
@@ -55,7 +58,7 @@ const OF_GRANTS: &[&str] = &["kms:CreateGrant", "kms:ListGrants", "kms:RevokeGra
 /// The actions that kms:TrailingDaysWithoutKeyUsage belongs to.
 const ENDING_USE: &[&str] = &["kms:DisableKey", "kms:ScheduleKeyDeletion"];
 
-/// The condition keys that an operation's input has, each by its name in lower case.
+/// The condition keys from an operation's input. Names are lowercase.
 #[derive(Default)]
 pub struct Keys<'i> {
     single: Vec<(&'static str, Cow<'i, str>)>,
@@ -72,47 +75,47 @@ pub struct Keys<'i> {
 }
 
 impl<'i> Keys<'i> {
-    /// A key with one value.
+    /// Adds a single-valued key.
     pub fn one(&mut self, key: &'static str, value: impl Into<Cow<'i, str>>) {
         self.single.push((key, value.into()));
     }
 
-    /// A key with one value, if there is one.
+    /// Adds a single-valued key, if there is a value.
     pub fn maybe(&mut self, key: &'static str, value: Option<impl Into<Cow<'i, str>>>) {
         if let Some(value) = value {
             self.one(key, value);
         }
     }
 
-    /// A key that is `true` or `false`, if the request says.
+    /// Adds a Boolean key, if there is a value.
     pub fn truth(&mut self, key: &'static str, value: Option<bool>) {
         self.maybe(key, value.map(|value| if value { "true" } else { "false" }));
     }
 
-    /// A key of which the request leaves open what its one value is: whoever asks for it denies.
+    /// Marks a single-valued key as ambiguous. The request is denied if a policy reads it.
     pub fn unclear(&mut self, key: &'static str) {
         self.undetermined = Some(key);
     }
 
-    /// A key that can have several values.
+    /// Adds a multivalued key.
     pub fn many(&mut self, key: &'static str, values: Vec<Cow<'i, str>>) {
         self.several.push((key, values));
     }
 
-    /// That the request brought a code of its caller's device, which was right.
+    /// Sets the MFA keys for a request that contains a valid MFA code.
     pub(crate) fn second_factor(&mut self) {
         self.truth(MULTI_FACTOR_AUTH_PRESENT, Some(true));
         self.one(MULTI_FACTOR_AUTH_AGE, "0");
     }
 
-    /// The encryption context, as `kms:EncryptionContext:…` and `kms:EncryptionContextKeys`.
+    /// Adds the encryption context, as `kms:EncryptionContext:…` and `kms:EncryptionContextKeys`.
     pub fn encryption_context(&mut self, context: Option<&'i EncryptionContextType>) {
         let pairs = context.iter().flat_map(|context| &context.0);
         self.context
             .extend(pairs.map(|(key, value)| (key.as_str(), value.as_str())));
     }
 
-    /// What the terms of a grant say of its constraints (KMS Developer Guide, "kms:GrantConstraintType").
+    /// Adds the keys for a grant's constraints (KMS Developer Guide, "kms:GrantConstraintType").
     pub(crate) fn constraints_of(&mut self, terms: &'i GrantTerms) {
         let both = [&terms.context_equals, &terms.context_subset];
         let pairs = both.into_iter().flatten().flatten();
@@ -124,7 +127,7 @@ impl<'i> Keys<'i> {
         );
     }
 
-    /// kms:GrantConstraintType of a grant with these constraints on the encryption context.
+    /// Adds kms:GrantConstraintType for a grant with these encryption context constraints.
     pub fn constraint_type(&mut self, equals: bool, subset: bool) {
         const KEY: &str = "kms:grantconstrainttype";
         match (equals, subset) {
@@ -135,17 +138,18 @@ impl<'i> Keys<'i> {
         }
     }
 
-    /// For whom the answer is, as `kms:RecipientAttestation:…` once its document is verified.
+    /// Sets the recipient, whose verified attestation document supplies
+    /// `kms:RecipientAttestation:…`.
     pub fn recipient(&mut self, recipient: Option<&'i RecipientInfo>) {
         self.recipient = recipient;
     }
 
-    /// The two keys of which kms:ReEncryptOnSameKey says whether they are one.
+    /// Sets the two keys that kms:ReEncryptOnSameKey compares.
     pub fn both_sides(&mut self, source: Target<'i>, destination: Target<'i>) {
         self.both_sides = Some([source, destination]);
     }
 
-    /// What a key that is to be made has of `key`, whose replica it will be.
+    /// Adds the properties that a new replica inherits from `key`.
     pub(crate) fn replica_of(&mut self, key: &Key) {
         let record = &key.record;
         self.one("kms:keyspec", record.spec.wire().as_str());
@@ -157,34 +161,35 @@ impl<'i> Keys<'i> {
         self.one("kms:multiregionkeytype", "REPLICA");
     }
 
-    /// The pairs of the encryption context, which constraints of grants ask for.
+    /// Returns the encryption context, which grant constraints test.
     pub(crate) fn context_pairs(&self) -> &[(&'i str, &'i str)] {
         &self.context
     }
 
-    /// The grant that CreateGrant asks for, which must be no wider than a grant that lets the caller make it.
+    /// Sets the grant that CreateGrant requests. It must be no broader than a grant that authorizes
+    /// its creation.
     pub fn asks_for_grant(&mut self, grant: &'i CreateGrantRequest) {
         self.new_grant = Some(grant);
     }
 
-    /// What [`Keys::asks_for_grant`] said.
+    /// Returns the grant that [`Keys::asks_for_grant`] set.
     pub(crate) fn new_grant(&self) -> Option<&'i CreateGrantRequest> {
         self.new_grant
     }
 
-    /// Tags of the request, as `aws:RequestTag/…` and `aws:TagKeys`.
+    /// Adds the request's tags, as `aws:RequestTag/…` and `aws:TagKeys`.
     pub fn request_tags(&mut self, tags: Option<&'i TagList>) {
         let tags = tags.iter().flat_map(|tags| &tags.0);
         self.tags
             .extend(tags.map(|tag| (tag.tag_key.as_str(), tag.tag_value.as_str())));
     }
 
-    /// Tags of the request by their texts, as `aws:RequestTag/…` and `aws:TagKeys`.
+    /// As [`Self::request_tags`], for pairs of strings.
     pub fn request_tag_texts(&mut self, tags: impl IntoIterator<Item = (&'i str, &'i str)>) {
         self.tags.extend(tags);
     }
 
-    /// Tags that an object of S3 has, as `s3:ExistingObjectTag/…`.
+    /// Adds the existing tags of an S3 object, as `s3:ExistingObjectTag/…`.
     pub fn object_tags(&mut self, tags: impl IntoIterator<Item = (&'i str, &'i str)>) {
         self.object_tags.extend(tags);
     }
@@ -194,7 +199,8 @@ impl<'i> Keys<'i> {
         self.undetermined_prefixes.push(prefix);
     }
 
-    /// Tags that an object of S3 is to have, as `s3:RequestObjectTag/…` and `s3:RequestObjectTagKeys`.
+    /// Adds the requested tags of an S3 object, as `s3:RequestObjectTag/…` and
+    /// `s3:RequestObjectTagKeys`.
     pub fn new_object_tags(&mut self, tags: impl IntoIterator<Item = (&'i str, &'i str)>) {
         self.new_object_tags.extend(tags);
     }
@@ -219,18 +225,18 @@ impl<'i> Keys<'i> {
             && self.new_object_tags.is_empty()
     }
 
-    /// Whether the request brings tags.
+    /// Returns whether the request has tags.
     pub(super) fn has_request_tags(&self) -> bool {
         !self.tags.is_empty()
     }
 
-    /// Whether the request brings a tag with this key, case ignored.
+    /// Returns whether the request has a tag with this key, ignoring case.
     pub(super) fn has_request_tag(&self, key: &str) -> bool {
         let name = folded(key);
         self.tags.iter().any(|(key, _)| folds_to(key, &name))
     }
 
-    /// Whether the key with one value is there.
+    /// Returns whether the single-valued `key` is set.
     pub(super) fn has(&self, key: &str) -> bool {
         self.single.iter().any(|(name, _)| *name == key)
     }
@@ -335,11 +341,11 @@ impl KeyTraits {
 
 /// Everything that the condition keys of one request are read from.
 pub struct RequestContext<'r, 'i> {
-    /// The service.
+    /// The state of the unsealed server.
     pub kms: &'r Kms,
-    /// What is asked for, `kms:Encrypt`.
+    /// The requested action, such as `kms:Encrypt`.
     pub action: &'r str,
-    /// Who asks.
+    /// The principal.
     pub caller: &'r Caller,
     /// The Region called, or in which the call makes something.
     pub region: &'r Region,
@@ -351,13 +357,14 @@ pub struct RequestContext<'r, 'i> {
     pub key: Option<&'r Key>,
     /// Tags of the resource, if it is not a key and has any.
     pub resource_tags: &'r [TagRecord],
-    /// Fills in what the operation's input says; asked at most once.
+    /// Adds the condition keys from the operation's input. It is called at most once.
     pub fill: &'r dyn Fn(&mut Keys<'i>),
-    /// What `fill` filled in.
+    /// The cached result of `fill`.
     pub filled: OnceCell<Keys<'i>>,
-    /// What the recipient's document attests, once it was verified; `None` when it attests nothing.
+    /// The cached result of verifying the recipient's attestation document: `None` if it is absent
+    /// or invalid.
     pub attested: OnceCell<Option<Attestation>>,
-    /// What comes before all of them, of questions that are no requests.
+    /// Condition keys that override all others, for simulated requests.
     pub stated: Option<&'r MapContext>,
 }
 
@@ -408,7 +415,8 @@ impl Context for RequestContext<'_, '_> {
     }
 }
 
-/// The key that `target` names, whoever owns it and whether or not it exists; `None` when it names none.
+/// Returns the name of the key that `target` refers to, if any. The key may be another account's,
+/// and need not exist.
 fn named(
     kms: &Kms,
     target: &Target<'_>,
@@ -440,7 +448,7 @@ fn named(
 }
 
 impl<'r, 'i> RequestContext<'r, 'i> {
-    /// What the operation's input says.
+    /// Returns the condition keys from the operation's input.
     pub(crate) fn keys(&self) -> &Keys<'i> {
         self.filled.get_or_init(|| {
             let mut keys = Keys::default();
@@ -482,7 +490,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         if let Some(tag) = name.strip_prefix("resourcetag/") {
             return Ok(self.resource_tag(tag));
         }
-        // Whom a token vouches for is no principal yet, and who signs nothing is none.
+        // Neither the subject of an OIDC token nor an anonymous caller is an IAM principal.
         let is_nobody = matches!(self.caller.identity, Identity::Web(_));
         let is_anonymous = matches!(self.caller.identity, Identity::Anonymous);
         let values = match name {
@@ -524,13 +532,13 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         self.kms.access_time()
     }
 
-    /// The keys that only temporary credentials have.
+    /// Looks up a key that only temporary credentials have.
     fn session(&self, name: &str) -> Option<Values<'_>> {
         let session = &self.caller.session.as_ref()?.record;
         let second_factor = self.caller.second_factor();
         match name {
             "tokenissuetime" => Some(one(iso8601(session.issued.into()))),
-            // The code that a request brings says more than how its caller's session began.
+            // An MFA code in the request takes precedence over the MFA state of the session.
             "multifactorauthpresent" | "multifactorauthage"
                 if self.keys().has(MULTI_FACTOR_AUTH_PRESENT) =>
             {
@@ -548,7 +556,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         }
     }
 
-    /// The keys that only a service may state, over its own socket.
+    /// Looks up a key that only a calling service can assert.
     fn via(&self, name: &str) -> Values<'_> {
         let via = self.source.via.as_ref();
         let text =
@@ -595,7 +603,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
 
     fn of_key(&self, name: &str) -> Result<Values<'_>, Undetermined> {
         match name {
-            // The input says these. Policies ask for them far more often than for the others.
+            // These keys come from the input. They are tested first because policies use them most
+            // often.
             _ if name.starts_with("encryptioncontext") => return Ok(Values::Absent),
             "calleraccount" | "viaservice" | "grantisforawsresource" => {
                 return Ok(self.of_caller(name));
@@ -624,7 +633,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         actions.any(|action| action.eq_ignore_ascii_case(self.action))
     }
 
-    /// The keys of KMS that tell of the caller and not of the input.
+    /// Looks up a `kms:` key that describes the caller rather than the input.
     fn of_caller(&self, name: &str) -> Values<'_> {
         let prefix = self.action.get(..4);
         let is_of_kms = prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case("kms:"));
@@ -646,7 +655,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
             return Ok(Values::Absent);
         };
         let named = |target| match named(self.kms, target, self.caller, self.region) {
-            // What names no key is refused when its side is looked up.
+            // An invalid reference is refused later, when its own target is authorized.
             Err(Failure::Refused(_)) => Ok(None),
             found => found.map_err(|_| Undetermined),
         };
@@ -677,7 +686,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         }
     }
 
-    /// A principal that the request names, by its ARN: its unique id is but another name of it.
+    /// Returns a principal that the request names. A unique ID is replaced by its ARN, because both
+    /// name the same principal.
     fn principal(&self, name: &str) -> Result<Values<'_>, Undetermined> {
         let written = match name {
             "granteeprincipal" => self.keys().listed("kms:granteeprincipal"),
@@ -694,8 +704,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         Ok(found.map_err(|_| Undetermined)?.map_or(written, one))
     }
 
-    /// A managed policy that the request names, by the ARN that IAM gave it: another case of it must not get around a
-    /// policy.
+    /// Returns the canonical ARN of a managed policy that the request names, so that a different
+    /// case cannot bypass a policy.
     fn managed_policy(&self, key: &str) -> Result<Values<'_>, Undetermined> {
         let written = self.keys().listed(key);
         let Values::One(text) = &written else {
@@ -706,11 +716,12 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         Ok(found.map_or(written, |found| one(found.arn(self.caller.partition()))))
     }
 
-    /// KMS Developer Guide, "kms:RecipientAttestation:ImageSha384" and ":PCR<PCR_ID>": bare lower-case digits.
+    /// KMS Developer Guide, "kms:RecipientAttestation:ImageSha384" and ":PCR<PCR_ID>": the values
+    /// are lowercase hexadecimal without a prefix.
     fn attested(&self, measured: &str) -> Values<'_> {
         let attestation = self.attested.get_or_init(|| {
             let verified = attested(self.kms, self.keys().recipient)?;
-            // A document that attests nothing is refused when the operation is carried out.
+            // The operation itself refuses an invalid document.
             verified.ok()
         });
         let Some(attestation) = attestation else {
@@ -752,7 +763,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         }
     }
 
-    /// A key with more aliases than AWS's quota is not decided by them (KMS quotas, "Aliases per KMS key").
+    /// Returns kms:ResourceAliases. It is undetermined for a key with more aliases than AWS allows
+    /// (KMS quotas, "Aliases per KMS key").
     fn aliases(&self, key: &Key) -> Result<Values<'_>, Undetermined> {
         let records = &self.kms.records;
         let page = records.list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX + 1);

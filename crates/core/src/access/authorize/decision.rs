@@ -1,5 +1,5 @@
-//! Brings together what a decision rests on: the caller's policies, the policy and the grants of a key, the
-//! condition keys of the request. What they amount to is decided in `policy`.
+//! Collects the inputs of an authorization decision: the caller's policies, the resource's policy
+//! and grants, and the request's condition keys. `policy` evaluates them.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -24,47 +24,52 @@ use crate::storage::buckets::Bucket;
 use crate::storage::key::Key;
 use crate::storage::records::{GrantId, GrantRecord, PolicyKind, TagRecord};
 
-/// What the root of a bucket's owner can do whatever the bucket's policy says.
+/// The actions that the bucket owner's root may always perform, regardless of the bucket policy.
 const OF_BUCKET_POLICIES: &[&str] = &[
     "s3:DeleteBucketPolicy",
     "s3:GetBucketPolicy",
     "s3:PutBucketPolicy",
 ];
 
-/// Who asks, from where, and every policy of the caller's.
+/// A caller with its policies and the origin of its request.
 pub struct Requester<'r> {
-    /// The service.
+    /// The state of the unsealed server.
     pub kms: &'r Kms,
-    /// Who asks.
+    /// The principal.
     pub caller: Cow<'r, Caller>,
     /// The Region called.
     pub region: &'r Region,
     /// Where the request came from.
     pub source: &'r Source,
-    /// The caller's policies, as they were when the request came.
+    /// The caller's policies when this value was created.
     pub policies: CallerPolicies,
     /// The grants whose tokens the request has.
     pub shown: &'r [GrantId],
-    /// Condition keys that come before all others, of questions that are no requests.
+    /// Condition keys that override all others, for simulated requests.
     pub stated: Option<&'r MapContext>,
 }
 
-/// What a decision is about.
+/// The resource of an authorization decision, with its policy if it has one.
 #[derive(Clone, Copy)]
 pub enum Thing<'t> {
-    /// Something of the caller's account that only identity policies speak of: its ARN, or `*`, and its tags.
+    /// A resource in the caller's account to which only identity policies apply: its ARN or `*`,
+    /// and its tags.
     Own(&'t str, &'t [TagRecord]),
-    /// What is to be made in another Region of the caller's account, which has no ARN yet.
+    /// A resource that will be created in another Region of the caller's account, and has no ARN
+    /// yet.
     OwnIn(&'t Region),
-    /// Something whose policy alone lets anybody in, as a role's trust policy does: its ARN, owner and tags.
+    /// A resource whose own policy must allow access, as a role's trust policy must: its ARN,
+    /// owner, policy and tags.
     Guarded(&'t str, AccountId, &'t CompiledPolicy, &'t [TagRecord]),
     /// A key, its policy and its grants.
     Key(&'t Key),
     /// A key as it would be under this policy, without grants.
     KeyUnder(&'t Key, &'t CompiledPolicy),
-    /// A bucket or something in it, by ARN. Its policy lets in whom those of identities do not.
+    /// A bucket or an object in it, by ARN. The bucket policy can allow access that identity
+    /// policies do not.
     InBucket(&'t str, &'t Bucket),
-    /// Something of another account that its policy shares, by ARN, with its owner and tags. The caller's account must let it, too.
+    /// A resource with a policy that can share it: its ARN, owner, policy and tags. A caller from
+    /// another account also needs permission from that account.
     Shared(&'t str, AccountId, &'t CompiledPolicy, &'t [TagRecord]),
 }
 
@@ -76,7 +81,7 @@ impl Thing<'_> {
             && action.eq_ignore_ascii_case("kms:Sign")
     }
 
-    /// Its ARN; `None` of nothing in particular.
+    /// Returns the ARN, or `None` if there is no specific resource.
     pub(crate) fn arn(&self) -> Option<&str> {
         match self {
             Self::Own("*", _) | Self::OwnIn(_) => None,
@@ -89,19 +94,20 @@ impl Thing<'_> {
     }
 }
 
-/// The end of a decision.
+/// The result of an authorization decision.
 pub enum Verdict {
-    /// The caller may.
+    /// The request is allowed.
     Allowed,
-    /// The caller may not, and why.
+    /// The request is denied.
     Denied(Denied),
 }
 
-/// Why a caller may not.
+/// The reason for a denial.
 pub struct Denied(pub Denial);
 
 impl Denied {
-    /// Whether the owner of the resource lets the caller in and only the caller's own side does not.
+    /// Returns whether the resource's owner allows the request, and only the caller's own policies
+    /// lack an Allow.
     pub fn is_of_callers_side(&self) -> bool {
         match self.0 {
             Denial::Missing(PolicyType::Identity | PolicyType::Boundary | PolicyType::Session) => {
@@ -115,7 +121,7 @@ impl Denied {
 }
 
 impl<'r> Requester<'r> {
-    /// What `call` asks with.
+    /// Loads the current identity and policies of the caller of `call`.
     pub fn of_call(call: &'r Call<'r>) -> Result<Self, Failure> {
         let caller = call.caller.now(&call.kms.records)?;
         Ok(Self {
@@ -129,28 +135,29 @@ impl<'r> Requester<'r> {
         })
     }
 
-    /// Decides on `action`; `fill` says what condition keys the request has.
+    /// Authorizes `action` on `thing`. `fill` adds the condition keys of the request.
     pub fn decide<'i>(
         &self,
         action: &str,
         thing: &Thing<'_>,
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> Result<Verdict, Failure> {
-        if self.is_root_at_home(thing) && !thing.is_reserved(action) {
+        if self.is_unrestricted_owner_root(thing) && !thing.is_reserved(action) {
             return Ok(Verdict::Allowed);
         }
         let (decision, _) = self.explain(action, thing, fill)?;
         Ok(verdict(&decision))
     }
 
-    /// Decides on `action`, and says which statements took part and which grant decided, if one did.
+    /// As [`Self::decide`], but also returns the matching statements and the deciding grant, if
+    /// any.
     pub fn explain<'i>(
         &self,
         action: &str,
         thing: &Thing<'_>,
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> Result<(Decision, Option<GrantId>), Failure> {
-        if self.is_kept_out(thing) || thing.is_reserved(action) {
+        if self.is_blocked_as_public(thing) || thing.is_reserved(action) {
             let missing = Decision {
                 outcome: Outcome::Denied(Denial::Missing(PolicyType::Resource)),
                 matched: Matched::default(),
@@ -175,7 +182,7 @@ impl<'r> Requester<'r> {
         if !could_be_granted(&decision) {
             return Ok((decision, None));
         }
-        let (ids, grants): (Vec<_>, Vec<_>) = grants::speaking_for(self, key, action, &context)?
+        let (ids, grants): (Vec<_>, Vec<_>) = grants::matching(self, key, action, &context)?
             .into_iter()
             .unzip();
         if grants.is_empty() {
@@ -222,7 +229,7 @@ impl<'r> Requester<'r> {
         }
     }
 
-    /// Decides on the end of a grant, which says itself who may end it.
+    /// Authorizes the retirement of a grant, whose own terms name who may retire it.
     pub(crate) fn decide_retire<'g>(
         &self,
         action: &str,
@@ -233,7 +240,7 @@ impl<'r> Requester<'r> {
         let fill = |keys: &mut Keys<'g>| keys.constraints_of(&grant.terms);
         let context = self.context(action, &thing, &fill);
         let speaks = grants::retiring(self, grant);
-        // A key policy cannot let anybody retire a grant, so it is not asked.
+        // A key policy cannot allow RetireGrant, so it is not evaluated.
         let nobody = ResourcePolicy::Sole(compiled_nobody()?);
         let decision = self.case(action, &thing, &context, nobody, speaks.as_slice());
         Ok(verdict(&decision))
@@ -257,15 +264,16 @@ impl<'r> Requester<'r> {
         }
     }
 
-    /// The refusal of `action` for this reason.
+    /// Returns the AccessDeniedException for this denial of `action`.
     pub fn refusal(&self, action: &str, place: Where<'_>, denied: &Denied) -> Failure {
         let arn = &self.caller.arn;
         let refusal: Refusal = denial::refusal(arn, action, place, &denied.0, &self.policies.own);
         refusal.into()
     }
 
-    /// The root of an account that nothing limits, before a policy that delegates everything and denies nothing.
-    fn is_root_at_home(&self, thing: &Thing<'_>) -> bool {
+    /// Returns whether evaluation can be skipped: the caller is the owner's root, without a
+    /// guardrail or session policy, and the resource has no policy or the default key policy.
+    fn is_unrestricted_owner_root(&self, thing: &Thing<'_>) -> bool {
         let guardrail = self.policies.guardrail.as_deref();
         let is_free = matches!(self.caller.identity, Identity::Root)
             && guardrail.is_some_and(|guardrail| guardrail.0.is_none())
@@ -287,15 +295,17 @@ impl<'r> Requester<'r> {
             }
     }
 
-    /// S3 API, PutBucketPolicy: the owner's root can read, replace and delete the policy whatever it says.
+    /// S3 API, PutBucketPolicy: the owner's root can always read, replace and delete the bucket
+    /// policy.
     fn may_always(&self, action: &str, bucket: &Bucket) -> bool {
         matches!(self.caller.identity, Identity::Root)
             && bucket.record.account == self.caller.account
             && OF_BUCKET_POLICIES.contains(&action)
     }
 
-    /// S3 User Guide, "Blocking public access", RestrictPublicBuckets: then only services and the owner's account are let in.
-    fn is_kept_out(&self, thing: &Thing<'_>) -> bool {
+    /// S3 User Guide, "Blocking public access": with RestrictPublicBuckets, only services and the
+    /// owner's account have access.
+    fn is_blocked_as_public(&self, thing: &Thing<'_>) -> bool {
         let Thing::InBucket(_, bucket) = thing else {
             return false;
         };
@@ -307,7 +317,7 @@ impl<'r> Requester<'r> {
         is_outside && bucket.is_restricted()
     }
 
-    /// The condition keys of a request about `thing`.
+    /// Returns the condition keys of a request for `action` on `thing`.
     pub fn context<'c, 'i>(
         &'c self,
         action: &'c str,
@@ -319,13 +329,13 @@ impl<'r> Requester<'r> {
             Thing::Own(_, tags) | Thing::Guarded(_, _, _, tags) | Thing::Shared(_, _, _, tags) => {
                 (None, tags)
             }
-            // S3 API, PutBucketAbac: only then do the tags of a bucket decide.
+            // S3 API, PutBucketAbac: bucket tags are condition keys only if ABAC is enabled.
             Thing::InBucket(_, bucket) if bucket.record.tags_decide => (None, &bucket.record.tags),
             Thing::OwnIn(_) | Thing::InBucket(..) => (None, &[]),
         };
         let region = match *thing {
             Thing::OwnIn(region) => region,
-            // A replica's policy is to be kept in the replica's Region.
+            // A replica's policy is evaluated in the replica's Region.
             Thing::KeyUnder(key, _) => &key.name.region,
             Thing::Own(..)
             | Thing::Guarded(..)
@@ -428,7 +438,8 @@ fn compiled(policies: &[Named]) -> Vec<&CompiledPolicy> {
     policies.iter().map(|named| &*named.policy).collect()
 }
 
-/// A grant allows what nothing else does, and never what something denies.
+/// Returns whether a grant could change the decision. It can supply a missing Allow, but cannot
+/// override a Deny or a guardrail.
 fn could_be_granted(decision: &Decision) -> bool {
     match decision.outcome {
         Outcome::Denied(Denial::Missing(

@@ -1,4 +1,4 @@
-//! What a denied caller is told: never more than the caller may see.
+//! Builds the message for a denied caller, which never reveals more than the caller may see.
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::text::{self, Where};
@@ -6,7 +6,7 @@ use strongroom_policy::{At, Denial, PolicyType};
 
 use crate::identity::{Named, Policies, PolicyName};
 
-/// The refusal of `action` for this reason, where the caller may see `place`.
+/// Returns the AccessDeniedException for `action`. The caller must be allowed to see `place`.
 pub(super) fn refusal(
     caller_arn: &str,
     action: &str,
@@ -22,7 +22,7 @@ pub(super) fn refusal(
             let name = name_of(at, policies).and_then(|name| told(name, action));
             text::denied_explicitly(caller_arn, action, place, at.policy_type.name(), name)
         }
-        // Something could not be looked up, so nobody can say what would have allowed it.
+        // A look-up failed, so it is unknown which policy would have allowed the request.
         Denial::Undetermined => {
             text::denied_without(caller_arn, action, place, PolicyType::Identity.name())
         }
@@ -41,7 +41,7 @@ fn name_of<'p>(at: &At, policies: &'p Policies<Named>) -> Option<&'p PolicyName>
     Some(&named?.name)
 }
 
-/// What is told of the name; IAM tells none of inline policies.
+/// Returns the policy name to show in the message. IAM does not name inline policies.
 fn told<'p>(name: &'p PolicyName, action: &str) -> Option<&'p str> {
     match name {
         PolicyName::Inline(_) if action.starts_with("iam:") => None,

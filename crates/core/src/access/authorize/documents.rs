@@ -110,7 +110,7 @@ impl Requester<'_> {
     }
 }
 
-/// The policy of `key` as GetKeyPolicy shows it.
+/// Returns the policy of `key` as GetKeyPolicy shows it.
 pub fn key_policy_document(kms: &Kms, key: &Key) -> Result<String, Failure> {
     let document = kms.records.key_policy_text(&key.record)?;
     match key.record.policy {
@@ -122,7 +122,7 @@ pub fn key_policy_document(kms: &Kms, key: &Key) -> Result<String, Failure> {
     }
 }
 
-/// The policy of a key that was made without one.
+/// Returns the default policy, for a key that was created without one.
 pub fn default_key_policy_document(key: &KeyName) -> String {
     default_key_policy(key.region.partition(), &key.account)
 }

@@ -1,5 +1,7 @@
-//! What IAM, STS and other services act on, as decisions see it: ARN, tags and boundary of what is named. Names are looked up without regard
-//! to case, but decided on is always the ARN of the record: no other spelling gets around a policy.
+//! Looks up the ARN, tags and permissions boundary of the resources of IAM, STS and other services.
+//!
+//! Names are looked up case-insensitively, but policies are always evaluated against the stored
+//! ARN, so that another spelling cannot bypass them.
 
 use strongroom_aws::error::QueryException;
 use strongroom_aws::text::{Where, iam as text};
@@ -16,8 +18,9 @@ use crate::identity::{
 use crate::storage::records::{self, PoliciesRecord, PolicyReference, TagRecord, UserRecord};
 use crate::storage::repository::{DeviceName, EntityName, TrailName};
 
-/// IAM User Guide, "Permissions boundaries for IAM entities": these actions see the boundary that the user or role
-/// has, so that who manages others cannot give them more. The actions that set a boundary see the one they set.
+/// The actions for which iam:PermissionsBoundary is the current boundary of the user or role, so
+/// that a delegated administrator cannot exceed it. Actions that set a boundary see the new one
+/// (IAM User Guide, "Permissions boundaries for IAM entities").
 const ACTIONS_UNDER_BOUNDARY: [&str; 15] = [
     "iam:AttachRolePolicy",
     "iam:AttachUserPolicy",
@@ -39,7 +42,7 @@ const ACTIONS_UNDER_BOUNDARY: [&str; 15] = [
 /// Something in the caller's account that identity policies name by ARN.
 #[derive(Clone, Copy)]
 pub enum Entity<'i> {
-    /// The user who calls, or the root. Errors: ValidationError when anybody else calls.
+    /// The calling user or root. Errors: ValidationError for any other kind of caller.
     Caller,
     /// A user, by name.
     User(&'i str),
@@ -49,25 +52,29 @@ pub enum Entity<'i> {
     Role(&'i str),
     /// An instance profile, by name.
     InstanceProfile(&'i str),
-    /// A federated user, by name; its sessions are all there is of it.
+    /// A federated user, by name. It exists only as its sessions.
     FederatedUser(&'i str),
-    /// What will be a user, group, role, managed policy or instance profile: `user`, its path and its name.
+    /// A user, group, role, managed policy or instance profile that will be created: its kind (such
+    /// as `user`), path and name.
     New(&'static str, &'i str, &'i str),
-    /// What will be the role of a service of AWS: the service, and what its name ends with.
+    /// A service-linked role that will be created: its service and name suffix.
     NewServiceLinkedRole(&'i str, Option<&'i str>),
-    /// What a user or group will be: `user` or `group`, its name, and the path and name that it gets.
+    /// A user or group after a rename: `user` or `group`, its current name, and its new path and
+    /// name.
     Renamed(&'static str, &'i str, Option<&'i str>, Option<&'i str>),
-    /// The user or root that has an access key, by its id. Errors: AccessDenied when nobody has it.
+    /// The user or root that owns an access key, by the key's ID. Errors: AccessDenied if the
+    /// account has no such key.
     OwnerOfAccessKey(&'i str),
-    /// A device for a second factor, by serial number.
+    /// An MFA device, by serial number.
     MfaDevice(&'i str),
-    /// The user who has a device for a second factor, by its serial number; the device if nobody has it.
+    /// The user to whom an MFA device is assigned, by serial number, or the device itself if it is
+    /// unassigned.
     HolderOfMfaDevice(&'i str),
     /// A managed policy, by ARN.
     Policy(&'i str),
-    /// All managed policies, of which those under a path are listed.
+    /// All managed policies, for a listing of this path prefix.
     Policies(&'i str),
-    /// Whatever else has an ARN of its own.
+    /// Any other resource, by ARN.
     Arn(&'i str),
     /// An identity provider, by ARN.
     OidcProvider(&'i str),
@@ -117,14 +124,14 @@ pub(super) struct Known {
     pub tags: Vec<TagRecord>,
     pub keys: ResourceKeys,
     boundary: Option<PolicyReference>,
-    /// What denials call it instead of its ARN.
+    /// The name that denials show instead of the ARN.
     name: Option<String>,
-    /// Whose it is, and the policy that shares it, if it is another account's.
+    /// The owner and the resource policy, if another account shares the resource.
     pub shared: Option<(AccountId, CompiledPolicy)>,
 }
 
 impl Known {
-    /// The ARN of its boundary, if `action` is one that sees it.
+    /// Returns the ARN of the permissions boundary, if `action` exposes it as a condition key.
     pub(super) fn boundary_for(
         &self,
         call: &Call<'_>,
@@ -136,7 +143,7 @@ impl Known {
             .transpose()
     }
 
-    /// As denials name it.
+    /// Returns the resource as a denial names it.
     pub(super) fn place(&self) -> Where<'_> {
         Where::Resource(self.name.as_ref().unwrap_or(&self.arn))
     }
@@ -156,7 +163,7 @@ impl Known {
         }
     }
 
-    /// CAP, OBS: IAM denies by name what an operation names so, and by ARN what is still to be made.
+    /// CAP, OBS: IAM's denials name an existing entity by its name, and a new one by its ARN.
     fn called(self, kind: &str, name: &str) -> Self {
         Self {
             name: Some(format!("{kind} {name}")),
@@ -166,7 +173,8 @@ impl Known {
 }
 
 impl Entity<'_> {
-    /// What it is now. What does not exist is where it would be made by default.
+    /// Looks up the entity. One that does not exist gets the ARN that it would have under the
+    /// default path.
     pub(super) fn look_up(&self, call: &Call<'_>) -> Result<Known, Failure> {
         let records = &call.kms.records;
         let place = |name| EntityName::new(call.caller.account, name);
@@ -275,7 +283,7 @@ fn federated_user(call: &Call<'_>, name: &str) -> Known {
 
 /// IAM API, GetUser: without a name the user is the one whose access key signed.
 fn caller(call: &Call<'_>) -> Result<Known, Failure> {
-    // Its tags and path may be others since the request was verified.
+    // The user's tags and path may have changed since authentication.
     match &call.caller.now(&call.kms.records)?.identity {
         Identity::Root => Ok(root(call)),
         Identity::User(user) => Ok(of_user(call, &user.record)),
@@ -291,7 +299,8 @@ fn caller(call: &Call<'_>) -> Result<Known, Failure> {
     }
 }
 
-/// IAM API, UpdateUser, UpdateGroup: the permission is needed on what it was and on what it will be.
+/// IAM API, UpdateUser, UpdateGroup: the caller needs permission on both the old and the new ARN.
+/// This returns the new one.
 fn renamed(
     call: &Call<'_>,
     kind: &str,
@@ -317,7 +326,7 @@ fn renamed(
 
 fn owner(call: &Call<'_>, id: &str) -> Result<Known, Failure> {
     let records = &call.kms.records;
-    // Verified on AWS: whether a key of nobody's ever was one is not told.
+    // Verified on AWS: the error does not reveal whether an unknown key ever existed.
     let absent = || {
         let text = text::credentials::denied_access_key(&call.caller.arn, id);
         refuse_with(QueryException::AccessDenied, text)
@@ -361,7 +370,7 @@ fn holder(call: &Call<'_>, serial_number: &str) -> Result<Known, Failure> {
     }
 }
 
-/// A trail with its tags; another account's has none that count here.
+/// Looks up a trail and its tags. The tags of another account's trail are ignored.
 fn trail(call: &Call<'_>, reference: &str) -> Result<Known, Failure> {
     let account = &call.caller.account;
     let name = TrailName::parse(reference, account, &call.region)?;
@@ -385,7 +394,7 @@ fn oidc_provider(call: &Call<'_>, arn: &str) -> Result<Known, Failure> {
     })
 }
 
-/// A managed policy. Whatever the case of `arn`, decided on is the ARN that IAM gave it.
+/// Looks up a managed policy. Its canonical ARN is used, regardless of the case of `arn`.
 fn policy(call: &Call<'_>, arn: &str) -> Result<Known, Failure> {
     let (records, caller) = (&call.kms.records, &call.caller);
     let found = managed_with_arn(records, caller, arn)?;

@@ -1,5 +1,7 @@
-//! Roles to be assumed: their trust policies decide. Whether a role is missing or forbidden makes no difference
-//! in code or text, and of another account's in time.
+//! Authorizes the assumption of roles by their trust policies.
+//!
+//! A missing role and a forbidden one produce the same error code and message. For another
+//! account's role, they also take the same time.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -17,17 +19,18 @@ use crate::identity::oidc::{Registration, Unverified, WebIdentity};
 use crate::identity::{Caller, Identity, Role, policies_of, role_arn};
 use crate::storage::repository::EntityName;
 
-/// What tags of the request, or inherited ones, need besides.
+/// The additional action that requested or inherited session tags need.
 const TAG_SESSION: &str = "sts:TagSession";
-/// What a source identity needs besides, be it set or inherited.
+/// The additional action that a requested or inherited source identity needs.
 const SET_SOURCE_IDENTITY: &str = "sts:SetSourceIdentity";
 
 impl<'r> Asking<'r, '_> {
-    /// The role `arn`, if the caller may assume it as the request says.
+    /// Returns the role `arn`, if the caller may assume it with the request's parameters.
     pub(super) fn role(&self, arn: &str) -> Result<Arc<Role>, Failure> {
         let (account, name) = named(arn).ok_or_else(|| invalid_arn(arn))?;
         let caller = &self.call.caller;
-        // STS API, AssumeRole, and IAM User Guide, "Compare AWS STS credentials": not with the credentials of an account's root.
+        // STS API, AssumeRole, and IAM User Guide, "Compare AWS STS credentials": an account's root
+        // cannot assume a role.
         if matches!(caller.identity, Identity::Root) {
             let text = match self.call.kms.settings.development {
                 Some(_) => [text::sts::ROOT_ASSUMES_ROLE, text::sts::DEVELOPMENT_ROOT].join(" "),
@@ -35,7 +38,7 @@ impl<'r> Asking<'r, '_> {
             };
             return Err(refuse_with(QueryException::AccessDenied, text));
         }
-        // The same page: federated users call nothing of STS but GetCallerIdentity.
+        // Same source: federated users can call no STS operation except GetCallerIdentity.
         let is_federated = matches!(caller.identity, Identity::FederatedUser(_));
         let found = self.call.kms.records.role(&name)?;
         let is_meant = |role: &Arc<Role>| role_arn(caller.partition(), &role.record.entity) == arn;
@@ -56,7 +59,7 @@ impl<'r> Asking<'r, '_> {
         Ok(role)
     }
 
-    /// The role `arn`, if its trust policy lets in whom `token` vouches for. The token is verified first.
+    /// Verifies `token`, and returns the role `arn` if its trust policy allows the token's subject.
     pub(super) fn role_for_token(&self, arn: &str, token: &str) -> Result<Arc<Role>, Failure> {
         let (account, name) = named(arn).ok_or_else(|| invalid_arn(arn))?;
         let who = self.identify(&account, token)?;
@@ -108,7 +111,8 @@ impl<'r> Asking<'r, '_> {
         Ok(role)
     }
 
-    /// Whom the token of the call vouches for in `account`, which may say otherwise since it was last asked.
+    /// Verifies the call's token for `account`. Each attempt repeats this, because the account's
+    /// registration of the provider may have changed.
     fn identify(&self, account: &AccountId, token: &str) -> Result<&'r Arc<WebIdentity>, Failure> {
         let (call, kms) = (self.call, self.call.kms);
         let unverified = Unverified::read(token)?.with_vault_audiences(call.vault_audiences);
@@ -144,7 +148,7 @@ impl<'r> Asking<'r, '_> {
                 Verdict::Allowed => {}
                 Verdict::Denied(denied) => {
                     self.note_denial(action, &guarded(role, arn), &denied.0, fill);
-                    // CAP: of source identities the text says nothing.
+                    // CAP: the message does not mention source identities.
                     let told = match action {
                         SET_SOURCE_IDENTITY => self.action,
                         other => other,
@@ -156,8 +160,9 @@ impl<'r> Asking<'r, '_> {
         Ok(())
     }
 
-    /// IAM User Guide, "Passing session tags" and "Monitor and control actions taken with assumed roles": what
-    /// is inherited needs its permission as what is asked for does.
+    /// Returns the actions that the request needs. Inherited tags and source identities need the
+    /// same permissions as requested ones (IAM User Guide, "Passing session tags" and "Monitor and
+    /// control actions taken with assumed roles").
     fn needed(&self, fill: &dyn Fn(&mut Keys<'r>)) -> impl Iterator<Item = &'static str> {
         let mut keys = Keys::default();
         fill(&mut keys);
@@ -170,7 +175,7 @@ impl<'r> Asking<'r, '_> {
         })
     }
 
-    /// Nobody is known yet who could be told more.
+    /// Returns a denial without details, because the caller is not a known principal.
     fn denied_token(&self) -> Failure {
         self.call.note_unseen();
         refuse_with(QueryException::AccessDenied, text::sts::DENIED_WEB_IDENTITY)
@@ -186,12 +191,13 @@ impl<'r> Asking<'r, '_> {
     }
 }
 
-/// The condition key of the source identity, under which requests bring it.
+/// The condition key of the requested source identity.
 const SOURCE_IDENTITY: &str = "sts:sourceidentity";
-/// That of the session's name.
+/// The condition key of the session name.
 const SESSION_NAME: &str = "sts:rolesessionname";
 
-/// What the caller's session hands down. A tag that the request brings again is refused after the decision.
+/// Adds the transitive tags and source identity of the caller's session. A request that repeats
+/// such a tag is refused after authorization.
 fn inherit<'r>(caller: &'r Caller, keys: &mut Keys<'r>) {
     for tag in caller.transitive_tags() {
         if !keys.has_request_tag(&tag.key) {
@@ -203,7 +209,7 @@ fn inherit<'r>(caller: &'r Caller, keys: &mut Keys<'r>) {
     }
 }
 
-/// What a token brings into the request.
+/// Adds the condition keys from the claims of an OIDC token.
 fn bring<'r>(who: &'r WebIdentity, keys: &mut Keys<'r>) {
     if !keys.has(SESSION_NAME) {
         let name = who.session_name.as_ref();
@@ -224,7 +230,7 @@ fn guarded<'t>(role: &'t Role, arn: &'t str) -> Thing<'t> {
     Thing::Guarded(arn, record.entity.account, &role.trust, &record.tags)
 }
 
-/// The role that an ARN names; `None` when it can name none.
+/// Parses a role ARN into its account and name. Returns `None` for any other text.
 pub(super) fn named(arn: &str) -> Option<(AccountId, EntityName)> {
     let parsed: Arn = arn.parse().ok()?;
     let (kind, path) = parsed.resource().split_once('/')?;

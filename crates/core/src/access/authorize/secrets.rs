@@ -165,7 +165,8 @@ pub fn decide<'i>(
             keys.one("secretsmanager:secretid", arn.clone());
             fill(keys);
         };
-        // Only the resource policy is copied. Any other policy speaks of the replica by its own ARN.
+        // Only the resource policy is replicated. Other policies refer to the replica by its own
+        // ARN.
         let decision = strongroom_policy::decide(&Case {
             action,
             resource: strongroom_policy::Resource {
@@ -219,7 +220,8 @@ pub fn look_up(
     }
 }
 
-/// Returns a secret as decisions take it. One without a policy must belong to the caller's account.
+/// Returns a secret as a resource for authorization. One without a policy must belong to the
+/// caller's account.
 pub fn thing(secret: &Secret) -> Thing<'_> {
     let record = &secret.record;
     match &secret.policy {

@@ -1,5 +1,7 @@
-//! What the administrators of an account may learn of a denial. It is noted only of calls that are denied, and leaves only as a
-//! sealed message and through ExplainDenial: the caller learns nothing of it.
+//! Describes a denial for the administrators of the caller's account.
+//!
+//! The description is built only for denied calls. It appears only in an encrypted message, in the
+//! audit record and through ExplainDenial, so the response tells the caller nothing of it.
 
 use strongroom_policy::{Context, Denial, PolicyType, Values, folded};
 
@@ -11,8 +13,9 @@ use crate::identity::Identity;
 use crate::storage::key::Key;
 use crate::storage::records::{ConditionRecord, DenialRecord, GrantRecord, TagRecord};
 
-/// The condition keys that are told, as AWS's documentation writes them: all that need no look-up.
-const TOLD: &[&str] = &[
+/// The condition keys that a denial reports, spelled as in AWS's documentation. These are all the
+/// keys that need no look-up.
+const REPORTED_KEYS: &[&str] = &[
     "acm-pca:TemplateArn",
     "acm:CertificateAuthority",
     "acm:CertificateKeyPairOrigin",
@@ -167,7 +170,7 @@ impl Requester<'_> {
 }
 
 fn conditions(context: &RequestContext<'_, '_>) -> Vec<ConditionRecord> {
-    let mut told: Vec<ConditionRecord> = TOLD
+    let mut told: Vec<ConditionRecord> = REPORTED_KEYS
         .iter()
         .chain(context.kms.catalog.condition_keys(context.action))
         .filter_map(|key| condition(context, key))

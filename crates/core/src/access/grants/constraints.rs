@@ -1,5 +1,5 @@
-//! Whether a request keeps to the constraints of a grant, and whether a new grant is as strict as the one it is
-//! made under. What is ambiguous keeps to nothing.
+//! Checks a request against the constraints of a grant, and checks that a new grant is at least as
+//! strict as its parent. An ambiguous input satisfies no constraint.
 //!
 //! Source: KMS API, GrantConstraints; KMS Developer Guide, "Best practices for AWS KMS grants".
 
@@ -10,20 +10,20 @@ use strongroom_policy as policy;
 
 use crate::storage::records::{GrantOperation, GrantTerms};
 
-/// What of a request the constraints of grants ask for.
+/// The parts of a request that grant constraints test.
 pub(super) struct Wanted<'r> {
-    /// What is to be done with the key.
+    /// The requested operation.
     pub operation: GrantOperation,
-    /// Its encryption context; of ReEncrypt that of the side that is decided on.
+    /// The encryption context. For ReEncrypt, that of the side being authorized.
     pub context: &'r [(&'r str, &'r str)],
-    /// The resource on whose behalf a service asks.
+    /// The resource on whose behalf a service calls.
     pub source_arn: Option<&'r str>,
-    /// The grant that CreateGrant is to make.
+    /// The grant that a CreateGrant request would create.
     pub child: Option<&'r CreateGrantRequest>,
 }
 
 impl Wanted<'_> {
-    /// Whether a grant on these terms permits it.
+    /// Returns whether a grant with these terms permits the request.
     pub(super) fn is_permitted_by(&self, terms: &GrantTerms) -> bool {
         let source = terms.source_arn.as_deref();
         if !terms.operations.contains(&self.operation)
@@ -32,7 +32,7 @@ impl Wanted<'_> {
             return false;
         }
         match self.operation {
-            // They have no encryption context to ask for.
+            // These operations have no encryption context.
             GrantOperation::DescribeKey
             | GrantOperation::GetPublicKey
             | GrantOperation::RetireGrant => true,
@@ -55,8 +55,8 @@ impl Wanted<'_> {
     }
 }
 
-/// Whether `child` has no operation that `parent` has not, and no weaker constraints: every request that it
-/// permits must be one that a grant like `parent` permits.
+/// Returns whether `child` has only operations of `parent`, and constraints that are no weaker. It
+/// must permit no request that the terms of `parent` would refuse.
 fn is_under(child: &CreateGrantRequest, parent: &GrantTerms) -> bool {
     let operations = child.operations.0.iter().copied();
     let mut operations = operations.map(GrantOperation::from);
@@ -89,7 +89,7 @@ fn is_some_with(
 
 type Texts = BTreeMap<String, String>;
 
-/// Pairs of an encryption context: names without case, values with it.
+/// An encryption context with case-insensitive names and case-sensitive values.
 type Pairs<'p> = BTreeMap<String, &'p str>;
 
 fn has(all: &Pairs<'_>, part: &Pairs<'_>) -> bool {
@@ -105,7 +105,7 @@ fn wire_pairs(context: &EncryptionContextType) -> Option<Pairs<'_>> {
     folded(texts.map(|(key, value)| (key.as_str(), value.as_str())))
 }
 
-/// `None` when two names differ only in case: it cannot be said which of them is meant.
+/// Returns `None` if two names differ only in case, because the context is then ambiguous.
 fn folded<'p>(texts: impl Iterator<Item = (&'p str, &'p str)>) -> Option<Pairs<'p>> {
     let mut pairs = Pairs::new();
     for (key, value) in texts {

@@ -1,5 +1,5 @@
-//! Whom grants speak for, in what words. Only what a grant names counts, never what a client says of itself or
-//! a token that it shows.
+//! Finds the grants that apply to a caller. Only the principals that a grant names count, never a
+//! client's claims about itself or its possession of a grant token.
 
 use std::ops::ControlFlow;
 
@@ -14,12 +14,14 @@ use crate::kms::Kms;
 use crate::storage::key::Key;
 use crate::storage::records::{GrantId, GrantOperation, GrantParty, GrantRecord, GrantTerms};
 
-/// The grants on `key` that speak for the caller of `requester` and permit the request, the closest to the caller
-/// first: of those to one grantee the one that allows most, which is all that makes a difference. RetireGrant
-/// is decided by [`retiring`].
-// KMS Developer Guide, "Grants in AWS KMS": a token adds nothing here, for grants count at once, unless a development server is
-// told to see them late.
-pub(crate) fn speaking_for(
+/// Returns the grants on `key` that apply to the caller and permit the request, the most specific
+/// grantee first.
+///
+/// For each grantee, only the most permissive grant is returned, because the others cannot change
+/// the decision. [`retiring`] handles RetireGrant.
+// KMS Developer Guide, "Grants in AWS KMS": grant tokens add nothing here, because grants take
+// effect at once, unless a development server is configured to delay them.
+pub(crate) fn matching(
     requester: &Requester<'_>,
     key: &Key,
     action: &str,
@@ -47,7 +49,8 @@ pub(crate) fn speaking_for(
             }
             let issuer = terms.issuer;
             best = Some((*id, GrantMatch { speaks, issuer }));
-            // Of the owner's grants to another account, that account's own allow more.
+            // For a cross-account caller, a grant that its own account issued allows more than
+            // others.
             match is_at_home || issuer == requester.caller.account {
                 true => ControlFlow::Break(()),
                 false => ControlFlow::Continue(()),
@@ -60,9 +63,11 @@ pub(crate) fn speaking_for(
     Ok(matches)
 }
 
-/// What lets the caller of `requester` end `grant`, besides the policy of its key: KMS API, RetireGrant, allows it to
-/// the retiring principal, to the grantee if RetireGrant is among the operations, and to those in the account
-/// that issued the grant whom identity policies let. Of several the closest counts, for it asks least.
+/// Returns the match that lets the caller retire `grant`, independently of the key policy.
+///
+/// KMS API, RetireGrant, allows the retiring principal, the grantee if the grant includes
+/// RetireGrant, and principals of the issuing account whose identity policies allow it. The most
+/// specific match wins, because it needs the fewest further permissions.
 pub(crate) fn retiring(requester: &Requester<'_>, grant: &GrantRecord) -> Option<GrantMatch> {
     let terms = &grant.terms;
     let may_retire = terms.operations.contains(&GrantOperation::RetireGrant);
@@ -76,7 +81,7 @@ pub(crate) fn retiring(requester: &Requester<'_>, grant: &GrantRecord) -> Option
     words.max().map(|speaks| GrantMatch { speaks, issuer })
 }
 
-/// Every name under which a grant may mean the caller, the closest first.
+/// Returns every name by which a grant can refer to the caller, the most specific first.
 pub fn names(caller: &Caller) -> Vec<(GrantParty, Word)> {
     let account = caller.account;
     let root = || {
@@ -103,18 +108,19 @@ pub fn names(caller: &Caller) -> Vec<(GrantParty, Word)> {
             (root(), Word::Account),
         ],
         Identity::Service => vec![(GrantParty::Service(caller.arn.clone()), Word::Direct)],
-        // KMS API, CreateGrant: no grantee is an identity provider.
+        // KMS API, CreateGrant: an identity provider cannot be a grantee.
         Identity::Web(_) | Identity::FormerRole(_) | Identity::Anonymous => Vec::new(),
     }
 }
 
-/// Whether a grant does not count yet but for those who show its token, as may be wanted of a development server.
+/// Returns whether a development server is delaying the grant, so that it applies only to requests
+/// that contain its token.
 fn is_too_new(kms: &Kms, grant: &GrantId) -> bool {
     let hooks = kms.hooks();
     hooks.is_some_and(|hooks| hooks.is_unseen_grant(kms.domain_time(), grant))
 }
 
-/// The operation of a grant that permits `action`; actions have no case.
+/// Returns the grant operation that permits `action`. Actions are case-insensitive.
 pub fn operation(action: &str) -> Option<GrantOperation> {
     let (service, name) = action.split_once(':')?;
     if !service.eq_ignore_ascii_case("kms") {

@@ -1,4 +1,4 @@
-//! Statements as people like to read them, and the policy documents that they stand for:
+//! Converts a compact notation for statements to policy documents:
 //!
 //! ```text
 //! allow kms:Describe* Get* iam:ListRoles on RESOURCE … if OPERATOR KEY VALUE … if …
@@ -6,13 +6,14 @@
 //! deny *
 //! ```
 //!
-//! Actions are of the service that was named last. Without `on` a statement is about everything. Where lines end means nothing.
+//! An action without a prefix belongs to the service that was named last. A statement without `on`
+//! applies to all resources. Line breaks have no meaning.
 
 use std::collections::BTreeMap;
 
 use serde::{Serialize, Serializer};
 
-/// The document; `None` for what is no statement.
+/// Converts statements to a JSON policy document. Returns `None` on a syntax error.
 pub(super) fn to_json(text: &str) -> Option<String> {
     let mut statements: Vec<Reader<'_>> = Vec::new();
     for word in text.split_whitespace() {
@@ -49,7 +50,7 @@ struct Statement<'t> {
     condition: BTreeMap<&'t str, BTreeMap<&'t str, Values<&'t str>>>,
 }
 
-/// Values, of which a single one stands for the list of itself.
+/// A list that serializes as a bare value if it has one item.
 struct Values<V>(Vec<V>);
 
 impl<V> Default for Values<V> {
@@ -73,7 +74,7 @@ impl<V: Serialize> Serialize for Values<V> {
     }
 }
 
-/// What the next word is.
+/// The expected kind of the next word.
 #[derive(Clone, Copy)]
 enum Next<'t> {
     Action,
@@ -107,7 +108,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// Reads a word; `None` when it cannot stand there.
+    /// Consumes a word. Returns `None` if it is invalid at this position.
     fn read(&mut self, word: &'t str) -> Option<()> {
         self.next = match (word, self.next) {
             ("except", Next::Action) => {
@@ -136,7 +137,7 @@ impl<'t> Reader<'t> {
         Some(())
     }
 
-    /// The action that a word means.
+    /// Expands a word to an action, using the last service prefix if it has none.
     fn action(&mut self, word: &'t str) -> Option<String> {
         match word.split_once(':') {
             Some((service, _)) => self.service = service,

@@ -133,7 +133,7 @@ pub(super) fn sources_of(session: &SessionRecord) -> Vec<SessionSource> {
 }
 
 fn is_marked(records: &Repository, origin: &str) -> Result<bool, Failure> {
-    // Every call of such a session asks, so the absence of a record is cached too.
+    // Every call of such a session checks this, so the absence of a record is cached too.
     let cached = records.member(CACHE_GROUP, origin.as_bytes(), || {
         let found = records.read::<EndedSessionsRecord>(&store_name(origin))?;
         Ok(Some(found.is_some()))

@@ -1,4 +1,4 @@
-//! The sources that a session names.
+//! The sources of a session: the credentials and identities from which it derives.
 
 use std::borrow::Cow;
 
@@ -80,10 +80,10 @@ impl Source<'_> {
 }
 
 /// Returns the sources of a session that `caller`, or else `web_identity`, is about to start, if
-/// the store can end them. `role` is the role that it assumes.
+/// the store can end sessions by source. `role` is the role that it assumes.
 ///
 /// INVARIANT: the call is authorized again afterwards. A source gets its mark only after the change
-/// that takes its right, so a session with the new mark is refused there.
+/// that revokes its right, so that second check refuses a session with the new mark.
 pub fn sources_for(
     records: &Repository,
     caller: &Caller,

@@ -24,7 +24,7 @@ pub(super) enum Algorithm {
     EdDsa,
 }
 
-/// What an RSA key verifies unless its alg says less.
+/// The algorithms of an RSA key, unless its `alg` restricts them.
 const OF_RSA: &[Algorithm] = &[
     Algorithm::Rs256,
     Algorithm::Rs384,
@@ -76,13 +76,13 @@ impl Algorithm {
 pub(super) struct Key {
     /// Its kid.
     pub id: Option<String>,
-    /// What it may verify.
+    /// The algorithms that it may verify.
     pub algorithms: Vec<Algorithm>,
     /// The SubjectPublicKeyInfo.
     pub spki: Vec<u8>,
 }
 
-/// Reads a JWK set. RFC 7517 §5: keys that are not understood are passed over.
+/// Parses a JWK set, ignoring unsupported keys (RFC 7517 §5).
 pub(super) fn read_set(bytes: &[u8]) -> Result<Vec<Key>, InvalidProvider> {
     let not_a_set = InvalidProvider("the keys are not a JWK set");
     let set = json::parse(bytes).map_err(|_| not_a_set)?;

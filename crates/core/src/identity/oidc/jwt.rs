@@ -1,4 +1,5 @@
-//! Signed tokens (RFC 7519, RFC 7515 §3.1). What a token claims counts for nothing before its signature is verified.
+//! JSON Web Tokens (RFC 7519, RFC 7515 §3.1). No claim may be trusted before the signature is
+//! verified.
 
 use std::borrow::Cow;
 
@@ -20,8 +21,8 @@ pub(super) struct Token<'t> {
 }
 
 impl<'t> Token<'t> {
-    /// Reads the compact form; `None` of anything else, of an algorithm that is not known, or of extensions that
-    /// must be understood (RFC 7515 §4.1.11).
+    /// Parses the compact serialization. Returns `None` for a malformed token, an unknown algorithm
+    /// or critical extensions (RFC 7515 §4.1.11).
     pub(super) fn parse(text: &'t str) -> Option<Self> {
         let (signed, signature) = text.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
@@ -42,8 +43,8 @@ impl<'t> Token<'t> {
         })
     }
 
-    /// The key that the token says it was signed with; without a kid, the only one of its algorithm. The only key of a
-    /// provider needs no kid.
+    /// Selects the verification key by `kid`, or without one, the only key for the token's
+    /// algorithm. A provider's sole key needs no `kid`.
     pub(super) fn key_among<'k>(&self, keys: &'k [Key]) -> Option<&'k Key> {
         let mut fitting = keys.iter().filter(|key| {
             let is_only = keys.len() == 1 && key.id.is_none();
@@ -70,12 +71,12 @@ impl<'t> Token<'t> {
         self.claims.get(name)
     }
 
-    /// The claim `name` that is a text.
+    /// Returns the claim `name` if it is a string.
     pub(super) fn claim_text(&self, name: &str) -> Option<&str> {
         as_text(self.claim(name)?)
     }
 
-    /// The claim `name` that is a NumericDate (RFC 7519 §2), in whole seconds.
+    /// Returns the claim `name` in whole seconds if it is a NumericDate (RFC 7519 §2).
     pub(super) fn claim_time(&self, name: &str) -> Option<i64> {
         let Json::Number(number) = self.claim(name)? else {
             return None;
@@ -84,7 +85,7 @@ impl<'t> Token<'t> {
         whole.parse().ok()
     }
 
-    /// The audiences: one text, or a list of at least one.
+    /// Returns the `aud` claim, which must be a string or a non-empty list of strings.
     pub(super) fn audiences(&self) -> Option<Vec<&str>> {
         match self.claim("aud")? {
             Json::String(only) => Some(vec![only]),
@@ -114,7 +115,7 @@ fn object(part: &str) -> Option<Json<'static>> {
     json::parse(&bytes).ok().map(Json::into_owned)
 }
 
-/// RFC 7518 §3.4 writes r and s side by side; verified is the ECDSA-Sig-Value of RFC 3279 §2.2.3.
+/// Converts the concatenated r and s of RFC 7518 §3.4 to the ECDSA-Sig-Value of RFC 3279 §2.2.3.
 fn ecdsa_der(fixed: &[u8], half: usize) -> Option<Vec<u8>> {
     let (r, s) = fixed.split_at_checked(half)?;
     (s.len() == half).then(|| der::sequence(&[&der::unsigned(r), &der::unsigned(s)]))

@@ -1,4 +1,4 @@
-//! What accounts themselves say of identity providers.
+//! The identity providers that accounts have registered in IAM.
 
 use strongroom_base::id::AccountId;
 use strongroom_store::Cursor;
@@ -11,7 +11,7 @@ use crate::storage::repository::Repository;
 use crate::storage::scan;
 
 impl Registration {
-    /// What `account` says of the provider `issuer`.
+    /// Returns the registration of the provider `issuer` in `account`.
     pub(crate) fn of(
         records: &Repository,
         account: &AccountId,
@@ -26,18 +26,18 @@ impl Registration {
     }
 }
 
-/// The ARN of the provider with this host and path.
+/// Returns the ARN of the provider with this host and path.
 pub fn provider_arn(partition: &str, account: &AccountId, host: &str) -> String {
     iam_arn(partition, account, &format!("oidc-provider/{host}"))
 }
 
-/// Host and path of the provider of the caller's account that `arn` names; `None` when it names none.
+/// Returns the host and path in `arn`, if it is a provider ARN in the caller's account.
 pub fn host_in_arn<'a>(caller: &Caller, arn: &'a str) -> Option<&'a str> {
     let before = provider_arn(caller.partition(), &caller.account, "");
     arn.strip_prefix(before.as_str())
 }
 
-/// The provider with this ARN that the caller's account created; `None` when there is none.
+/// Returns the provider with this ARN in the caller's account, if there is one.
 pub fn provider_with_arn(
     records: &Repository,
     caller: &Caller,
@@ -50,7 +50,7 @@ pub fn provider_with_arn(
     Ok(found.filter(|stored| !stored.record.is_deleted))
 }
 
-/// Every provider that an account created.
+/// Returns all providers that `account` has registered.
 pub async fn providers_of(
     records: &Repository,
     account: &AccountId,

@@ -1,4 +1,4 @@
-//! Whom a verified token vouches for, and how its claims bind the session that it begins.
+//! The subject of a verified OIDC token, and the claims that constrain its session.
 
 mod names;
 mod tags;
@@ -37,7 +37,7 @@ const NAME_CLAIMS: [&str; 4] = [SESSION_NAME_CLAIM, "email", "preferred_username
 
 type Claims = [(Cow<'static, str>, Json<'static>)];
 
-/// Whom a verified token vouches for.
+/// The subject and claims of a verified OIDC token.
 pub struct WebIdentity {
     /// The iss claim.
     pub issuer: String,
@@ -47,15 +47,15 @@ pub struct WebIdentity {
     pub audience: String,
     /// Session tags.
     pub tags: Option<TagListType>,
-    /// The keys of those that further sessions inherit.
+    /// The keys of the tags that chained sessions inherit.
     pub transitive: Option<TagKeyListType>,
     /// The source identity.
     pub source_identity: Option<SourceIdentityType>,
-    /// The name of the session, if the provider gives it.
+    /// The session name, if the token specifies one.
     pub session_name: Option<RoleSessionNameType>,
-    /// How long the session may last at most, if the provider says.
+    /// The maximum session duration, if the token specifies one.
     pub session_duration: Option<RoleDurationSecondsType>,
-    /// The ARNs of the roles that it may be one of, if the provider says.
+    /// The ARNs of the roles that may be assumed, if the token restricts them.
     roles: Option<Vec<String>>,
     claims: Vec<(Cow<'static, str>, Json<'static>)>,
 }
@@ -101,12 +101,12 @@ impl WebIdentity {
         })
     }
 
-    /// Host and path of the issuer, as trust policies and condition keys write it.
+    /// Returns the host and path of the issuer, as trust policies and condition keys write it.
     pub fn host(&self) -> &str {
         host_of(&self.issuer)
     }
 
-    /// The ARN of the provider in `account`.
+    /// Returns the ARN of the provider in `account`.
     pub fn provider_arn(&self, partition: &str, account: &AccountId) -> String {
         super::provider_arn(partition, account, self.host())
     }
@@ -127,7 +127,8 @@ impl WebIdentity {
             .then(|| format!("{}:{person}", self.host()))
     }
 
-    /// Whether the provider lets the token begin sessions of `role` by naming it; nothing when it names no roles.
+    /// Returns whether the token's roles claim includes `role`, or `None` if there is no such
+    /// claim.
     pub fn names_role(&self, role: &str) -> Option<bool> {
         let roles = self.roles.as_ref()?;
         Some(roles.iter().any(|named| named == role))
@@ -150,7 +151,8 @@ impl WebIdentity {
         })
     }
 
-    /// The values of the condition key `HOST:CLAIM`, in lower case; `None` when it is another's.
+    /// Returns the values of the lowercase condition key `HOST:CLAIM`, or `None` if `key` does not
+    /// belong to this provider.
     pub fn values(&self, key: &str) -> Option<Result<Values<'_>, Undetermined>> {
         let name = key.strip_prefix(&folded(self.host()))?.strip_prefix(':')?;
         // `oaud` is the original `aud` claim, even if `azp` takes its place.
@@ -179,7 +181,7 @@ impl WebIdentity {
     }
 }
 
-/// Texts, numbers and truths, and lists of them; all else has no value that policies could compare.
+/// Converts strings, numbers, Booleans and lists of them. Policies cannot compare other values.
 fn values_of<'j>(value: &'j Json<'_>) -> Values<'j> {
     match value {
         Json::String(text) | Json::Number(text) => Values::One(text.as_ref().into()),
@@ -242,7 +244,7 @@ fn session_duration_of(claim: &Json<'_>) -> Result<RoleDurationSecondsType, Refu
     seconds.ok_or_else(|| invalid(text::rejected_claim(SESSION_DURATION_CLAIM)))
 }
 
-/// A claim as the shape that a parameter of AssumeRole would have.
+/// Decodes and validates a claim with the shape of the corresponding AssumeRole parameter.
 fn shaped<S: Shape>(json: &Json<'_>) -> Option<S> {
     let mut violations = Violations::default();
     let shape = S::decode(json, &Path::Root, &mut violations).ok()?;

@@ -22,7 +22,7 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The maximum number of reviews in progress at one API server.
 const REVIEWS_MAX: usize = 64;
 
-/// What is known of a token beyond its signature.
+/// The result of a token review.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Review {
     /// The API server accepts it.
@@ -89,7 +89,7 @@ impl Discovery {
         self.run_review(Some((token, audience))).await
     }
 
-    /// Has every refresh of the keys also try a review, so that a fault shows without a login.
+    /// Makes every refresh of the keys also try a review, so that a fault shows without a login.
     pub fn require_reviews(&self) {
         self.reviews.are_required.store(true, Ordering::Relaxed);
     }
