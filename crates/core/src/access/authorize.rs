@@ -51,7 +51,7 @@ pub trait Operation: Sized + Send + Sync + 'static {
     /// The reply.
     type Output: Shape;
 
-    /// Returns the resources that the input names.
+    /// Returns what the caller needs permission for. An empty list stands for [`Target::Account`].
     fn targets(input: &Self::Input) -> Vec<Target<'_>>;
 
     /// Adds the input's condition keys for the target at `index`. The keys of the caller, the
@@ -178,9 +178,22 @@ pub enum Target<'i> {
         /// As the client wrote it.
         token: &'i str,
     },
+    /// The caller itself, which needs only to be authenticated. It is valid only for an operation
+    /// whose row lists no action.
+    Caller,
+    /// A rule that no single action on a resource expresses, such as "an administrator or an owner".
+    Rule(Box<AccessRule<'i>>),
 }
 
+/// Fails unless the caller may run the operation. It runs again whenever the call is authorized again.
+pub type AccessRule<'i> = dyn Fn(&Call<'_>) -> Result<(), Failure> + Send + Sync + 'i;
+
 impl<'i> Target<'i> {
+    /// Returns a [`Target::Rule`].
+    pub fn rule(rule: impl Fn(&Call<'_>) -> Result<(), Failure> + Send + Sync + 'i) -> Self {
+        Self::Rule(Box::new(rule))
+    }
+
     /// A key named by id or ARN.
     pub fn key(id: &'i KeyIdType) -> Self {
         Self::Key {
@@ -297,9 +310,18 @@ fn authorize_targets<'r>(
 ) -> Result<Vec<Resource>, Failure> {
     grants::require_tokens(call, model)?;
     let requester = Requester::of_call(call)?;
+    // INVARIANT: an `Authorized` rests on at least one decision, even for an empty list in the input.
+    let targets = match targets {
+        [] => &[Target::Account],
+        named => named,
+    };
     let mut resources = Vec::with_capacity(targets.len());
     for (index, target) in targets.iter().enumerate() {
         let actions = call.op.actions;
+        if matches!(target, Target::Caller) && actions.is_empty() {
+            resources.push(Resource::Account);
+            continue;
+        }
         let action = actions.get(index).or(actions.last());
         let fill = |keys: &mut Keys<'r>| {
             keys.maybe("kms:requestalias", target.alias());
@@ -334,6 +356,10 @@ impl<'r> Asking<'r, '_> {
     fn target(&self, target: &Target<'_>) -> Result<Resource, Failure> {
         let records = &self.call.kms.records;
         match *target {
+            Target::Caller => {
+                Err(Cause::Invariant("an operation with an action named no resource").into())
+            }
+            Target::Rule(ref rule) => rule(self.call).map(|()| Resource::Account),
             Target::Account => self.own("*", Where::Resource("*")),
             Target::AccountUnnamed => self.own("*", Where::Nowhere),
             Target::AccountIn { region } => self.own_in(region, Where::Resource("*")),

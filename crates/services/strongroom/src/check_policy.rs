@@ -16,7 +16,7 @@ impl Operation for CheckPolicy {
 
     fn targets(_: &CheckPolicyRequest) -> Vec<Target<'_>> {
         // It reads nothing but its input.
-        Vec::new()
+        vec![Target::Caller]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CheckPolicyResponse, Failure> {

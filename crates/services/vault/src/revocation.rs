@@ -49,7 +49,7 @@ impl Operation for RevokeSession {
     type Output = NoOutput;
 
     fn targets(_: &NoOutput) -> Vec<Target<'_>> {
-        Vec::new()
+        vec![Target::Caller]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {

@@ -18,7 +18,7 @@ impl Operation for GetCallerIdentity {
     type Output = GetCallerIdentityResponse;
 
     fn targets(_: &GetCallerIdentityRequest) -> Vec<Target<'_>> {
-        Vec::new()
+        vec![Target::Caller]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetCallerIdentityResponse, Failure> {

@@ -30,7 +30,7 @@ impl Operation for GetSessionToken {
     type Output = GetSessionTokenResponse;
 
     fn targets(_: &GetSessionTokenRequest) -> Vec<Target<'_>> {
-        Vec::new()
+        vec![Target::Caller]
     }
 
     async fn prepare(call: &Call<'_>, input: &GetSessionTokenRequest) -> Result<(), Failure> {

@@ -55,8 +55,7 @@ impl Operation for AllowAccess {
     type Output = ChangeAccessResponse;
 
     fn targets(_: &AllowAccessRequest) -> Vec<Target<'_>> {
-        // `Change::begin` authorizes an administrator or an owner.
-        Vec::new()
+        vec![Target::rule(owner::require_administrator_or_owner)]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ChangeAccessResponse, Failure> {
@@ -95,7 +94,7 @@ impl Operation for RevokeAccess {
     type Output = ChangeAccessResponse;
 
     fn targets(_: &RevokeAccessRequest) -> Vec<Target<'_>> {
-        Vec::new()
+        vec![Target::rule(owner::require_administrator_or_owner)]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ChangeAccessResponse, Failure> {
@@ -144,8 +143,6 @@ impl<'c> Change<'c> {
         goal: Goal,
         is_dry_run: bool,
     ) -> Result<Self, Failure> {
-        // Nobody without a permission may wait for the lock.
-        Owner::choose(&mut iam, |_| Ok(true))?;
         let guard = Some(iam.lock().await);
         let verbs: &[_] = match goal {
             Goal::Access => &["Put"],

@@ -63,8 +63,7 @@ impl Operation for ListEffectiveAccess {
     type Output = ListEffectiveAccessResponse;
 
     fn targets(_: &ListEffectiveAccessRequest) -> Vec<Target<'_>> {
-        // `run` authorizes an administrator or an owner.
-        Vec::new()
+        vec![Target::rule(owner::require_administrator_or_owner)]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListEffectiveAccessResponse, Failure> {

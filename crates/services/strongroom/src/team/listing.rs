@@ -35,20 +35,16 @@ impl Operation for ListPrincipals {
     type Input = ListPrincipalsRequest;
     type Output = ListPrincipalsResponse;
 
-    fn targets(_: &ListPrincipalsRequest) -> Vec<Target<'_>> {
-        // `run` authorizes the whole answer, or only the names.
-        Vec::new()
+    fn targets(input: &ListPrincipalsRequest) -> Vec<Target<'_>> {
+        vec![Target::rule(|call| {
+            authorize(&mut Iam::new(call)?, input).map(drop)
+        })]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListPrincipalsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let (mut iam, everything) = (Iam::new(call)?, Thing::Own("*", &[]));
-        let has_names_only = !(iam.may_call()? && iam.may(DETAILS, &everything)?)
-            && (asks_for_own_keys(&iam, input)?
-                || Owner::choose(&mut iam, |_| Ok(false))?.is_some());
-        if !has_names_only {
-            iam.require(DETAILS, &everything, "*")?;
-        }
+        let mut iam = Iam::new(call)?;
+        let has_names_only = authorize(&mut iam, input)?;
         let kinds = input
             .kind
             .as_ref()
@@ -87,6 +83,17 @@ impl Operation for ListPrincipals {
             next_marker,
         })
     }
+}
+
+/// Requires the permission to list principals, and returns whether it covers only their names.
+fn authorize(iam: &mut Iam<'_>, input: &ListPrincipalsRequest) -> Result<bool, Failure> {
+    let everything = Thing::Own("*", &[]);
+    let has_names_only = !(iam.may_call()? && iam.may(DETAILS, &everything)?)
+        && (asks_for_own_keys(iam, input)? || Owner::choose(iam, |_| Ok(false))?.is_some());
+    if !has_names_only {
+        iam.require(DETAILS, &everything, "*")?;
+    }
+    Ok(has_names_only)
 }
 
 /// Returns whether a user names itself, and may list its own access keys.

@@ -71,7 +71,7 @@ impl Operation for DescribeOwnAccess {
     type Output = DescribeOwnAccessResponse;
 
     fn targets(_: &DescribeOwnAccessRequest) -> Vec<Target<'_>> {
-        Vec::new()
+        vec![Target::Caller]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeOwnAccessResponse, Failure> {
@@ -115,7 +115,7 @@ impl Operation for ListOwnNames {
     type Output = ListOwnNamesResponse;
 
     fn targets(_: &ListOwnNamesRequest) -> Vec<Target<'_>> {
-        Vec::new()
+        vec![Target::Caller]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListOwnNamesResponse, Failure> {

@@ -32,6 +32,11 @@ pub(super) struct Owner<'o> {
     documents: Vec<Document>,
 }
 
+/// Requires that the caller has the operation's own permission, or may share something.
+pub(super) fn require_administrator_or_owner(call: &Call<'_>) -> Result<(), Failure> {
+    Owner::choose(&mut Iam::new(call)?, |_| Ok(true)).map(drop)
+}
+
 impl<'o> Owner<'o> {
     /// Authorizes the caller as an administrator, or else as an owner, which it then returns.
     ///

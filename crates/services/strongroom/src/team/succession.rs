@@ -73,15 +73,15 @@ impl Operation for SettleShares {
     type Input = SettleSharesRequest;
     type Output = SettleSharesResponse;
 
-    fn targets(_: &SettleSharesRequest) -> Vec<Target<'_>> {
-        Vec::new()
+    fn targets(input: &SettleSharesRequest) -> Vec<Target<'_>> {
+        vec![Target::rule(|call| {
+            authorize(&Iam::new(call)?, input).map(drop)
+        })]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<SettleSharesResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let iam = Iam::new(call)?;
-        // Nobody without a permission may wait for the lock.
-        authorize(&iam, input)?;
         let _guard = iam.lock().await;
         let (holder, group) = authorize(&iam, input)?;
         let loss = match &group {

@@ -23,8 +23,7 @@ impl Operation for ListResourceUses {
     type Output = SearchEventsResponse;
 
     fn targets(_: &ListResourceUsesRequest) -> Vec<Target<'_>> {
-        // `run` authorizes an owner, or a reader of the whole log.
-        Vec::new()
+        vec![Target::rule(owner::require_administrator_or_owner)]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<SearchEventsResponse, Failure> {

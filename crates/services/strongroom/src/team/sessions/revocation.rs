@@ -26,39 +26,19 @@ impl Operation for RevokeSessions {
     type Input = RevokeSessionsRequest;
     type Output = RevokeSessionsResponse;
 
-    fn targets(_: &RevokeSessionsRequest) -> Vec<Target<'_>> {
-        Vec::new()
+    fn targets(input: &RevokeSessionsRequest) -> Vec<Target<'_>> {
+        vec![Target::rule(|call| {
+            authorize_sessions(call, input).map(drop)
+        })]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<RevokeSessionsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let (iam, records) = (Iam::new(call)?, &call.kms.records);
+        let records = &call.kms.records;
         let (kind, name) = (input.kind, input.name.as_str());
         let is_selective = is_on(input.is_disallowed_only);
         let deleted = input.deleted_id.as_ref().map(|id| id.as_str());
-        let action = match (kind, is_selective, deleted) {
-            (HolderType::Role, false, Some(_)) => "iam:DeleteRole",
-            (HolderType::User, false, Some(_)) => "iam:DeleteUser",
-            (HolderType::User, false, None) => "iam:DeleteAccessKey",
-            (HolderType::User, true, None) => "iam:PutUserPolicy",
-            (HolderType::Group, true, None) => "iam:PutGroupPolicy",
-            (HolderType::Role, _, None) => "iam:PutRolePolicy",
-            _ => {
-                return Err(invalid(
-                    "A group needs DisallowedOnly, and DeletedId is only for all sessions of a user or role.",
-                ));
-            }
-        };
-        let holder = Holder::read(call, kind, name)?.filter(|_| deleted.is_none());
-        match &holder {
-            Some(holder) if is_selective && may_withdraw(&iam, holder)? => {}
-            Some(holder) => holder.require(&iam, action)?,
-            None => {
-                let label = format!("{}/{name}", kind.as_str());
-                let arn = iam_arn(PARTITION, &call.caller.account, &label);
-                iam.require(action, &Thing::Own(&arn, &[]), &label)?;
-            }
-        }
+        let holder = authorize_sessions(call, input)?;
         let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
         records.require_version(StoreVersion::V5, "Ending sessions", refuse)?;
         let notes = match (&holder, deleted) {
@@ -73,6 +53,60 @@ impl Operation for RevokeSessions {
             notes: text_list(notes),
         })
     }
+}
+
+/// Requires the permission to end the sessions, and returns their principal unless it was deleted.
+fn authorize_sessions(
+    call: &Call<'_>,
+    input: &RevokeSessionsRequest,
+) -> Result<Option<Holder>, Failure> {
+    let (iam, kind, name) = (Iam::new(call)?, input.kind, input.name.as_str());
+    let (is_selective, deleted) = (is_on(input.is_disallowed_only), &input.deleted_id);
+    let action = match (kind, is_selective, deleted) {
+        (HolderType::Role, false, Some(_)) => "iam:DeleteRole",
+        (HolderType::User, false, Some(_)) => "iam:DeleteUser",
+        (HolderType::User, false, None) => "iam:DeleteAccessKey",
+        (HolderType::User, true, None) => "iam:PutUserPolicy",
+        (HolderType::Group, true, None) => "iam:PutGroupPolicy",
+        (HolderType::Role, _, None) => "iam:PutRolePolicy",
+        _ => {
+            return Err(invalid(
+                "A group needs DisallowedOnly, and DeletedId is only for all sessions of a user or role.",
+            ));
+        }
+    };
+    let holder = Holder::read(call, kind, name)?.filter(|_| deleted.is_none());
+    match &holder {
+        Some(holder) if is_selective && may_withdraw(&iam, holder)? => {}
+        Some(holder) => holder.require(&iam, action)?,
+        None => require_on_missing(&iam, action, kind, name)?,
+    }
+    Ok(holder)
+}
+
+/// Requires the permission to delete or deactivate the user's access keys.
+fn authorize_access_key(call: &Call<'_>, input: &RevokeAccessKeyRequest) -> Result<(), Failure> {
+    let (iam, name) = (Iam::new(call)?, input.user.as_str());
+    let action = match is_on(input.is_deactivation) {
+        true => "iam:UpdateAccessKey",
+        false => "iam:DeleteAccessKey",
+    };
+    match Holder::read(call, HolderType::User, name)? {
+        Some(user) => user.require(&iam, action),
+        None => require_on_missing(&iam, action, HolderType::User, name),
+    }
+}
+
+/// Requires `action` on the ARN that a principal of this name would have.
+fn require_on_missing(
+    iam: &Iam<'_>,
+    action: &str,
+    kind: HolderType,
+    name: &str,
+) -> Result<(), Failure> {
+    let label = format!("{}/{name}", kind.as_str());
+    let arn = iam_arn(PARTITION, &iam.call.caller.account, &label);
+    iam.require(action, &Thing::Own(&arn, &[]), &label)
 }
 
 /// Returns the user or role that had the unique ID `id`, and refuses one that still exists.
@@ -105,8 +139,8 @@ impl Operation for RevokeAccessKey {
     type Input = RevokeAccessKeyRequest;
     type Output = RevokeAccessKeyResponse;
 
-    fn targets(_: &RevokeAccessKeyRequest) -> Vec<Target<'_>> {
-        Vec::new()
+    fn targets(input: &RevokeAccessKeyRequest) -> Vec<Target<'_>> {
+        vec![Target::rule(|call| authorize_access_key(call, input))]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<RevokeAccessKeyResponse, Failure> {
@@ -123,7 +157,7 @@ impl Operation for RevokeAccessKey {
             false => holder::step(user, name, "DeleteAccessKey", &[key]),
         };
         let stored = call.kms.records.access_key(id)?;
-        // IAM authorizes the caller, and refuses the key of another user.
+        // IAM refuses the key of another user.
         Iam::new(call)?.run(&step).await?;
         let owner = stored.and_then(|stored| stored.record.user.clone());
         let owner = owner.ok_or(Failure::Conflict)?;

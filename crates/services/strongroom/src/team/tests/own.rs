@@ -147,3 +147,16 @@ async fn a_row_names_the_permissions_behind_it() {
         assert_eq!(Vec::from_iter(names), expected);
     }
 }
+
+#[tokio::test]
+async fn a_rule_denies_a_stranger_before_the_handler_runs() {
+    let team = Team::new().await;
+    // The handlers refuse these inputs before they look at the caller.
+    let input = json!({"Principal": "dave", "Resources": []});
+    for operation in ["AllowAccess", "RevokeAccess"] {
+        let root = team.bench.root();
+        let invalid = team.call(&root, operation, input.clone()).await;
+        assert!(invalid.unwrap_err().contains("Specify either Resources"));
+        assert!(!team.can(operation, input.clone()).await);
+    }
+}
