@@ -111,7 +111,7 @@ fn end_of(folder: &Path) -> Outcome<(u64, Chain)> {
     let header = frames
         .first()
         .and_then(|it| Header::from_bytes(&it.payload));
-    let link = frames.last().and_then(|frame| frame.link);
+    let link = frames.last().map(|frame| frame.link);
     let (header, link) = header.zip(link).ok_or("the last segment has no header")?;
     let records = frames.iter().filter(|frame| frame.is_record()).count() as u64;
     let chain = Chain::resume(header.writer, header.sequence + records, link);

@@ -461,10 +461,9 @@ def test_a_filling_disk_is_announced_and_a_full_one_can_be_pruned(folder: pathli
             assert "by audit prune" in server.verify()
 
 
-@pytest.mark.parametrize("name", ["80dc7dd-dev", "2b3add1-80dc7dd"])
 @pytest.mark.long
-def test_the_log_of_an_earlier_version_can_be_pruned(server: AuditedServer, name: str) -> None:
-    archive = ROOT / f"crates/cli/tests/data-folders/{name}.tar.gz"
+def test_the_log_of_an_earlier_version_can_be_pruned(server: AuditedServer) -> None:
+    archive = ROOT / "crates/cli/tests/data-folders/80dc7dd-dev.tar.gz"
     with tarfile.open(archive) as contents:
         old = {pathlib.Path(file).name for file in contents.getnames() if file.endswith(".log")}
     subprocess.run(["tar", "--extract", "--no-same-owner", "--file", archive], cwd=server.folder, check=True)

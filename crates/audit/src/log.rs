@@ -2,8 +2,7 @@
 //! the reader that tells a tail torn by a crash from damage. Opens no file and holds no key.
 //!
 //! Frame: `length u32, big endian ‖ payload ‖ check`, the check being the first 8 bytes of the frame's link
-//! (docs/reference/formats.md, "Audit log segment"). Segments of versions before the chain have no header, and checks
-//! that are the first 8 bytes of SHA-256(payload): those detect accidents only.
+//! (docs/reference/formats.md, "Audit log segment").
 
 mod block;
 mod chain;

@@ -9,9 +9,7 @@ use strongroom_base::id::{AccountId, Region};
 
 mod bounds;
 mod failures;
-mod first_format;
 pub(crate) mod items;
-mod second_format;
 mod third_format;
 mod value;
 mod view;
@@ -218,7 +216,7 @@ impl Record {
         third_format::encode(&self.view())
     }
 
-    /// The record that `bytes` hold, all of them; of this format or an earlier one.
+    /// The record that `bytes` hold, all of them.
     ///
     /// # Errors
     /// When the bytes are no record, or name something in a segment's dictionary: a reader of the log has put that in
@@ -226,8 +224,6 @@ impl Record {
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         match bytes.split_first() {
             Some((&third_format::FORMAT, body)) => third_format::decode(body),
-            Some((&second_format::FORMAT, body)) => second_format::decode(body),
-            Some((&first_format::FORMAT, body)) => first_format::decode(body),
             Some((&other, _)) => Err(RecordError::UnknownFormat(other)),
             None => Err(RecordError::Malformed),
         }
@@ -236,9 +232,7 @@ impl Record {
 
     /// The event id in the bytes of a record, even of one that names something in a dictionary which is not at hand.
     pub fn event_id_in(bytes: &[u8]) -> Option<String> {
-        let record = Self::decode(bytes).ok();
-        let id = record.map(|record| record.event_id);
-        id.or_else(|| third_format::event_id_in(bytes))
+        third_format::event_id_in(bytes)
     }
 
     /// Returns the head of bytes that [`Record::encode`] has returned.
@@ -248,7 +242,7 @@ impl Record {
 
     /// Returns the time in the bytes of a record. It is faster than decoding the whole record.
     pub fn time_in(bytes: &[u8]) -> Option<UnixMillis> {
-        third_format::time_in(bytes).or_else(|| Some(Self::decode(bytes).ok()?.time))
+        third_format::time_in(bytes)
     }
 }
 
@@ -346,7 +340,7 @@ impl fmt::Display for Record {
         let Self {
             service, operation, ..
         } = self;
-        // Whoever writes the disk chooses these in a segment of a version before the chain.
+        // Anybody who can write to the disk can choose these, so they are escaped.
         write!(
             out,
             " {}:{} {} {}",

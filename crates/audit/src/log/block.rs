@@ -115,7 +115,7 @@ impl Divider {
         (block.length > 0).then_some(block)
     }
 
-    /// Returns `None` for a record that is malformed or of an earlier format.
+    /// Returns `None` for a record that is malformed or of an unknown format.
     fn add_record(&mut self, block: &mut Block, payload: &[u8]) -> Option<()> {
         let UnixMillis(time) = Record::time_in(payload)?;
         (block.oldest, block.newest) = (block.oldest.min(time), block.newest.max(time));

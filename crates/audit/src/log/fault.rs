@@ -32,8 +32,6 @@ pub enum What {
     Damaged,
     /// The log begins late: segments before it are missing, and no signed statement explains that.
     BeginsLate,
-    /// A segment without a header follows one with a header.
-    NoHeader,
     /// A segment's header stands within it.
     HeaderWithin,
     /// The segment is of another log.
@@ -112,7 +110,6 @@ impl fmt::Display for What {
             Self::BeginsLate => {
                 "the log is incomplete: earlier segments are missing, and no signed statement says that they were pruned"
             }
-            Self::NoHeader => "the segment has no header, although the previous segment has one",
             Self::HeaderWithin => "the segment contains a misplaced header",
             Self::OtherWriter => "the segment belongs to another log",
             Self::OtherSegment(stated) => {

@@ -122,7 +122,7 @@ impl Interner {
     }
 
     /// Appends the frame of a record to `out`, behind that of the entries which it is the first to name, and goes on with `chain`.
-    /// `payload` is a record's as [`Record::encode`](crate::Record::encode) makes it, or one of an earlier format.
+    /// `payload` is a record's as [`Record::encode`](crate::Record::encode) makes it.
     ///
     /// # Errors
     /// [`InvalidPayload`] when it is no record's, or names entries itself; then all is as it was.

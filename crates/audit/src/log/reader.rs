@@ -5,10 +5,9 @@ use std::fmt;
 use std::io::{self, Read};
 
 use super::dictionary::Dictionary;
-use super::tail::{self, Chained};
 use super::{
     CHECK_BYTES, FRAME_BYTES_MAX, Header, LENGTH_BYTES, Link, PayloadKind, SEGMENT_BYTES_MAX,
-    check_of, link, payload_length,
+    check_of, link, payload_length, tail,
 };
 
 /// The most that is read behind a frame that does not fit, in bytes: a whole segment.
@@ -21,8 +20,8 @@ pub struct Frame {
     pub offset: u64,
     /// What it holds; of a record what it means, entries of the segment's dictionary in the places where they are named.
     pub payload: Vec<u8>,
-    /// Its link; none in a segment without a header.
-    pub link: Option<Link>,
+    /// Its link.
+    pub link: Link,
 }
 
 impl Frame {
@@ -57,7 +56,8 @@ pub enum LogError {
 pub struct LogReader<R> {
     source: R,
     offset: u64,
-    checks: Checks,
+    /// The link of the last frame; `None` before the header.
+    link: Option<Link>,
     /// `None` while only the chain is checked.
     dictionary: Option<Dictionary>,
     ended: bool,
@@ -67,7 +67,8 @@ pub struct LogReader<R> {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Mark {
     offset: u64,
-    checks: Checks,
+    /// The link of the last frame; `None` before the header.
+    link: Option<Link>,
 }
 
 impl Mark {
@@ -77,25 +78,13 @@ impl Mark {
     }
 }
 
-/// How the next frame's check is made.
-#[derive(Clone, Copy, Debug, Default)]
-enum Checks {
-    /// The first frame will tell.
-    #[default]
-    Unknown,
-    /// From the payload alone.
-    Unchained,
-    /// From the link before it, too.
-    After(Link),
-}
-
 impl<R: Read> LogReader<R> {
     /// Reads from `source`, which begins with a frame.
     pub fn new(source: R) -> Self {
         Self {
             source,
             offset: 0,
-            checks: Checks::Unknown,
+            link: None,
             dictionary: Some(Dictionary::default()),
             ended: false,
         }
@@ -105,7 +94,7 @@ impl<R: Read> LogReader<R> {
     pub fn mark(&self) -> Mark {
         Mark {
             offset: self.offset,
-            checks: self.checks,
+            link: self.link,
         }
     }
 
@@ -120,7 +109,7 @@ impl<R: Read> LogReader<R> {
     pub fn check_from(mark: Mark, source: R) -> (Mark, Option<LogError>) {
         let mut reader = Self {
             offset: mark.offset,
-            checks: mark.checks,
+            link: mark.link,
             ..Self::new(source)
         };
         let error = reader.skip_intact();
@@ -145,32 +134,28 @@ impl<R: Read> LogReader<R> {
 
     /// The frame of a whole `payload`, if `found` is its check.
     fn accept(&mut self, head: &[u8], payload: Vec<u8>, found: &[u8]) -> Result<Frame, LogError> {
-        let (expected, checks) = self.expected(&payload);
-        if expected != found {
+        let next = self.next_link(&payload);
+        let Some(link) = next.filter(|link| check_of(link) == found) else {
             let start = [head, &payload, found].concat();
-            return Err(self.judge(start, Some(expected), Some(payload))?);
-        }
-        let offset = self.offset;
-        self.checks = checks;
-        self.offset = offset.saturating_add(long(LENGTH_BYTES + payload.len() + CHECK_BYTES));
-        let link = match checks {
-            Checks::After(link) => Some(link),
-            Checks::Unchained | Checks::Unknown => None,
+            return Err(self.judge(start, next.as_ref().map(check_of), Some(payload))?);
         };
+        let offset = self.offset;
+        self.link = Some(link);
+        self.offset = offset.saturating_add(long(LENGTH_BYTES + payload.len() + CHECK_BYTES));
         Ok(Frame {
             offset,
-            payload: self.plain(payload, link),
+            payload: self.plain(payload),
             link,
         })
     }
 
     /// What an intact payload means behind those before it. One that names what no dictionary frame told of stays as it is, and
     /// whoever decodes it finds that it cannot be read.
-    fn plain(&mut self, payload: Vec<u8>, link: Option<Link>) -> Vec<u8> {
+    fn plain(&mut self, payload: Vec<u8>) -> Vec<u8> {
         let Some(dictionary) = &mut self.dictionary else {
             return payload;
         };
-        match link.and_then(|_| PayloadKind::of(&payload)) {
+        match PayloadKind::of(&payload) {
             // Records that name its entries cannot be read then, and are told one by one.
             Some(PayloadKind::Dictionary) => dictionary.take(&payload).unwrap_or_default(),
             Some(PayloadKind::Record) => return dictionary.expand(&payload).unwrap_or(payload),
@@ -179,17 +164,14 @@ impl<R: Read> LogReader<R> {
         payload
     }
 
-    /// The check that a frame with this payload must have here, and how the frames after it are checked.
-    fn expected(&self, payload: &[u8]) -> ([u8; CHECK_BYTES], Checks) {
-        let before = match self.checks {
-            Checks::Unknown => Header::from_bytes(payload).map(|header| header.previous),
-            Checks::Unchained => None,
-            Checks::After(before) => Some(before),
+    /// Returns the link that a frame with this payload has here, or `None` if the segment does not
+    /// begin with a header.
+    fn next_link(&self, payload: &[u8]) -> Option<Link> {
+        let before = match self.link {
+            Some(before) => before,
+            None => Header::from_bytes(payload)?.previous,
         };
-        match before.and_then(|before| link(&before, payload)) {
-            Some(link) => (check_of(&link), Checks::After(link)),
-            None => (tail::unchained_check(payload), Checks::Unchained),
-        }
+        link(&before, payload)
     }
 
     /// Tells apart why the frame that begins with `start` does not fit.
@@ -207,11 +189,7 @@ impl<R: Read> LogReader<R> {
             read.map_err(LogError::Read)?;
         }
         let (offset, bytes) = (self.offset, long(rest.len()));
-        let chained = match self.checks {
-            Checks::After(_) => Chained::Yes,
-            Checks::Unknown | Checks::Unchained => Chained::Unknown,
-        };
-        Ok(if tail::is_torn(&rest, expected, chained) {
+        Ok(if tail::is_torn(&rest, expected, self.link.is_some()) {
             LogError::Torn { offset, bytes }
         } else {
             LogError::Damaged { offset, payload }

@@ -70,7 +70,7 @@ impl Sieve {
         if time.is_some_and(|time| !self.period.contains(&time)) {
             return false;
         }
-        // A record of an earlier format has no items.
+        // A record of an unknown format has no items.
         let Some((_, mut rest)) = self.names.as_ref().and_then(|_| split(payload)) else {
             return true;
         };

@@ -124,7 +124,7 @@ pub fn holds_statement(
         };
         match PayloadKind::of(&frame.payload) {
             Some(PayloadKind::Record) if !links.is_empty() || explains(&frame.payload) => {
-                links.extend(frame.link);
+                links.insert(frame.link);
             }
             Some(PayloadKind::Checkpoint) => {
                 let checkpoint = Checkpoint::from_bytes(&frame.payload);

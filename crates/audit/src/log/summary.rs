@@ -153,7 +153,7 @@ impl Summary {
         note: impl FnMut(&mut Self, Item<'p>),
     ) {
         if self.walk(payload, dictionary, note).is_none() {
-            // A record of an earlier format.
+            // The record is malformed or of an unknown format, so every search must read it.
             self.flags = SUCCESS | FAILURE | ALL_NAMES;
             if let Some(UnixMillis(time)) = Record::time_in(payload) {
                 self.add_time(time);

@@ -191,11 +191,7 @@ fn verify_from(
     for (number, bytes) in (first..).zip(segments) {
         // What is told comes in order, whatever comes after it.
         let mut each = |item: Item<'_>| {
-            if let Item::Record {
-                sequence: Some(sequence),
-                ..
-            } = item
-            {
+            if let Item::Record { sequence, .. } = item {
                 assert_eq!(sequence, next.unwrap_or(sequence));
                 next = Some(sequence + 1);
             }

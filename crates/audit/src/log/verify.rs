@@ -67,8 +67,8 @@ pub enum Item<'f> {
     Header(&'f Header),
     /// A record.
     Record {
-        /// How many came before it; none in a segment without a header.
-        sequence: Option<u64>,
+        /// How many came before it.
+        sequence: u64,
         /// Its bytes.
         payload: &'f [u8],
     },
@@ -81,7 +81,7 @@ pub enum Item<'f> {
 pub struct Report {
     /// The log's id.
     pub writer: Option<[u8; 16]>,
-    /// Segments, with and without a header.
+    /// Segments, including those that a crash left without a header.
     pub segments: u64,
     /// The records since the log began, those before the first segment given included.
     pub records: u64,
@@ -89,8 +89,6 @@ pub struct Report {
     pub earlier: u64,
     /// The signed statement that explains why their segments are missing.
     pub pruned: Option<Statement>,
-    /// Records in segments without a header, which prove nothing.
-    pub unchained: u64,
     /// Checkpoints.
     pub checkpoints: u64,
     /// The last of them.
@@ -114,11 +112,6 @@ pub enum Note {
         offset: u64,
         /// Its length in bytes.
         bytes: u64,
-    },
-    /// A segment has no header, so its records are not chained.
-    Unchained {
-        /// The segment.
-        segment: u64,
     },
     /// The first segment given is not the log's first: so many records came before it.
     BeginsAt(u64),
@@ -298,14 +291,11 @@ impl<'k> Verifier<'k> {
             segment,
             offset: frame.offset,
         };
-        let Some(link) = frame.link else {
-            return self.unchained(frame, is_first, each);
-        };
         if is_first {
             self.header(&frame.payload, each)?;
         } else {
             match PayloadKind::of(&frame.payload) {
-                Some(PayloadKind::Record) => self.record(&frame.payload, link, each)?,
+                Some(PayloadKind::Record) => self.record(&frame.payload, frame.link, each)?,
                 Some(PayloadKind::Checkpoint) => self.checkpoint(&frame.payload, each)?,
                 Some(PayloadKind::Dictionary) => {}
                 Some(PayloadKind::Header) => return Err(self.stop(What::HeaderWithin, None, None)),
@@ -313,36 +303,14 @@ impl<'k> Verifier<'k> {
             }
         }
         if let Some(place) = &mut self.place {
-            place.link = link;
+            place.link = frame.link;
         }
-        Ok(())
-    }
-
-    fn unchained(
-        &mut self,
-        frame: &Frame,
-        is_first: bool,
-        each: &mut dyn FnMut(Item<'_>),
-    ) -> Result<(), Stop> {
-        if self.place.is_some() {
-            return Err(self.stop(What::NoHeader, Some(&frame.payload), None));
-        }
-        if is_first {
-            let segment = self.at.segment;
-            self.note(Note::Unchained { segment });
-        }
-        self.report.unchained = self.report.unchained.saturating_add(1);
-        self.read(&frame.payload);
-        each(Item::Record {
-            sequence: None,
-            payload: &frame.payload,
-        });
         Ok(())
     }
 
     fn header(&mut self, payload: &[u8], each: &mut dyn FnMut(Item<'_>)) -> Result<(), Stop> {
         let Some(header) = Header::from_bytes(payload) else {
-            return Err(self.stop(What::NoHeader, None, None));
+            return Err(self.stop(What::Damaged, None, None));
         };
         match self.misplaced(&header) {
             // The statement that may explain it comes later in the log.
@@ -452,10 +420,7 @@ impl<'k> Verifier<'k> {
                     .any(|count| text(count) != Some("0")),
             });
         }
-        each(Item::Record {
-            sequence: Some(sequence),
-            payload,
-        });
+        each(Item::Record { sequence, payload });
         Ok(())
     }
 

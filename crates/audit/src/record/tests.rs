@@ -88,114 +88,6 @@ fn the_stored_bytes_are_these() {
     assert_eq!(hex::encode(&record().encode().unwrap()), golden);
 }
 
-/// What versions before format 3 wrote of a record that has every member.
-#[test]
-fn the_second_format_is_read() {
-    let stored = "02 b2\
-        00 50000102030405460788090a0b0c0d0e0f\
-        02 24\
-        03 636b6d73\
-        04 6744656372797074\
-        05 6975732d656173742d31\
-        06 6c303030303030303030303030\
-        07 a5\
-            00 02\
-            01 6641524f413a73\
-            02 6561726e3a73\
-            03 6441534941\
-            04 a6 0005 01f5 026561726e3a72 036169 046170 05a2006441494441016561726e3a75\
-        08 633a3a31\
-        09 63636c69\
-        0a a4 0067544c5376312e33 016163 02616b 036168\
-        0b 82\
-            a2006561726e3a6b0158200707070707070707070707070707070707070707070707070707070707070707\
-            a1006561726e3a61\
-        0c a1616183f526a161626163\
-        0d a1617201\
-        0e a16164f4\
-        0f a1616b6176\
-        10 6145\
-        11 616d\
-        12 f4";
-    let texts = |name: &str, text: &str| Value::texts([(name, text)]);
-    let one = |name: &str, value: Value| Some(Value::Object(vec![(name.into(), value)]));
-    let wanted = Record {
-        request_id: String::new(),
-        time: UnixMillis(-5),
-        operation: "Decrypt".into(),
-        identity: Identity {
-            kind: IdentityKind::AssumedRole,
-            principal_id: "AROA:s".into(),
-            arn: "arn:s".into(),
-            access_key_id: "ASIA".into(),
-            session: Some(Session {
-                created: UnixMillis(5),
-                mfa: true,
-                role: Some("arn:r".into()),
-                source_identity: Some("i".into()),
-                provider: Some("p".into()),
-                federated_by: Some(Issuer {
-                    principal_id: "AIDA".into(),
-                    arn: "arn:u".into(),
-                }),
-            }),
-        },
-        source_address: "::1".into(),
-        tls: Some(Tls {
-            version: "TLSv1.3".into(),
-            cipher_suite: "c".into(),
-            key_exchange: "k".into(),
-            host: "h".into(),
-        }),
-        resources: [record().resources, vec![Resource::new("arn:a")]].concat(),
-        parameters: one(
-            "a",
-            Value::List(vec![true.into(), Value::Integer(-7), texts("b", "c")]),
-        ),
-        response: one("r", Value::Integer(1)),
-        additional: one("d", false.into()),
-        details: Some(texts("k", "v")),
-        outcome: Outcome::Exception {
-            code: "E".into(),
-            message: "m".into(),
-        },
-        read_only: false,
-        ..record()
-    };
-    let stored = hex::decode(&stored.replace(' ', "")).unwrap();
-    assert_eq!(Record::decode(&stored), Ok(wanted));
-}
-
-/// What versions before the chain wrote.
-#[test]
-fn the_first_format_is_read() {
-    let stored = "01ae\
-        00 6165\
-        01 6172\
-        02 1b0000019aa900e77b\
-        03 636b6d73\
-        04 67456e6372797074\
-        05 6975732d656173742d31\
-        06 6c303030303030303030303030\
-        07 6474657374\
-        08 781e61726e3a6177733a69616d3a3a3030303030303030303030303a726f6f74\
-        09 693132372e302e302e31\
-        0a 63636c69\
-        0b 81a2006561726e3a6b0158200707070707070707070707070707070707070707070707070707070707070707\
-        0c 818261616162\
-        0f f5";
-    let mut wanted = record();
-    wanted.event_id = "e".into();
-    wanted.request_id = "r".into();
-    wanted.identity.principal_id = String::new();
-    wanted.parameters = Some(Value::Object(vec![(
-        "encryptionContext".into(),
-        Value::texts([("a", "b")]),
-    )]));
-    let stored = hex::decode(&stored.replace(' ', "")).unwrap();
-    assert_eq!(Record::decode(&stored), Ok(wanted));
-}
-
 #[test]
 fn records_survive_storage() {
     check(|_| ());
@@ -433,8 +325,8 @@ fn a_record_is_shown_on_one_line() {
 
 proptest! {
     #[test]
-    fn no_bytes_panic(format in 1_u8..=3, bytes in any::<Vec<u8>>()) {
-        let _ = Record::decode(&[&[format], &bytes[..]].concat());
+    fn no_bytes_panic(bytes in any::<Vec<u8>>()) {
+        let _ = Record::decode(&[&[super::FORMAT], &bytes[..]].concat());
     }
 
     #[test]

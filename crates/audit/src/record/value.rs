@@ -1,8 +1,5 @@
 //! A value of JSON as records hold it: names and texts that were decided to be told.
 
-use minicbor::data::Type;
-use minicbor::decode::Error as DecodeError;
-use minicbor::{Decode, Decoder};
 use serde::ser::{Serialize, Serializer};
 
 /// Lists and objects that may lie in each other, the outermost included.
@@ -127,59 +124,4 @@ impl Serialize for Value {
             }
         }
     }
-}
-
-impl<'b, C> Decode<'b, C> for Value {
-    fn decode(input: &mut Decoder<'b>, _: &mut C) -> Result<Self, DecodeError> {
-        let mut left = MEMBERS_MAX;
-        decode(input, 0, &mut left)
-    }
-}
-
-fn decode(input: &mut Decoder<'_>, depth: usize, left: &mut usize) -> Result<Value, DecodeError> {
-    *left = left
-        .checked_sub(1)
-        .ok_or_else(|| DecodeError::message("too many values"))?;
-    Ok(match input.datatype()? {
-        Type::Bool => Value::Bool(input.bool()?),
-        Type::String => Value::Text(input.str()?.to_owned()),
-        Type::Array => Value::List(decode_each(
-            input,
-            depth,
-            left,
-            |input| input.array(),
-            decode,
-        )?),
-        Type::Map => Value::Object(decode_each(
-            input,
-            depth,
-            left,
-            |input| input.map(),
-            decode_member,
-        )?),
-        _ => Value::Integer(input.i64()?),
-    })
-}
-
-fn decode_member(
-    input: &mut Decoder<'_>,
-    depth: usize,
-    left: &mut usize,
-) -> Result<(String, Value), DecodeError> {
-    let name = input.str()?.to_owned();
-    Ok((name, decode(input, depth, left)?))
-}
-
-fn decode_each<T>(
-    input: &mut Decoder<'_>,
-    depth: usize,
-    left: &mut usize,
-    length: fn(&mut Decoder<'_>) -> Result<Option<u64>, DecodeError>,
-    one: fn(&mut Decoder<'_>, usize, &mut usize) -> Result<T, DecodeError>,
-) -> Result<Vec<T>, DecodeError> {
-    let length = length(input)?.ok_or_else(|| DecodeError::message("of unknown length"))?;
-    if depth >= DEPTH_MAX {
-        return Err(DecodeError::message("too deep"));
-    }
-    (0..length).map(|_| one(input, depth + 1, left)).collect()
 }

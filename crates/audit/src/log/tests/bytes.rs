@@ -193,7 +193,7 @@ fn frames_come_back_with_their_offsets() {
     let records: Vec<_> = frames.iter().filter(|frame| frame.is_record()).collect();
     assert_eq!((frames.len(), records.len()), (5, 3));
     assert_eq!(records[1].payload, record(1));
-    assert_eq!(frames[4].link, Some(log.chain.link()));
+    assert_eq!(frames[4].link, log.chain.link());
 }
 
 #[test]

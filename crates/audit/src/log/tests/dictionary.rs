@@ -254,11 +254,11 @@ fn what_is_no_plain_record_is_refused() {
         assert!(segment.bytes == bytes);
         assert_eq!(segment.interner.entries(), known);
     }
-    // What an earlier version left in the outbox goes into the log as it is.
-    segment.payloads.push(b"\x02of an earlier format".to_vec());
+    // A record of an unknown format goes into the log as it is.
+    segment.payloads.push(b"\x04of an unknown format".to_vec());
     let (interner, chain) = (&mut segment.interner, &mut segment.chain);
-    let earlier = segment.payloads.last().unwrap();
-    interner.append(chain, earlier, &mut segment.bytes).unwrap();
+    let unknown = segment.payloads.last().unwrap();
+    interner.append(chain, unknown, &mut segment.bytes).unwrap();
     segment.check();
 }
 

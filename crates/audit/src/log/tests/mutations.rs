@@ -272,8 +272,7 @@ fn a_log_made_anew_is_caught_by_a_checkpoint_that_was_kept() {
             let (segment, frame) = place(&log, sequence - 1);
             let bytes = log.bytes();
             let found = crate::LogReader::new(&bytes[segment][..]).nth(frame);
-            log.signer
-                .sign(sequence, found.unwrap().unwrap().link.unwrap())
+            log.signer.sign(sequence, found.unwrap().unwrap().link)
         })
         .into();
     assert!(verify(&log.bytes(), &log.spki(), &kept).is_ok());

@@ -138,17 +138,13 @@ fn a_gap_that_was_closed_is_found() {
     }
 }
 
-/// A segment of a version before the chain, an empty one, or one of zeros, between two others.
+/// A segment that begins with a record, an empty one, or one of zeros, between two others.
 #[test]
 fn nothing_without_a_header_gets_between_segments() {
     let log = Log::of(20, 5, 10);
-    let old = record(99);
-    let length = u32::try_from(old.len()).unwrap().to_be_bytes();
-    let check = super::super::tail::unchained_check(&old);
-    let old = [&length[..], &old, &check].concat();
     let segments = log.bytes();
     for (between, expected) in [
-        (old, Some(What::NoHeader)),
+        (log.segments[1][1..].concat(), Some(What::Damaged)),
         (vec![0; 4096], Some(What::OtherSegment(2))),
         (vec![], Some(What::OtherSegment(2))),
     ] {

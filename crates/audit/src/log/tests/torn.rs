@@ -1,7 +1,5 @@
 //! Ends of segments that a crash tore, and ends that no crash explains.
 
-use strongroom_crypto::digest::sha256;
-
 use super::{Log, Note, WRITER, notes, record, verify};
 use crate::log::{Chain, LogError, LogReader, What};
 
@@ -19,15 +17,6 @@ fn read(bytes: &[u8]) -> (usize, String) {
         }
     }
     (count, "end".to_owned())
-}
-
-/// Frames as versions before the chain wrote them.
-fn unchained(payloads: &[&[u8]]) -> Vec<u8> {
-    let frame = |payload: &&[u8]| {
-        let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
-        [&length, *payload, &sha256(&[payload])[..8]].concat()
-    };
-    payloads.iter().flat_map(frame).collect()
 }
 
 #[test]
@@ -63,7 +52,7 @@ fn check_torn(log: &Log, torn: &[u8], intact: &[u8], records: u64) {
     assert_eq!(end, expected);
 
     let last = LogReader::new(intact).last().unwrap().unwrap();
-    let mut chain = Chain::resume(WRITER, records, last.link.unwrap());
+    let mut chain = Chain::resume(WRITER, records, last.link);
     let mut next = chain.header(2, super::time_of(records));
     next.extend(chain.append(&record(records)).unwrap());
     let report = verify(&[torn.to_vec(), next], &log.spki(), &[]).unwrap();
@@ -136,66 +125,8 @@ fn what_a_crash_took_must_not_be_gone_on_from_elsewhere() {
 }
 
 #[test]
-fn segments_without_a_chain_end_like_this() {
-    let log = unchained(&[b"\x01first", b"\x01second", b"\x01third"]);
-    assert_eq!(read(&log), (3, "end".to_owned()));
-    for (length, expected) in [
-        (0, (0, "end")),
-        (1, (0, "torn 0 1")),
-        (17, (0, "torn 0 17")),
-        (18, (1, "end")),
-        (36, (1, "torn 18 18")),
-        (37, (2, "end")),
-        (54, (2, "torn 37 17")),
-    ] {
-        let (count, end) = read(&log[..length]);
-        assert_eq!((count, end.as_str()), expected, "{length}");
-    }
-    for at in 0..37 {
-        for bit in 0..8 {
-            let mut log = log.clone();
-            log[at] ^= 1 << bit;
-            let expected = if at < 18 {
-                (0, "damaged 0")
-            } else {
-                (1, "damaged 18")
-            };
-            let (count, end) = read(&log);
-            assert_eq!((count, end.as_str()), expected, "{at} {bit}");
-        }
-    }
-    for zeros in [1, 4, 100, 600_000] {
-        let log = [log.clone(), vec![0; zeros]].concat();
-        assert_eq!(read(&log), (3, format!("torn 55 {zeros}")));
-    }
-    let rubbish = vec![0xff; 100_000];
-    assert_eq!(read(&[log, rubbish].concat()), (3, "damaged 55".to_owned()));
-}
-
-#[test]
-fn segments_without_a_chain_are_told_and_may_not_come_later() {
-    let old = unchained(&[b"\x01first", b"\x01second"]);
-    let mut log = Log::new();
-    log.segments = vec![vec![], vec![]];
-    log.chain = Chain::new(WRITER);
-    log.begin_segment();
-    log.write(2);
-    let [.., new] = log
-        .bytes()
-        .try_into()
-        .unwrap_or_else(|_| [vec![], vec![], vec![]]);
-    let report = verify(&[old.clone(), old.clone(), new.clone()], &log.spki(), &[]).unwrap();
-    assert_eq!((report.unchained, report.records), (4, 2));
-    let told = (1..=2).map(|segment| Note::Unchained { segment });
-    let told: Vec<_> = told.collect();
-    let unchained: Vec<_> = notes(&report)
-        .iter()
-        .filter(|note| matches!(note, Note::Unchained { .. }))
-        .cloned()
-        .collect();
-    assert_eq!(unchained, told);
-
-    let segments = [old.clone(), old.clone(), new, old];
-    let fault = verify(&segments, &log.spki(), &[]).unwrap_err();
-    assert_eq!((fault.segment, fault.what), (4, What::NoHeader));
+fn a_long_segment_whose_first_sector_is_empty_is_damaged() {
+    let segment = |length: usize| [vec![0; 512], vec![0xff; length]].concat();
+    assert_eq!(read(&segment(1000)), (0, "torn 0 1512".to_owned()));
+    assert_eq!(read(&segment(100_000)), (0, "damaged 0".to_owned()));
 }

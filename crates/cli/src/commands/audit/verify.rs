@@ -235,16 +235,6 @@ fn show(out: &mut Findings, report: &Report) -> io::Result<()> {
             ),
         )?;
     }
-    if report.unchained > 0 {
-        out.add(
-            "unchained",
-            format_args!(
-                "{} more, written by a version without the hash chain: they cannot be \
-             verified",
-                report.unchained
-            ),
-        )?;
-    }
     match &report.last {
         Some(last) => out.add(
             "checkpoints",
@@ -362,9 +352,6 @@ fn told(note: &Note) -> String {
             "segment {segment}: a crash left an incomplete write of {bytes} bytes at its end, at \
              byte {offset}"
         ),
-        Note::Unchained { segment } => {
-            format!("segment {segment} predates the hash chain and cannot be verified")
-        }
         Note::BeginsAt(sequence) => {
             format!("{sequence} records precede the first segment given")
         }

@@ -138,8 +138,7 @@ impl Segment {
             }
             Some(PayloadKind::Dictionary) | None => {}
         }
-        let before = self.chain.as_ref().zip(link);
-        self.chain = before.map(|(chain, link)| {
+        self.chain = self.chain.as_ref().map(|chain| {
             let sequence = chain.sequence().saturating_add(added);
             Chain::resume(chain.writer(), sequence, link)
         });

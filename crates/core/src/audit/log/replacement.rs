@@ -283,10 +283,8 @@ impl Successor {
                 None
             }
         });
-        // Only frames without a header are left over.
-        let mut frames = frames.fuse();
-        self.append_frames(&mut frames, offset)?;
-        if frames.count() > 0 || is_damaged {
+        self.append_frames(frames, offset)?;
+        if is_damaged {
             self.damaged_segments = self.damaged_segments.saturating_add(1);
         }
         Ok(())

@@ -52,7 +52,7 @@ impl SegmentFile {
                     Err(LogError::Torn { .. } | LogError::Damaged { .. }) => break,
                 };
                 header = header.or_else(|| Header::from_bytes(&frame.payload));
-                link = frame.link;
+                link = Some(frame.link);
             }
             Ok(header.zip(link))
         })
