@@ -51,9 +51,6 @@ impl WorkingMemory for NoMemory {
 strongroom_hsm_api::numbers! {
     /// The format version of a seal.
     Format: u16 {
-        /// The format before 0.1.0. Operators keep copies of seals, and may restore one in this
-        /// format.
-        Early = 1,
         /// One slot encrypts the root key, and the root key encrypts the ring.
         Single = 2,
         /// Each slot encrypts a seal key, which encrypts the root key and the ring.
@@ -110,7 +107,7 @@ impl Seal {
     /// [`Code::SealUnreadable`] if the public keys are not those of this seal's slots.
     pub fn with_ring_of(&self, contents: &Contents, random: &dyn Random) -> Result<Self, Code> {
         match self.format {
-            Format::Early | Format::Single => Ok(self.next_single(&contents.domain, random)),
+            Format::Single => Ok(self.next_single(&contents.domain, random)),
             Format::Slots => self.next_with_slots(self.slots.clone(), contents, random),
         }
     }
@@ -170,7 +167,7 @@ impl Seal {
     /// Encodes the seal as the content of its file.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = match self.format {
-            Format::Early | Format::Single => self.bytes_before_ring(),
+            Format::Single => self.bytes_before_ring(),
             Format::Slots => self.bytes_before_contents(),
         };
         self.body.write(&mut out);
@@ -194,7 +191,7 @@ impl Seal {
         }
         let (format, domain) = (reader.field()?, reader.field()?);
         let seal = match format {
-            Format::Early | Format::Single => Self::read_single(format, domain, &mut reader)?,
+            Format::Single => Self::read_single(domain, &mut reader)?,
             Format::Slots => Self::read_slots(domain, &mut reader)?,
         };
         reader.end()?;
@@ -202,7 +199,7 @@ impl Seal {
     }
 
     /// The bytes that begin every format.
-    fn header(&self, format: Format) -> Vec<u8> {
+    fn header(&self, format: u16) -> Vec<u8> {
         let mut out = MAGIC.to_vec();
         format.write(&mut out);
         self.domain.write(&mut out);

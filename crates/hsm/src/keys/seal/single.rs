@@ -1,4 +1,4 @@
-//! Formats 1 and 2: the root key under the secret of the only slot, the ring under the root key.
+//! Format 2: the root key under the secret of the only slot, the ring under the root key.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;
@@ -11,10 +11,10 @@ use super::{Format, NONCE_LENGTH, Plan, Seal, Shares, Slot, SlotKey, WorkingMemo
 use crate::keys::domain::Domain;
 
 pub(super) const RING_SALT_LENGTH: usize = 24;
-/// Both formats use the number of format 1 in the root key's associated data. A root key that an
-/// earlier version encrypted must still open, and the key to encrypt it again is not kept.
-const ROOT_FORMAT: Format = Format::Early;
-/// The name of the slot, which these formats do not store.
+/// The format number in the root key's associated data. It cannot change: stored root keys are bound
+/// to it, and the key to encrypt them again is not kept.
+const ROOT_FORMAT: u16 = 1;
+/// The name of the slot, which this format does not store.
 const SLOT_NAME: &str = "initial";
 
 impl Seal {
@@ -107,7 +107,7 @@ impl Seal {
     }
 
     /// Everything that stays the same when the ring changes.
-    fn head_bytes(&self, format: Format) -> Vec<u8> {
+    fn head_bytes(&self, format: u16) -> Vec<u8> {
         let mut out = self.header(format);
         for slot in &self.slots {
             slot.method.write(&mut out);
@@ -117,7 +117,7 @@ impl Seal {
 
     /// Returns the ring's associated data: every byte before it, including the format and version.
     pub(super) fn bytes_before_ring(&self) -> Vec<u8> {
-        let mut out = self.head_bytes(self.format);
+        let mut out = self.head_bytes(self.format.number());
         self.version.write(&mut out);
         for slot in &self.slots {
             slot.key_box.write(&mut out);
@@ -127,7 +127,6 @@ impl Seal {
     }
 
     pub(super) fn read_single(
-        format: Format,
         domain: [u8; 16],
         reader: &mut Reader<'_>,
     ) -> Result<Self, Malformed> {
@@ -136,7 +135,7 @@ impl Seal {
             return Err(Malformed);
         }
         Ok(Self {
-            format,
+            format: Format::Single,
             domain,
             version: reader.field()?,
             slots: vec![only_slot(method, reader.field()?)],

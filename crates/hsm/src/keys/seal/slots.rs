@@ -213,7 +213,7 @@ impl Seal {
 
     /// The associated data of the contents: every byte before them.
     pub(super) fn bytes_before_contents(&self) -> Vec<u8> {
-        let mut out = self.header(Format::Slots);
+        let mut out = self.header(Format::Slots.number());
         self.version.write(&mut out);
         List(self.slots.clone()).write(&mut out);
         out

@@ -188,7 +188,7 @@ impl Seal {
         let kek = slot.method.derive_key(&self.domain, secret, memory)?;
         let key = SlotKey::derive(&kek);
         let contents = match self.format {
-            Format::Early | Format::Single => self.open_single(slot, &kek).map(|domain| Contents {
+            Format::Single => self.open_single(slot, &kek).map(|domain| Contents {
                 domain,
                 public_keys: vec![key.public()],
             }),
