@@ -9,7 +9,7 @@ mod encrypt;
 mod env;
 pub mod explain;
 mod key;
-pub mod login;
+mod login;
 mod man;
 mod parameter;
 mod profile;

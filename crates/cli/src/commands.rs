@@ -16,7 +16,6 @@ pub(crate) mod init;
 pub(crate) mod join;
 pub(crate) mod kmip;
 pub(crate) mod kubernetes;
-pub(crate) mod login;
 pub(crate) mod move_store;
 pub(crate) mod node;
 pub(crate) mod pause;

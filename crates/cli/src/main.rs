@@ -351,7 +351,6 @@ fn main() -> ExitCode {
         strongroom_cli_client::apply_proxy_variables();
     }
     let result = match command {
-        Command::Client(ClientCommand::Login(arguments)) => commands::login::run(&arguments),
         Command::Client(command) => return command.run(Arguments::command),
         Command::Dev(arguments) => commands::dev::run(&arguments),
         Command::Setup(arguments) => commands::setup::run(*arguments),

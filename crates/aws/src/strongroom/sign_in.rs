@@ -22,7 +22,7 @@ pub struct Metadata {
     pub authorization_response_iss_parameter_supported: Option<bool>,
 }
 
-/// The public part of `[oidc.sign_in]`. The `login` of version 0.3.0 needs all but the port.
+/// The public part of `[oidc.sign_in]`. The `login` of version 0.7.0 needs all but the port.
 #[derive(Clone, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Settings {

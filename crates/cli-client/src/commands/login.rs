@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal};
 use std::path::{self, Path};
 use std::process::Stdio;
 
-use strongroom_aws::strongroom::sign_in::{Offer, PATH, Reply, Settings, Step};
+use strongroom_aws::strongroom::sign_in::{Offer, PATH, Settings};
 use strongroom_base::Secret;
 use strongroom_client::exchange::encode;
 use strongroom_credentials::login::Login;
@@ -56,20 +56,9 @@ pub struct ProcessArguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    run_with_fallback(arguments, async |_, _| Reply::Failure {
-        message: "the server refuses the steps of a sign-in; if it runs version 0.3.0, upgrade it"
-            .to_owned(),
-    })
-}
-
-/// Signs in. `fallback` answers the steps in place of a server of version 0.3.0.
-pub fn run_with_fallback(
-    arguments: &Arguments,
-    fallback: impl AsyncFn(&Settings, &Step) -> Reply,
-) -> Result<(), Failed> {
     let destination = Destination::find(&arguments.api.options)?;
     let runtime = tokio::runtime::Runtime::new()?;
-    let login = runtime.block_on(sign_in(arguments, destination, fallback))?;
+    let login = runtime.block_on(sign_in(arguments, destination))?;
     login.save()?;
     let (arn, expiration) = (printable(&login.arn), login.expiration);
     output::print(&format!("Signed in as {arn} until {expiration}\n"))?;
@@ -160,17 +149,12 @@ pub(crate) fn print_credentials(arguments: &ProcessArguments) -> Result<(), Fail
     Ok(output::print(line.expose())?)
 }
 
-async fn sign_in(
-    arguments: &Arguments,
-    destination: Destination,
-    fallback: impl AsyncFn(&Settings, &Step) -> Reply,
-) -> Result<Login, Failed> {
+async fn sign_in(arguments: &Arguments, destination: Destination) -> Result<Login, Failed> {
     let url = format!("{}{PATH}", destination.endpoint);
     let response = peer(&destination).send(&url, None).await?;
     let settings: Settings = serde_json::from_slice(response.body()).map_err(
         |_| "the server offers no single sign-on; check the endpoint, or configure [oidc.sign_in]",
     )?;
-    let local = async |step: &Step| fallback(&settings, step).await;
     let named = arguments
         .role
         .as_deref()
@@ -184,7 +168,7 @@ async fn sign_in(
         }
     };
     let port = arguments.port.or(settings.login_port).unwrap_or(0);
-    let offer = flow::authenticate(destination.ca.as_deref(), &url, &local, port, show).await?;
+    let offer = flow::authenticate(destination.ca.as_deref(), &url, port, show).await?;
     let role = match named {
         Some(role) => role,
         None => choose_role(&offer)?,

@@ -21,7 +21,6 @@ const UNEXPECTED: &str = "the server's response is not a step of this sign-in";
 pub(crate) async fn authenticate(
     ca: Option<&Path>,
     endpoint: &str,
-    local: &impl AsyncFn(&Step) -> Reply,
     port: u16,
     show: impl FnOnce(&str),
 ) -> Result<Offer, Failed> {
@@ -32,35 +31,26 @@ pub(crate) async fn authenticate(
         redirect_uri: format!("http://{}{}", listener.local_addr()?, callback::PATH),
         ..Step::default()
     };
-    let Reply::Visit { url, verifier, .. } = run(ca, endpoint, local, &mut step).await? else {
+    let Reply::Visit { url, verifier, .. } = run(ca, endpoint, &mut step).await? else {
         return Err(UNEXPECTED.into());
     };
     secure_origin(&url).map_err(|reason| format!("the sign-in page {reason}"))?;
     show(&url);
     let query = callback::receive(&listener).await?;
     step.redirect = Some(Redirect { query, verifier });
-    match run(ca, endpoint, local, &mut step).await? {
+    match run(ca, endpoint, &mut step).await? {
         Reply::Assume(offer) => Ok(offer),
         _ => Err(UNEXPECTED.into()),
     }
 }
 
-async fn run(
-    ca: Option<&Path>,
-    endpoint: &str,
-    local: &impl AsyncFn(&Step) -> Reply,
-    step: &mut Step,
-) -> Result<Reply, Failed> {
+async fn run(ca: Option<&Path>, endpoint: &str, step: &mut Step) -> Result<Reply, Failed> {
     loop {
         let form = encode(&[("step", serde_json::to_string(&*step)?.as_str())]);
         let response = Peer::Server(ca).send(endpoint, Some(&form)).await?;
         let status = response.status();
-        let reply = match serde_json::from_slice(response.body()) {
-            Ok(reply) => reply,
-            // Version 0.3.0 only publishes the settings. During an upgrade, any step can reach it.
-            Err(_) if status.is_client_error() => local(step).await,
-            Err(_) => return Err(format!("{UNEXPECTED} (HTTP status {status})").into()),
-        };
+        let reply: Reply = serde_json::from_slice(response.body())
+            .map_err(|_| format!("{UNEXPECTED} (HTTP status {status})"))?;
         match reply {
             Reply::Relay { url, form } if step.relayed.len() < RELAYS_MAX => {
                 step.relayed.push(relay(ca, &url, form.as_deref()).await?);

@@ -76,15 +76,6 @@ impl SignIn {
         self.serve(kms, body).await.unwrap_or_else(Reply::from)
     }
 
-    /// Answers a step inside the client, for a server of version 0.3.0. Sessions last an hour, and
-    /// only AssumeRoleWithWebIdentity verifies the token.
-    pub async fn answer_locally(&self, env: &Env, step: &Step) -> Reply {
-        let provider = Provider::Relayed(&step.relayed);
-        self.run(env, &provider, step)
-            .await
-            .unwrap_or_else(Reply::from)
-    }
-
     async fn serve(&self, kms: &Weak<Kms>, body: &[u8]) -> Result<Reply, Interruption> {
         let step = parse_form(body).and_then(|form| serde_json::from_str(form.get("step")?).ok());
         let step: Step = step.ok_or_else(|| failure("the sign-in request is malformed"))?;
