@@ -52,14 +52,10 @@ pub(crate) struct Merged {
     pub(crate) is_incomplete: bool,
     /// Whether evicted segments that cannot be fetched may hide events.
     pub(crate) lacks_evicted: bool,
-    /// Whether a node of version 0.3.0 answered, which ignores synonyms and some filters.
-    pub(crate) has_outdated_node: bool,
-    /// Whether all nodes that answered follow sessions.
-    pub(crate) follows_sessions: bool,
     /// The latest time before which one of the logs was pruned, or has a gap.
     pub(crate) pruned_before: Option<Millis>,
-    /// The summary of each log, if its node made one.
-    pub(crate) uses: Vec<Option<Uses>>,
+    /// The summary of each log, if the query asks for one.
+    pub(crate) uses: Vec<Uses>,
 }
 
 /// Asks a node for a page of its own log.
@@ -86,7 +82,7 @@ impl Message for Read {
     type Reply = Option<Page>;
 }
 
-/// A [`Read`] with filters. It is a message of its own, because an older node would ignore them.
+/// A [`Read`] with filters.
 #[derive(Clone, Encode, Decode)]
 struct Search {
     #[n(0)]
@@ -315,25 +311,15 @@ pub(crate) async fn events(
     absent.retain(|key, cursor| cursor.is_some() || missing.contains(key));
     is_incomplete |= !absent.is_empty();
     let lacks_evicted = pages.values().any(|page| page.lacks_evicted);
-    let follows_sessions = pages.values().all(|page| page.follows_sessions);
-    let has_outdated_node = pages.values().any(|page| page.pruned_before.is_none());
     let pruned_before = pages
         .values()
         .filter_map(|page| page.lost_before(&registry))
         .max();
     let pruned_before = pruned_before.max(lost_before);
-    let mut uses = Vec::new();
-    if query
-        .filter
-        .as_ref()
-        .is_some_and(|filter| filter.is_summary)
-    {
-        pages.retain(|_, page| {
-            let is_summary = page.uses.is_some();
-            uses.push(page.uses.take());
-            is_summary
-        });
-    }
+    let uses = pages
+        .values_mut()
+        .filter_map(|page| page.uses.take())
+        .collect();
     let (found, mut next) = merge(pages, limit);
     if !next.0.is_empty() {
         // A node that is restarting may be back for a later page.
@@ -345,8 +331,6 @@ pub(crate) async fn events(
         next,
         is_incomplete,
         lacks_evicted,
-        has_outdated_node,
-        follows_sessions,
         pruned_before,
     })
 }

@@ -199,7 +199,7 @@ impl Search<'_> {
                 .await?;
             self.learn(&mut found);
             let synonyms = &self.filter.synonyms;
-            if synonyms.is_truncated || self.gaps.contains(&Gap::OutdatedNode) {
+            if synonyms.is_truncated {
                 return Ok(());
             }
             position = next;
@@ -289,7 +289,7 @@ impl Search<'_> {
         position: Option<&str>,
         limit: usize,
     ) -> Result<(Vec<Found>, Option<String>), Failure> {
-        let (kms, asked, filter) = (self.call.kms, &self.asked, &self.filter);
+        let (kms, asked) = (self.call.kms, &self.asked);
         aside().await;
         let (found, next, has_gap, pruned_before) = if gathering::is_needed(kms) {
             let cursors = match position {
@@ -300,20 +300,9 @@ impl Search<'_> {
                 .await
                 .map_err(not_read)?;
             for uses in page.uses {
-                self.gaps
-                    .extend(uses.is_none().then_some(Gap::OutdatedNode));
-                self.uses.merge(uses.unwrap_or_default());
+                self.uses.merge(uses);
             }
             self.gaps.extend(page.lacks_evicted.then_some(Gap::Evicted));
-            let has_names =
-                filter.principal.is_some() || filter.resource.is_some() || filter.request.is_some();
-            if page.has_outdated_node && has_names {
-                self.gaps.insert(Gap::OutdatedNode);
-            } else if !page.follows_sessions
-                && (filter.principal.is_some() || filter.outcome == Some(OutcomeFilter::Failed))
-            {
-                self.gaps.insert(Gap::EarlierRelease);
-            }
             (
                 page.found,
                 page.next.token(asked),
@@ -381,7 +370,7 @@ impl Search<'_> {
         let regions = TextList(uses.regions.into_iter().map(Into::into).collect());
         SearchEventsResponse {
             uses: Some(ResourceUseList(last.collect())),
-            regions: (self.filter.principal.is_some() && !uses.lacks_regions).then_some(regions),
+            regions: self.filter.principal.is_some().then_some(regions),
             record_count: uses.events.try_into().ok().map(RecordCount),
             history_start: start.map(EventTime),
             ..self.respond(Vec::new(), position)

@@ -289,7 +289,7 @@ impl Arguments {
     }
 
     /// Says what was searched. A listing of the local log only warns of gaps, and its JSON has only
-    /// events, as in version 0.3.0.
+    /// events.
     fn report(
         &self,
         mut coverage: Coverage,
@@ -311,14 +311,10 @@ impl Arguments {
         if remote.is_some() && may_have_replicas {
             note(REMOVED_REPLICAS);
         }
-        match (&self.principal, coverage.sessions) {
-            (None, _) | (_, Some(0)) => {}
-            (Some(name), Some(count)) => note(&format!(
+        if let (Some(name), Some(count @ 1..)) = (&self.principal, coverage.sessions) {
+            note(&format!(
                 "also searched the sessions that {name} started: {count}"
-            )),
-            (Some(name), None) => note(&format!(
-                "this server misses the calls of roles that {name} assumed; upgrade it"
-            )),
+            ));
         }
         if let Some(start) = coverage.start {
             let time = iso8601(start);

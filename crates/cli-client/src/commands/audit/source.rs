@@ -13,8 +13,6 @@ use crate::customer::{Api, Asked, Customer, unexpected};
 
 /// Begins the reasons that a search gives if a Region has no event under a name in question.
 pub const NO_CALL: &str = "No call ";
-const OUTDATED_SERVER: &str =
-    "A node runs an earlier version, which finds fewer names. Search again after its upgrade.";
 
 /// Returns a client of Strongroom's own API, in the Region of `resource`.
 pub fn open(api: &Api, resource: Option<&str>) -> Result<Customer, Failed> {
@@ -29,7 +27,7 @@ pub struct Coverage {
     pub synonyms: Vec<String>,
     /// The ARNs of the resource's copies in other Regions.
     pub replicas: Vec<String>,
-    /// The number of sessions that were followed, unless the server follows none.
+    /// The number of sessions that were followed, if the search names a principal.
     pub sessions: Option<usize>,
     /// The time before which nothing was searched.
     pub start: Option<UnixMillis>,
@@ -83,9 +81,6 @@ impl Pages {
         coverage
             .notes
             .extend(notes.map(|note| note.as_str().to_owned()));
-        if page.history_start.is_none() {
-            coverage.gaps.insert(OUTDATED_SERVER.to_owned());
-        }
         let events = page
             .events
             .0

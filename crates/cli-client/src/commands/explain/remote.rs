@@ -99,13 +99,7 @@ fn find(customer: &mut Customer, id: &str) -> Result<Value, Failed> {
     let mut pages = Pages::new(json!({"RequestId": id}));
     while let Some(events) = pages.read(customer)? {
         let events = events.iter().map(|event| serde_json::from_str(event));
-        let mut events = events.collect::<Result<Vec<Value>, _>>()?;
-        // Version 0.3.0 ignores RequestId.
-        events.retain(|event| {
-            ["/requestID", "/eventID"]
-                .into_iter()
-                .any(|member| row::text(event, &[member]).eq_ignore_ascii_case(id))
-        });
+        let events = events.collect::<Result<Vec<Value>, _>>()?;
         if let Some(event) = events.into_iter().rev().max_by_key(is_denied) {
             return Ok(event);
         }

@@ -197,7 +197,7 @@ fn add_regions(
         .run_within(customer, None, drop)
         .map(|coverage| coverage.regions)
     {
-        Ok(Some(found)) => {
+        Ok(found) => {
             let mut others = Vec::from_iter(found.difference(&regions).cloned()).into_iter();
             regions.extend(others.by_ref().take(REGIONS_MAX));
             if others.len() > 0 {
@@ -207,14 +207,7 @@ fn add_regions(
                 ))?;
             }
         }
-        unknown => {
-            let cause = match unknown {
-                Err(error) => error.to_string(),
-                Ok(_) => {
-                    "a node runs an earlier version, which also omits KMIP keys and certificates"
-                        .to_owned()
-                }
-            };
+        Err(cause) => {
             let known = Vec::from_iter(texts(&removed.regions)).join(", ");
             say(&format!(
                 "The following lists cover only {known}: {cause}. {remedy}"

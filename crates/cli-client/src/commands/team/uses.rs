@@ -11,7 +11,7 @@ use strongroom_base::{Env, UnixMillis};
 
 use super::{call, texts};
 use crate::Failed;
-use crate::customer::Customer;
+use crate::customer::{Customer, unexpected};
 use crate::progress::Meter;
 
 pub(crate) struct Search<'s> {
@@ -28,8 +28,8 @@ pub(crate) struct Search<'s> {
 pub(crate) struct Coverage {
     /// Why uses may be missing.
     pub gaps: BTreeSet<String>,
-    /// The Regions in which its principal has made calls, unless a node is too old to tell.
-    pub regions: Option<BTreeSet<String>>,
+    /// The Regions in which its principal has made calls.
+    pub regions: BTreeSet<String>,
 }
 
 impl Search<'_> {
@@ -60,7 +60,7 @@ impl Search<'_> {
         };
         let mut meter = Meter::counting("audit events", None, &Env::system());
         let (mut gaps, mut history_start) = (BTreeSet::new(), None);
-        let mut regions = Some(BTreeSet::new());
+        let mut regions = BTreeSet::new();
         loop {
             let page: SearchEventsResponse = match owned.cloned() {
                 None => call(customer, "SearchEvents", &request)?,
@@ -77,14 +77,8 @@ impl Search<'_> {
                     )?
                 }
             };
-            regions = regions.zip(page.regions).map(|(mut all, more)| {
-                all.extend(texts(&more).map(str::to_owned));
-                all
-            });
-            let Some(uses) = page.uses else {
-                gaps.insert("A node runs an earlier version, which reports no uses.".to_owned());
-                break;
-            };
+            regions.extend(page.regions.iter().flat_map(texts).map(str::to_owned));
+            let uses = page.uses.ok_or_else(unexpected)?;
             uses.0.into_iter().for_each(&mut take);
             meter.advance(
                 page.record_count

@@ -42,7 +42,6 @@ export async function readUses({ Type, Name }, arn) {
   let [start, Marker] = [StartTime, /** @type {string | undefined} */ (undefined)];
   for (let count = 0; count === 0 || (Marker && count < PAGES_MAX); count++) {
     const page = await read(Marker);
-    if (!page.Uses) gaps.add("A node runs an earlier version, which reports no uses.");
     uses.push(...(page.Uses ?? []));
     replicas.push(...(page.ReplicaArns ?? []));
     page.IncompleteReasons?.forEach((reason) => gaps.add(reason));

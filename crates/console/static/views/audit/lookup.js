@@ -28,7 +28,6 @@ import { flash } from "../../ui/flash.js";
  */
 
 const EVENT_MARGIN_SECONDS = 60;
-const OUTDATED = "A node runs an earlier version, which finds fewer names. Search again after its upgrade.";
 
 /**
  * Yields the events that match a search and `isWanted`, newest first.
@@ -56,7 +55,7 @@ export function eventPages(search, isWanted = () => true, onPage = flashGaps) {
   let start = 0;
   return mapPages(
     pages("strongroom:SearchEvents", input, (page) => {
-      for (const reason of page.HistoryStart ? (page.IncompleteReasons ?? []) : [OUTDATED]) gaps.add(reason);
+      for (const reason of page.IncompleteReasons ?? []) gaps.add(reason);
       start = Math.max(start, page.HistoryStart ?? 0);
       replicas = page.ReplicaArns ?? replicas;
       const [synonyms, sessions] = [page.Synonyms ?? [], page.SessionCount ?? 0];

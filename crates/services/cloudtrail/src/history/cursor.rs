@@ -8,8 +8,6 @@ use strongroom_core::storage::records::Millis;
 
 /// The format of tokens. Format 2 is that of a cluster.
 const FORMAT: u8 = 3;
-/// The format of version 0.2: a segment and an offset, big endian.
-const PLACE_FORMAT: u8 = 1;
 const DIGEST_BYTES: usize = 16;
 
 /// A position in the log.
@@ -76,14 +74,7 @@ impl Cursor {
 
     /// Decodes a token, unless it is malformed or belongs to another query than `asked`.
     pub fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
-        decode_token(FORMAT, asked, token).or_else(|| {
-            let payload = page_tokens::decode(&prefix(PLACE_FORMAT, asked), token)?;
-            let (segment, offset) = payload.split_first_chunk()?;
-            Some(Self::at(Place {
-                segment: u64::from_be_bytes(*segment),
-                offset: u64::from_be_bytes(offset.try_into().ok()?),
-            }))
-        })
+        decode_token(FORMAT, asked, token)
     }
 }
 
@@ -109,6 +100,6 @@ fn prefix(format: u8, asked: &[u8]) -> Vec<u8> {
 }
 
 /// Ties a token to the query that `asked` describes.
-pub(super) fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
+fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
     page_tokens::digest(&[b"strongroom lookup v1\0", asked])
 }

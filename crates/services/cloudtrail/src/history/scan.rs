@@ -112,14 +112,13 @@ pub struct Page {
     /// The number of a damaged segment that may hide events of this page.
     #[n(2)]
     pub damaged: Option<u64>,
-    /// The time before which the log lacks records, or the epoch. Version 0.3.0, which knows no
-    /// synonyms, omits it.
+    /// The time before which the log lacks records, or the epoch.
     #[n(3)]
     pub pruned_before: Option<Millis>,
-    /// False from a release that neither follows sessions nor derives the outcomes of HSM events.
-    #[cbor(n(4), default)]
+    /// Always true. Without it, a node of 0.7.0 reports its search as incomplete.
+    #[n(4)]
     pub follows_sessions: bool,
-    /// Replaces `found` in a summary. Versions up to 0.5.0 return events instead.
+    /// Replaces `found` in a summary.
     #[n(5)]
     pub uses: Option<Uses>,
     /// Whether an evicted segment that cannot be fetched may hide events of this page.

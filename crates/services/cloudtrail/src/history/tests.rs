@@ -3,14 +3,12 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_audit::log::{Chain, Checkpoint, checkpoint_key_id};
 use strongroom_audit::{Identity, IdentityKind, Outcome, Record, Value};
 use strongroom_base::Instant;
 use strongroom_base::id::uuid_of_hash;
 
-use super::cursor::{Rank, Returned, digest};
+use super::cursor::{Rank, Returned};
 use super::rate::Rates;
 use super::scan::RUN_RECORDS;
 use super::selection::SORTED_MAX;
@@ -268,15 +266,6 @@ fn tokens_are_bound_to_their_query() {
     for other in ["", "A", "====", &token[1..], &format!("{token}AA")] {
         assert_eq!(Cursor::of_token(other, b"query"), None, "{other}");
     }
-}
-
-#[test]
-fn tokens_of_version_0_2_are_accepted() {
-    let (segment, offset) = (7_u64, 300_u64);
-    let place = [segment.to_be_bytes(), offset.to_be_bytes()].concat();
-    let token = URL_SAFE_NO_PAD.encode([&[1][..], &digest(b"query"), &place].concat());
-    let cursor = Cursor::at(Place { segment, offset });
-    assert_eq!(Cursor::of_token(&token, b"query"), Some(cursor));
 }
 
 /// Returns a log with records at the times of `segments`, named by their position. `header` gives

@@ -28,11 +28,8 @@ pub struct Uses {
     #[n(2)]
     pub log_start: Option<Millis>,
     /// The Region of the search, and the others in which its principal has events.
-    #[cbor(n(3), default)]
+    #[n(3)]
     pub regions: BTreeSet<String>,
-    /// Whether a node of version 0.6.0, which names no Regions, made a part of it.
-    #[cbor(skip)]
-    pub(crate) lacks_regions: bool,
     #[cbor(skip)]
     name_bytes: usize,
 }
@@ -58,7 +55,6 @@ impl Uses {
     /// Adds the uses in the log of another node.
     pub(crate) fn merge(&mut self, other: Self) {
         self.events += other.events;
-        self.lacks_regions |= other.regions.is_empty();
         self.regions.extend(other.regions);
         self.log_start = self.log_start.into_iter().chain(other.log_start).min();
         for (used, time) in other.last {

@@ -30,8 +30,6 @@ pub enum Gap {
     Evicted,
     /// A standby has answered calls in the period, and has not copied its log since.
     ServingStandby,
-    /// A node ignores synonyms.
-    OutdatedNode,
     /// The synonyms exceed their limit.
     TooManySynonyms,
     /// The search began without all synonyms.
@@ -46,8 +44,6 @@ pub enum Gap {
     PrunedName,
     /// The sign-ins that link a subject to its sessions may have been pruned.
     PrunedSignIn,
-    /// A node does not follow sessions, and takes some failures for successes.
-    EarlierRelease,
     /// The principal's sessions exceed their limit.
     TooManySessions,
     /// The principal assumed a role of another account.
@@ -120,12 +116,6 @@ impl Gap {
             }
             Self::ServingStandby => {
                 "A standby at another site may have answered calls in this period, and its log has not arrived. An operator can check with `strongroom status` there, or search there with `strongroom audit list`."
-            }
-            Self::OutdatedNode => {
-                "A node runs an earlier version, which finds fewer names. Search again after its upgrade."
-            }
-            Self::EarlierRelease => {
-                "A node runs an earlier version, which misses the calls of a principal's role sessions, and failed HSM logins and rotations. Search again after its upgrade."
             }
             Self::TooManySessions => {
                 "This principal has started too many sessions to follow them all. Search a shorter period, search for the role, or ask an operator to search on the server."
