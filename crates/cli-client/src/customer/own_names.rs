@@ -113,12 +113,7 @@ impl Customer {
         else {
             return Ok(None);
         };
-        // Version 0.6.0 ignores both filters.
-        let permissions = own
-            .permissions
-            .0
-            .iter()
-            .filter(|held| held.kind == kind && held.has_names_in(start));
+        let permissions = own.permissions.0.iter();
         let held = BTreeSet::from_iter(
             permissions.map(|held| (held.name.as_str(), held.pattern.as_str())),
         );

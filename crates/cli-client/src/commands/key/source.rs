@@ -1,4 +1,4 @@
-//! Reads pages of keys from SearchKeys, or from the KMS API of AWS and of older servers.
+//! Reads pages of keys from SearchKeys, or from the KMS API of AWS.
 
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::AssetType;

@@ -154,16 +154,7 @@ pub(super) fn person(arguments: &Remove) -> Result<(), Failed> {
         id: None,
         is_single_sign_on: Some(Switch(true)),
         shares: arguments.shares.choice(),
-        is_dry_run: Some(Switch(true)),
-    };
-    // An earlier server ignores the option, and would remove a user of this name.
-    let plan: RemovePrincipalResponse = call(&mut customer, "RemovePrincipal", &input)?;
-    if plan.id.as_str() != name {
-        return Err("this server cannot end the sessions of a person; upgrade it".into());
-    }
-    let input = RemovePrincipalRequest {
         is_dry_run: None,
-        ..input
     };
     let mut removed: RemovePrincipalResponse = call(&mut customer, "RemovePrincipal", &input)?;
     texts(&removed.notes).for_each(note);
