@@ -11,8 +11,6 @@ use crate::users::User;
 /// The age up to which a ticket is recent, in milliseconds: 12 hours.
 const RECENT_MILLIS_MAX: i64 = 12 * 60 * 60 * 1000;
 const TICKET_FORMAT: u8 = 2;
-/// The format without an issuer, which applications hold across an upgrade.
-const FORMAT_WITHOUT_ISSUER: u8 = 1;
 const TICKET_AAD: &[u8] = b"ticket";
 
 /// The credential with which a connection joins an application.
@@ -22,7 +20,7 @@ pub(crate) struct Ticket {
     pub(crate) user: u32,
     pub(crate) generation: u32,
     pub(crate) issued: i64,
-    /// The id of the cluster that issued the ticket, or empty if it is unknown.
+    /// The id of the cluster that issued the ticket.
     pub(crate) issuer: String,
 }
 
@@ -54,48 +52,24 @@ impl Ticket {
         let password_suffices = !user.requires_mfa() && !user.is_locked();
         user.generation() == self.generation
             && match is_recent {
-                true => password_suffices || !self.is_from_clone_of(cluster),
+                true => password_suffices || self.issuer == cluster,
                 false => password_suffices && user.role == Role::CryptoUser,
             }
     }
 
-    /// Whether a cluster other than `cluster` issued the ticket.
-    fn is_from_clone_of(&self, cluster: &str) -> bool {
-        !self.issuer.is_empty() && self.issuer != cluster
-    }
-
     fn read(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
-        let format = reader.field::<u8>()?;
+        if reader.field::<u8>()? != TICKET_FORMAT {
+            return Err(Malformed);
+        }
         let ticket = Self {
             application: reader.field()?,
             user: reader.field()?,
             generation: reader.field()?,
             issued: reader.field()?,
-            issuer: match format {
-                TICKET_FORMAT => reader.field()?,
-                FORMAT_WITHOUT_ISSUER => String::new(),
-                _ => return Err(Malformed),
-            },
+            issuer: reader.field()?,
         };
         reader.end()?;
         Ok(ticket)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_ticket_without_an_issuer_keeps_its_login() {
-        let mut bytes = vec![FORMAT_WITHOUT_ISSUER];
-        bytes.extend([3_u8; 16]);
-        7_u32.write(&mut bytes);
-        9_u32.write(&mut bytes);
-        11_i64.write(&mut bytes);
-        let ticket = Ticket::read(&bytes).unwrap();
-        assert_eq!((ticket.user, ticket.generation, ticket.issued), (7, 9, 11));
-        assert!(!ticket.is_from_clone_of("cluster-1"));
     }
 }
