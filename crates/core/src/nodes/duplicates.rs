@@ -129,12 +129,10 @@ impl Nodes {
         locked(&self.instances).has_sought_original
     }
 
-    /// Notes a sign of life, and returns whether its process counts as the node `id`. Earlier
-    /// versions name no instance.
-    pub(super) fn accept_instance(&self, id: NodeId, instance: Option<Instance>) -> bool {
+    /// Notes a sign of life, and returns whether its process counts as the node `id`.
+    pub(super) fn accept_instance(&self, id: NodeId, instance: Instance) -> bool {
         let (roster, now) = (self.roster(), self.now());
-        let member = roster.member(id).filter(|member| is_peer(member));
-        let Some((member, instance)) = member.zip(instance) else {
+        let Some(member) = roster.member(id).filter(|member| is_peer(member)) else {
             return true;
         };
         let wait = match member.may_hold_lease() {

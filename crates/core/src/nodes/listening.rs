@@ -135,10 +135,9 @@ async fn answer(
     let kind = kind(&request).to_owned();
     if kind != Probe::KIND {
         let instance = request.headers().get(INSTANCE_HEADER);
-        let instance = instance.map(|value| hex::decode_lower(value.to_str().ok()?));
         let instance = instance
-            .map(|parsed| parsed.ok_or(StatusCode::BAD_REQUEST))
-            .transpose()?;
+            .and_then(|value| hex::decode_lower(value.to_str().ok()?))
+            .ok_or(StatusCode::BAD_REQUEST)?;
         if nodes.is_duplicate() || !nodes.accept_instance(sender, instance) {
             return Err(StatusCode::CONFLICT);
         }

@@ -156,9 +156,8 @@ async fn compare_with(nodes: Arc<Nodes>, id: NodeId) -> NodeId {
         let keeps_up = acknowledged >= Some(compare.position.index);
         // Another process of that node may hold a lease, and lack what this one has.
         let process = reply.as_ref().and_then(|reply| reply.instance);
-        let is_sole = process.is_none_or(|(instance, is_owner)| {
-            nodes.accept_instance(id, Some(instance)) && is_owner
-        });
+        let is_sole = process
+            .is_none_or(|(instance, is_owner)| nodes.accept_instance(id, instance) && is_owner);
         nodes.note_peer(id, |peer| {
             peer.was_asked = true;
             peer.has_answered |= reply.is_some();
