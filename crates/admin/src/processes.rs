@@ -36,16 +36,15 @@ const RESTARTS_AUTOMATICALLY: &str = "fix the cause of the last failure; it rest
 const RESTARTS_ON_DEMAND: &str =
     "fix the cause of the last failure; it restarts on the next request";
 
-/// The processes of a server. All are absent from the answer of an older server.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
+/// The processes of a server.
+#[derive(Serialize, Deserialize)]
 pub struct Processes {
     /// The key process of the KMS.
-    pub key_process: Option<ProcessStatus>,
+    pub key_process: ProcessStatus,
     /// The HSMs. Empty while the server is sealed: none serves, and their records are encrypted.
     pub hsms: Vec<HsmStatus>,
     /// The S3 gateway.
-    pub gateway: Option<ProcessStatus>,
+    pub gateway: ProcessStatus,
     /// Why some keys are outside secret memory, and the remedy.
     pub secret_memory_advice: Option<String>,
 }
@@ -92,8 +91,8 @@ impl Processes {
         let processes = Self {
             hsms,
             secret_memory_advice: is_exposed.then(secret_memory::advice),
-            key_process: Some(key_process(server, reply.err())),
-            gateway: Some(gateway(server)),
+            key_process: key_process(server, reply.err()),
+            gateway: gateway(server),
         };
         let findings = findings::of(server, &processes, reply.ok());
         server.checks.post("processes", findings);

@@ -16,17 +16,13 @@ const ROOT_KEYS_SECRET: &str = "root-keys-secret";
 /// Returns the conditions of `processes`. `status` is the key process's own, if it answered.
 pub(super) fn of(server: &Server, processes: &Processes, status: Option<&Status>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    if let Some(process) = &processes.key_process {
-        let is_down = status.is_none();
-        findings
-            .extend(is_down.then(|| down(Condition::KeyProcessDown, "the key process", process)));
-        findings.extend(crash_loop("the key process", process));
-    }
-    if let Some(process) = &processes.gateway {
-        let is_down = is_gateway_missed(server, process);
-        findings.extend(is_down.then(|| down(Condition::GatewayDown, "the S3 gateway", process)));
-        findings.extend(crash_loop("the S3 gateway", process));
-    }
+    let (process, is_down) = (&processes.key_process, status.is_none());
+    findings.extend(is_down.then(|| down(Condition::KeyProcessDown, "the key process", process)));
+    findings.extend(crash_loop("the key process", process));
+    let gateway = &processes.gateway;
+    let is_missed = is_gateway_missed(server, gateway);
+    findings.extend(is_missed.then(|| down(Condition::GatewayDown, "the S3 gateway", gateway)));
+    findings.extend(crash_loop("the S3 gateway", gateway));
     for hsm in &processes.hsms {
         findings.extend(of_hsm(server, hsm));
     }

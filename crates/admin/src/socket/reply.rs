@@ -348,7 +348,6 @@ pub struct HeldWork {
     /// Absent if the server was not on hold.
     pub groups: Option<Vec<WorkGroup>>,
     /// The store beside its journals.
-    #[serde(default)]
     pub comparison: Comparison,
 }
 

@@ -21,11 +21,9 @@ pub struct StatusAnswer {
     /// its anchor), `behind`, `standby`, `sealed`, `empty`, `failed` or `restarting`.
     pub state: String,
     /// Each activity that this state forbids, with the reason.
-    #[serde(default)]
     pub restrictions: BTreeMap<String, String>,
-    /// The health conditions that need an operator; absent from the answer of an older server.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub conditions: Option<Vec<ListedFinding>>,
+    /// The health conditions that need an operator.
+    pub conditions: Vec<ListedFinding>,
     /// `key-file`, `passphrase`, `shares`, or `slots` if those are of several kinds; absent while restarting.
     pub seal: Option<String>,
     /// The slot that unsealed the server; absent while sealed.
@@ -44,17 +42,13 @@ pub struct StatusAnswer {
     /// Self-tests passed at power-up.
     pub self_tests_passed: u32,
     /// The reason why a server with auto-unseal is still sealed.
-    #[serde(default)]
     pub sealed_because: Option<String>,
     /// The sensors and the seal hold.
-    #[serde(default)]
     pub tamper: TamperStatus,
     /// The connection settings for clients; absent while the server starts.
-    #[serde(default)]
     pub clients: Option<ForClients>,
     /// The errors of files that could not be reloaded: certificates, and keys of identity
     /// providers.
-    #[serde(default)]
     pub not_renewed: Vec<String>,
     /// The key to which unseal secrets must be sealed, in hexadecimal.
     pub exchange_key: String,
@@ -64,7 +58,6 @@ pub struct StatusAnswer {
     pub store: Option<StoreAnswer>,
     /// The mismatch between the store and its anchor; absent if they match, or have not been
     /// compared.
-    #[serde(default)]
     pub anchor: Option<AnchorAnswer>,
     /// Both clocks; absent if they agree, and while sealed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -78,7 +71,7 @@ pub struct StatusAnswer {
     /// The backup journal; absent without one, and while sealed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal: Option<JournalStatus>,
-    /// The stored version; absent while sealed, if it cannot be read, and from an older server.
+    /// The stored version; absent while sealed, and if it cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<UpgradeStatus>,
     /// The status of the audit log.

@@ -1,4 +1,4 @@
-//! The lines of the socket are those of release 0.6.0.
+//! The lines of the socket are those of release 0.7.0.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -108,7 +108,7 @@ fn invite(server: &Server, output: &Path) -> Result<(), Failed> {
 
 fn remove(server: &Server, name: &str) -> Result<(), Failed> {
     let name = name.trim().to_owned();
-    // Only for the advice below. A server of an earlier version has no slots to list.
+    // Only for the advice below.
     let slots = server.slots().unwrap_or_default();
     let RemovedNode { is_drained } = server.ask(request::RemoveNode { name: name.clone() })?;
     writeln!(

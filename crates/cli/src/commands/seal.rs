@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use strongroom_admin::socket::reply::SealedAll;
-use strongroom_admin::socket::request::{self, Request};
+use strongroom_admin::socket::request;
 use strongroom_core::kms::standbys;
 use strongroom_core::nodes::files::NODE_FILE;
 
@@ -29,7 +29,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if arguments.all {
         return seal_all(server);
     }
-    ask(server, request::SealAndHold {})?;
+    server.ask(request::SealAndHold {})?;
     let next = server.command("unseal");
     writeln!(Standard, "The server is sealed. Unseal it with `{next}`.")?;
     Ok(())
@@ -58,7 +58,7 @@ fn warn_of_standbys(arguments: &Arguments) {
 }
 
 fn seal_all(server: &Server) -> Result<(), Failed> {
-    let SealedAll { unreached } = ask(server, request::SealAndHoldAll {})?;
+    let SealedAll { unreached } = server.ask(request::SealAndHoldAll {})?;
     if !unreached.is_empty() {
         return Err(format!(
             "all reachable nodes are sealed, but these may still be serving or unseal \
@@ -72,16 +72,4 @@ fn seal_all(server: &Server) -> Result<(), Failed> {
         "All nodes are sealed. Unseal each with `strongroom unseal`."
     )?;
     Ok(())
-}
-
-/// Explains the refusal of a server that cannot block auto-unseal.
-fn ask<R: Request>(server: &Server, request: R) -> Result<R::Reply, Failed> {
-    server.ask(request).map_err(|error| {
-        match error.to_string().starts_with("invalid admin request") {
-            true => {
-                "not sealed: the running server is too old for this command; stop it instead".into()
-            }
-            false => error,
-        }
-    })
 }

@@ -54,12 +54,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     } else {
         show(&status)?;
     }
-    if let (Some(conditions), false) = (&status.conditions, arguments.json) {
+    if !arguments.json {
         conditions::show_accepted(&status.accepted_conditions)?;
-        conditions::show(conditions)?;
+        conditions::show(&status.conditions)?;
     }
     match arguments.check {
-        true => conditions::check(status.conditions.as_deref()),
+        true => conditions::check(&status.conditions),
         false => Ok(()),
     }
 }
@@ -73,10 +73,7 @@ impl Arguments {
 
 /// Adds the conditions of the other nodes, and names the node of each.
 fn add_other_nodes(arguments: &Arguments, status: &mut StatusAnswer) -> Result<(), Failed> {
-    // An older server does not know the question.
-    let Some(all) = &mut status.conditions else {
-        return Ok(());
-    };
+    let all = &mut status.conditions;
     for finding in all.iter_mut() {
         finding.node = status.node.as_ref().map(|node| node.name.clone());
     }
@@ -224,9 +221,7 @@ fn show_clock(clock: &ClockStatus) -> io::Result<()> {
 }
 
 fn show_processes(status: &StatusAnswer) -> io::Result<()> {
-    if let Some(process) = &status.processes.key_process {
-        show_process("key process ", process)?;
-    }
+    show_process("key process ", &status.processes.key_process)?;
     if status.state == "sealed" {
         writeln!(
             Standard,
@@ -236,9 +231,7 @@ fn show_processes(status: &StatusAnswer) -> io::Result<()> {
     for hsm in &status.processes.hsms {
         show_hsm(hsm)?;
     }
-    if let Some(process) = &status.processes.gateway {
-        show_process("S3 gateway  ", process)?;
-    }
+    show_process("S3 gateway  ", &status.processes.gateway)?;
     let of_hsms = status
         .processes
         .hsms
@@ -264,7 +257,6 @@ fn show_processes(status: &StatusAnswer) -> io::Result<()> {
             Standard,
             "memory       some keys are outside secret memory, where root can read them"
         )?;
-        // An older server does not know the cause.
         let advice = status.processes.secret_memory_advice.as_deref();
         let advice = advice.unwrap_or("see docs/operations/memory.md");
         writeln!(Standard, "  next step  {advice}")?;

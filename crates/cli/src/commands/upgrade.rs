@@ -92,9 +92,6 @@ fn read(server: &Server) -> Result<UpgradeStatus, Failed> {
         None if status.state == "sealed" => {
             format!("the server is sealed; run `{}`", server.command("unseal"))
         }
-        Some(store) if store.absence_proved => {
-            "the running server is an older program; restart it with this one".to_owned()
-        }
         _ => format!(
             "the server cannot read its store; see `{}`",
             server.command("status")

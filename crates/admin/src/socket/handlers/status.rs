@@ -85,7 +85,7 @@ async fn status(server: &Server) -> StatusAnswer {
         Err(_) => Err(CallError::Ended(Exit::Unresponsive)),
     };
     let processes = Processes::of(server, status.as_ref()).await;
-    let conditions = Some(health::list(&server.health()));
+    let conditions = health::list(&server.health());
     let accepted_conditions = health::list(&server.accepted_conditions());
     let Ok(status) = status else {
         return StatusAnswer {

@@ -164,7 +164,6 @@ fn report_health(out: &mut Findings, server: &Server, process: &mut Process) -> 
             || status
                 .conditions
                 .iter()
-                .flatten()
                 .any(|found| found.name == "backup_failed")
             || clock.monotonic().since(start) >= BACKUP_WAIT_MAX
     })?;
@@ -172,7 +171,7 @@ fn report_health(out: &mut Findings, server: &Server, process: &mut Process) -> 
         out.add("new backup", last.name)?;
     }
     out.set("conditions", json!(status.conditions));
-    for found in status.conditions.iter().flatten() {
+    for found in &status.conditions {
         output::note(&format!(
             "strongroom: warning: {}: {}\n  {}",
             found.name,

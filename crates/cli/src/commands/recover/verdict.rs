@@ -183,7 +183,7 @@ fn uncopied_changes(server: &Server, config: Option<&Config>) -> Option<String> 
             "the running server is on hold, so the journal lacks any revocations that it has made";
         return Some(doubt.to_owned());
     }
-    let mut conditions = status.conditions.iter().flatten();
+    let mut conditions = status.conditions.iter();
     let is_failing = conditions.any(|found| found.name == Condition::JournalFailing.name());
     if keys + revocations == 0 && is_failing && journal.file.is_none() {
         let doubt = "the running server cannot continue its journal, which may lack revocations \

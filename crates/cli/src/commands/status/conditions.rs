@@ -78,10 +78,8 @@ fn show_group(first: &ListedFinding, group: &[&ListedFinding]) -> io::Result<()>
     writeln!(Standard, "  next step  {}", printable(&first.next_step))
 }
 
-/// Fails unless the server has reported that no condition holds.
-pub(super) fn check(conditions: Option<&[ListedFinding]>) -> Result<(), Failed> {
-    let conditions = conditions
-        .ok_or("the running server reports no health conditions; restart it with this version")?;
+/// Fails if any condition holds.
+pub(super) fn check(conditions: &[ListedFinding]) -> Result<(), Failed> {
     let mut names: Vec<_> = conditions.iter().map(|it| it.name.as_str()).collect();
     names.sort_unstable();
     names.dedup();
