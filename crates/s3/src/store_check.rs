@@ -51,8 +51,6 @@ impl Gateway {
         let (buckets, is_proof) = match self.service.call(&CheckStore {}).await {
             Ok(StoreCheck::Accepted { buckets, is_proof }) => (buckets, is_proof),
             Ok(StoreCheck::Refused(reason)) => return Ok(Claim::Refused(reason)),
-            // The server is of an earlier release, and so a single machine.
-            Err(error) if error.code == Code::MethodNotAllowed => return Ok(Claim::Accepted),
             Err(error) => return Err(StoreError::Client(error)),
         };
         let found = self.find_any(&buckets).await?;

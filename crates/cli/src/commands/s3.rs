@@ -272,7 +272,7 @@ async fn report(client: &Service, service: &Path, fault: Option<StoreFault>) {
     if let Some(fault) = fault
         && tokio::net::UnixStream::connect(service).await.is_ok()
     {
-        // A server of an earlier release refuses the message.
+        // The client logs a failure, and the next report repeats the fault.
         let _ = client.call(&fault).await;
     }
     tokio::time::sleep(HEARTBEAT_INTERVAL).await;

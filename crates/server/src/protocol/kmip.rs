@@ -35,7 +35,7 @@ pub(super) fn heartbeat(request: &Request) -> Option<(AccountId, LoadedFiles)> {
     Some((account, serde_json::from_slice(&request.body).ok()?))
 }
 
-/// Notes the Region in a heartbeat. An older gateway sends none.
+/// Notes the Region in a heartbeat.
 pub(super) fn note_region(kms: Option<&Kms>, request: &Request, account: AccountId) {
     if let (Some(kms), Some(Ok(region))) = (kms, request.uri.query().map(str::parse)) {
         service::regions::note(kms, account, region);

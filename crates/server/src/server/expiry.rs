@@ -32,8 +32,6 @@ pub struct Expiry {
     /// In milliseconds since the Unix epoch.
     ends: Vec<i64>,
     notice: Duration,
-    /// Absent from the report of an older gateway.
-    #[serde(default)]
     review: Review,
 }
 

@@ -118,8 +118,8 @@ fn withdraw(customer: &mut Customer, space: &Space<'_>, key: &str) {
     }
 }
 
-/// A node of an earlier release knows only the tag. One that is not an ARN in this Region stays,
-/// because it may also select the client's key in other Regions.
+/// Points the clients' tags at `key`, because the replacement of a key treats such a tag as a use.
+/// A tag that is not an ARN in this Region stays: it may also select a key in other Regions.
 fn retag(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Failed> {
     customer.switch_to(IAM)?;
     for client in &space.state.clients.0 {
