@@ -1,8 +1,8 @@
 import com.amazonaws.cloudhsm.jce.provider.AesCmacKdfFixedInputData;
 import com.amazonaws.cloudhsm.jce.provider.AesCmacKdfParameterSpec;
-import com.amazonaws.cloudhsm.jce.provider.EcdhWithX963KdfParamSpec;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttribute;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttributesMap;
+import com.amazonaws.cloudhsm.jce.provider.spec.EcdhWithX963KdfParamSpec;
 import java.math.BigInteger;
 import java.security.Key;
 import java.security.KeyFactory;

@@ -9,8 +9,8 @@ import java.security.Signature;
 import java.util.stream.Stream;
 
 /**
- * Leaves EdDSA and ML-DSA to other providers when a program names none. Programs that put version
- * 0.3.0 first rely on software keys for these, which have an encoding and need no login.
+ * Leaves EdDSA and ML-DSA to other providers when a program names none. Programs that put this
+ * provider first rely on software keys for these, which have an encoding and need no login.
  *
  * <p>Only the call stack tells a provider whether it was named.
  */

@@ -54,11 +54,6 @@ abstract class HsmSignature extends SignatureSpi {
     /** Checks a key that has the right type and usage. */
     void accept(CloudHsmKey newKey) throws InvalidKeyException {}
 
-    /** Returns the message for a failure to sign or verify. */
-    String explain(HsmException cause) {
-        return cause.getMessage();
-    }
-
     /** Validates and stores the parameters. */
     void configure(AlgorithmParameterSpec spec) throws InvalidAlgorithmParameterException {
         if (spec != null) {
@@ -215,6 +210,6 @@ abstract class HsmSignature extends SignatureSpi {
         if (cause.status() == Status.NOT_LOGGED_IN) {
             throw Failures.unchecked(cause);
         }
-        return new SignatureException(explain(cause), cause);
+        return new SignatureException(cause.getMessage(), cause);
     }
 }

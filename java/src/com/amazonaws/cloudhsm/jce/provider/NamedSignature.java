@@ -11,7 +11,6 @@ import java.util.Optional;
 import strongroom.jce.HsmException;
 import strongroom.jce.Mechanism;
 import strongroom.jce.Pkcs11;
-import strongroom.jce.Status;
 
 /** EdDSA and ML-DSA. The message is buffered until it is complete. */
 final class NamedSignature extends HsmSignature {
@@ -55,16 +54,6 @@ final class NamedSignature extends HsmSignature {
             throw new InvalidAlgorithmParameterException(
                     "pass an EdDSAParameterSpec that agrees with the algorithm's name");
         }
-    }
-
-    @Override
-    String explain(HsmException cause) {
-        if (number == Pkcs11.CKM_ML_DSA && variant == Variant.PREHASHED
-            && cause.status() == Status.MECHANISM_INVALID) {
-            return "ML-DSA-EXTERNAL-MU needs a library and a server newer than 0.3.0;"
-                    + " upgrade both with the jar. Otherwise, " + cause.getMessage();
-        }
-        return super.explain(cause);
     }
 
     @Override
