@@ -24,7 +24,7 @@ pub(crate) struct Arguments {
     #[arg(required = package::default_config().is_none())]
     config: PathBuf,
     /// Read the passphrase or shares from this file (- for standard input) instead of prompting
-    #[arg(long, value_name = "FILE", alias = "passphrase-file")]
+    #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
 }
 

@@ -37,7 +37,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
     /// Read the passphrase or shares from this file (- for standard input) instead of prompting
-    #[arg(long, value_name = "FILE", alias = "passphrase-file")]
+    #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
     /// Unseal with this TPM or token slot; --secret-file then gives its PIN, if it has one
     #[arg(long, value_name = "NAME", value_parser = slot::parse_name)]
