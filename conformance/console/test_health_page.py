@@ -19,8 +19,7 @@ def test_an_account_sees_its_own_conditions_and_no_others(console: Console, serv
     row = expiring.filter(has_text=own.arn)
 
     def count_rows() -> int:
-        # The address of earlier versions.
-        console.open("health")
+        console.open("status")
         return int(row.count())
 
     eventually(count_rows)

@@ -40,7 +40,7 @@ def test_an_explanation_says_first_if_it_is_outdated_or_not_recorded(console: Co
         ("ListKeys", "The outcome would differ today", "No identity-based policy allows it"),
         ("AssumeRole", "This denial cannot be reconstructed", "Roles may not be assumed by root accounts"),
     ]:
-        console.open(f"audit?attribute=EventName&value={name}")
+        console.open(f"audit?operation={name}")
         console.link(f"Explain why {name} was denied").click()
         expect(console.main.locator(".notice")).to_contain_text([first, second])
         expect(console.main.locator(".notice.success")).to_have_count(0)
@@ -57,7 +57,7 @@ def test_the_history_hides_only_the_console_s_own_reads(console: Console, accoun
     console.field("Show the console's own read calls").check()
     expect(names.filter(has_text="GetKeyLastUsage")).to_have_count(1)
     account.kms.encrypt(KeyId=key, Plaintext=b"x")
-    console.open("audit?attribute=ResourceName&value=alias/orders")
+    console.open("audit?resource=alias/orders")
     assert sorted(names.all_inner_texts()) == ["CreateAlias", "CreateKey", "Encrypt"]
     console.field("Time range").select_option("custom")
     console.field("To").fill(f"{datetime.datetime.now(datetime.UTC) - datetime.timedelta(hours=1):%Y-%m-%dT%H:%M}")

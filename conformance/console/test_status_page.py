@@ -171,7 +171,7 @@ def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Brow
         assert console.alert.count() == 0
     with console_of(browser, server) as console:
         console.sign_in(site.root)
-        for view in ("home", "health", "status"):
+        for view in ("home", "status"):
             console.open(view)
             expect(console.main).to_contain_text("No backups are scheduled")
             expect(console.main).not_to_contain_text(re.compile("Nothing needs attention|No health conditions"))

@@ -123,7 +123,7 @@ def test_empty_lists_say_so(console: Console, account: Account) -> None:
         "groups": "No groups",
         "roles": "No roles",
         "policies": "No policies",
-        "audit?attribute=EventName&value=Encrypt": "No events",
+        "audit?operation=Encrypt": "No events",
         "dashboards": "No dashboards",
         "alarms": "No alarms",
         "no/such/page": "There is no page at this address",

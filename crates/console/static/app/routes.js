@@ -65,7 +65,6 @@ export const NAVIGATION = [
     [
       {
         name: "status",
-        also: ["health"],
         label: "Status",
         icon: "server",
         needs: ["strongroom:DescribeHealth", "strongroom:DescribeClusterStatus"],
@@ -134,8 +133,6 @@ const VIEWS = {
   report: async () => (await import("../views/report.js")).reportPage(),
   explain: async () => (await import("../views/access/explain.js")).explainPage(),
   "explain/*": async (id) => (await import("../views/access/denial.js")).denialPage(id),
-  // The address in bookmarks from earlier versions.
-  health: async () => (await import("../views/monitoring/status.js")).statusPage(),
   status: async () => (await import("../views/monitoring/status.js")).statusPage(),
   trails: async () => (await import("../views/audit/trails.js")).trailList(),
   audit: async () => (await import("../views/audit/history.js")).historyPage(),

@@ -25,8 +25,6 @@ const EXAMPLES = {
   EventSource: "kms.amazonaws.com",
   ReadOnly: "false",
 };
-/** Addresses from earlier versions name these filters as attributes. @type {Record<string, string>} */
-const FORMER_ATTRIBUTES = { EventName: "operation", Username: "principal", ResourceName: "resource" };
 /** @type {[string, string][]} */
 const PERIODS = [
   ["", "Last 90 days"],
@@ -37,10 +35,6 @@ const PERIODS = [
 ];
 
 export function historyPage() {
-  const former = parameter("attribute", "EventName");
-  if (parameter("value") && Object.hasOwn(FORMER_ATTRIBUTES, former)) {
-    setParameters({ [FORMER_ATTRIBUTES[former]]: parameter("value"), attribute: undefined, value: undefined });
-  }
   const notes = h("div");
   const list = eventTable({
     columns: EVENT_COLUMNS,
