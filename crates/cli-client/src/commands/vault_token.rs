@@ -17,7 +17,7 @@ pub struct Arguments {
     /// Use the access key of this profile; defaults to AWS_PROFILE, and otherwise to none
     #[arg(long, value_name = "NAME")]
     profile: Option<String>,
-    /// Limit the token to reading, writing and listing secrets, as servers up to 0.5.0 require
+    /// Limit the token to reading, writing and listing secrets
     #[arg(long)]
     kv_only: bool,
     #[command(flatten)]

@@ -19,7 +19,7 @@ const REFUSALS: &[&str] = &[
     "strongroom: store.db is damaged (",
     "strongroom: the store lost acknowledged commits; restore it from a backup, or delete store.mark to continue without them",
     "strongroom: store.db was written by a newer version of Strongroom (schema ",
-    "strongroom: store.db was written before strongroom 0.1.0; ",
+    "strongroom: store.db has a schema that no release has written; ",
     "strongroom: the store could not be read (Internal(Store(Damaged)))",
 ];
 

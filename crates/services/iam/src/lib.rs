@@ -199,7 +199,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("GenerateCredentialReport", "State is always COMPLETE."),
     (
         "GetAccessKeyLastUsed",
-        "Uses under version 0.3.0 are known only if they are in the audit log.",
+        "Uses that an earlier build did not store are known only if they are in the audit log.",
     ),
     (
         "GetAccountAuthorizationDetails",

@@ -58,7 +58,7 @@ pub enum OpenError {
         /// The version of the schema the file states.
         found: i64,
     },
-    /// The file was written before the first release, which could still bring it up to date.
+    /// The file is damaged, or was written before the first release.
     Older,
     /// An I/O operation or SQLite failed.
     Io(io::Error),
@@ -83,8 +83,7 @@ impl std::fmt::Display for OpenError {
             ),
             Self::Older => write!(
                 out,
-                "{STORE_FILE} was written before strongroom 0.1.0; start that version on this \
-                 folder and unseal it once"
+                "{STORE_FILE} has a schema that no release has written; restore it from a backup"
             ),
             Self::Io(error) => write!(
                 out,

@@ -158,7 +158,7 @@ fn files_of_others_and_of_other_versions_are_refused() {
         &7_u32.to_be_bytes(),
         "schema 7; this version supports 6",
     );
-    check(60, &1_u32.to_be_bytes(), "before strongroom 0.1.0");
+    check(60, &1_u32.to_be_bytes(), "no release has written");
     check(68, &7_u32.to_be_bytes(), "invalid file header");
     check(0, b"something else", "is damaged");
     check(18, &[1, 1], "unexpected schema");

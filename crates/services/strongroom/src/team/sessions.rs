@@ -95,7 +95,7 @@ pub(super) async fn end_all(
     }
     let gap = (!gaps.is_empty()).then(|| match is_user {
         true => format!(
-            "The user's role sessions have ended, except any that version 0.5.0 or earlier issued: \
+            "The user's role sessions have ended, except any that a build before 0.7.0 issued: \
              the audit log does not show them all. To end those, {REMEDY}."
         ),
         false => "The role's sessions have ended. So have those that they started, except any \
