@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::access;
 use crate::input::is_blank;
+use crate::saved::NOT_TEXT;
 
 /// The prefixes of serde errors that quote the input, each with the text that replaces the prefix
 /// and the quotation. The expected value follows [`EXPECTED`].
@@ -41,9 +42,7 @@ impl FileFault {
     pub fn unreadable(path: &Path, error: &io::Error) -> Self {
         let reason = match (error.raw_os_error(), error.kind()) {
             (Some(code), _) => access::explain(path, &io::Error::from_raw_os_error(code)),
-            (None, io::ErrorKind::InvalidData) => {
-                "the file is not UTF-8 text; save it as UTF-8".to_owned()
-            }
+            (None, io::ErrorKind::InvalidData) => NOT_TEXT.to_owned(),
             (None, io::ErrorKind::FileTooLarge) => "the file is too large".to_owned(),
             (None, kind) => kind.to_string(),
         };

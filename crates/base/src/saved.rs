@@ -1,17 +1,14 @@
-//! Reads text files as users save them. Editors add a byte-order mark or write UTF-16, and copying
-//! loses the line breaks of PEM. This module repairs such files if the intent is unambiguous.
+//! Reads text files in the encodings that editors save: UTF-8, or UTF-16 with a byte-order mark.
+//! The files may hold secrets, so every buffer is wiped and no error quotes them.
 
 use std::io::{self, ErrorKind, Read};
 
+use encoding_rs::{DecoderResult, UTF_8};
+
 use crate::Secret;
 
-const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
-/// Decodes a UTF-16 code unit in one byte order.
-type Unit = fn([u8; 2]) -> u16;
-const UTF16_MARKS: [(&[u8], Unit); 2] = [
-    (b"\xff\xfe", u16::from_le_bytes),
-    (b"\xfe\xff", u16::from_be_bytes),
-];
+/// The cause and the remedy of [`NotText`].
+pub const NOT_TEXT: &str = "the file is not UTF-8 text; save it as UTF-8";
 /// The prefixes and the suffix of PEM boundary lines (RFC 7468 §2).
 const MARKERS: [&[u8]; 2] = [b"-----BEGIN ", b"-----END "];
 const DASHES: &[u8; 5] = b"-----";
@@ -20,14 +17,52 @@ const LABEL_BYTES_MAX: usize = 64;
 /// The size of the read buffer.
 const PIECE_BYTES: usize = 8 * 1024;
 
-/// Reads all of `source`, and converts it as [`text`] does.
+/// The input is not text in a supported encoding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NotText {
+    /// The line of the first invalid character, counted from 1.
+    pub line: usize,
+}
+
+/// Decodes UTF-8, or the encoding that a byte-order mark names. The mark is not part of the result.
 ///
 /// # Errors
-/// [`ErrorKind::FileTooLarge`] if the result exceeds `bytes_max`, and any error of `source`.
-pub fn read(source: impl Read, bytes_max: u64) -> io::Result<Secret<Vec<u8>>> {
+/// [`NotText`] if `bytes` is malformed or contains a NUL character.
+pub fn decode(bytes: &[u8]) -> Result<Secret<String>, NotText> {
+    // `Encoding::decode` may grow its string for malformed input, which leaves an unwiped copy.
+    let mut decoder = UTF_8.new_decoder();
+    let capacity = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
+    let mut text = Secret::new(String::with_capacity(capacity.unwrap_or_default()));
+    let (result, _) = decoder.decode_to_string_without_replacement(bytes, text.expose_mut(), true);
+    // UTF-16 without a byte-order mark would be valid UTF-8, with a NUL beside each letter.
+    let valid = text.expose().split('\0').next().unwrap_or_default();
+    if result != DecoderResult::InputEmpty || valid.len() < text.expose().len() {
+        let line = valid.split('\n').count();
+        return Err(NotText { line });
+    }
+    Ok(text)
+}
+
+/// Reads all of `source`, and [decodes](decode) it.
+///
+/// # Errors
+/// [`ErrorKind::InvalidData`] if it is not text, [`ErrorKind::FileTooLarge`] if the text exceeds
+/// `bytes_max` in UTF-8, and any error of `source`.
+pub fn read_text(source: impl Read, bytes_max: u64) -> io::Result<Secret<String>> {
     // UTF-16 needs up to twice as many bytes as UTF-8, plus a byte-order mark.
-    let longest = bytes_max.saturating_mul(2).saturating_add(4);
-    let mut source = source.take(longest);
+    let bytes = read(source, bytes_max.saturating_mul(2).saturating_add(4))?;
+    let text = decode(bytes.expose());
+    let text = text.map_err(|_| io::Error::new(ErrorKind::InvalidData, NOT_TEXT))?;
+    check_length(text.expose().len(), bytes_max)?;
+    Ok(text)
+}
+
+/// Reads all of `source` without decoding it.
+///
+/// # Errors
+/// [`ErrorKind::FileTooLarge`] if it exceeds `bytes_max`, and any error of `source`.
+pub fn read(source: impl Read, bytes_max: u64) -> io::Result<Secret<Vec<u8>>> {
+    let mut source = source.take(bytes_max.saturating_add(1));
     let mut piece = Secret::new([0; PIECE_BYTES]);
     let mut whole = Secret::new(Vec::with_capacity(PIECE_BYTES));
     loop {
@@ -38,24 +73,15 @@ pub fn read(source: impl Read, bytes_max: u64) -> io::Result<Secret<Vec<u8>>> {
             Err(error) => return Err(error),
         }
     }
-    let whole = text(whole);
-    match u64::try_from(whole.expose().len()) {
-        Ok(length) if length <= bytes_max => Ok(whole),
-        _ => Err(ErrorKind::FileTooLarge.into()),
-    }
+    check_length(whole.expose().len(), bytes_max)?;
+    Ok(whole)
 }
 
-/// Like [`read`], but returns a string.
-///
-/// # Errors
-/// [`ErrorKind::InvalidData`] if the result is not UTF-8 text, and the errors of [`read`].
-pub fn read_text(source: impl Read, bytes_max: u64) -> io::Result<Secret<String>> {
-    let read = read(source, bytes_max)?;
-    let text = std::str::from_utf8(read.expose()).ok();
-    // UTF-16 without a byte-order mark would be valid UTF-8, with a NUL beside each letter.
-    let text = text.filter(|text| !text.contains('\0'));
-    let text = text.ok_or(ErrorKind::InvalidData)?;
-    Ok(Secret::new(text.to_owned()))
+fn check_length(length: usize, bytes_max: u64) -> io::Result<()> {
+    match u64::try_from(length) {
+        Ok(length) if length <= bytes_max => Ok(()),
+        _ => Err(ErrorKind::FileTooLarge.into()),
+    }
 }
 
 /// Appends `piece`, and wipes the old allocation if the vector has to grow.
@@ -70,39 +96,13 @@ fn append(whole: &mut Secret<Vec<u8>>, piece: &[u8]) {
     whole.expose_mut().extend_from_slice(piece);
 }
 
-/// Removes a byte-order mark, and converts to UTF-8 if the mark indicates UTF-16. Other input is
-/// returned unchanged.
-pub fn text(saved: Secret<Vec<u8>>) -> Secret<Vec<u8>> {
-    let bytes = saved.expose().as_slice();
-    if let Some(text) = bytes.strip_prefix(UTF8_MARK) {
-        return Secret::new(text.to_vec());
-    }
-    let utf16 = UTF16_MARKS
-        .iter()
-        .find_map(|(mark, unit)| from_utf16(bytes.strip_prefix(*mark)?, *unit));
-    utf16.unwrap_or(saved)
-}
-
-fn from_utf16(bytes: &[u8], unit: Unit) -> Option<Secret<Vec<u8>>> {
-    let (units, []) = bytes.as_chunks::<2>() else {
-        return None;
-    };
-    // Preallocated, because growing would leave unwiped copies. A code unit needs at most three
-    // bytes in UTF-8.
-    let mut text = Secret::new(Vec::with_capacity(units.len().saturating_mul(3)));
-    for character in char::decode_utf16(units.iter().map(|pair| unit(*pair))) {
-        let mut encoded = Secret::new([0; 4]);
-        let encoded = character.ok()?.encode_utf8(encoded.expose_mut());
-        text.expose_mut().extend_from_slice(encoded.as_bytes());
-    }
-    Some(text)
-}
-
-/// Converts PEM (RFC 7468) as [`text`] does, and puts its markers on their own lines. Line breaks
+/// Converts PEM (RFC 7468) as [`decode`] does, and puts its markers on their own lines. Line breaks
 /// may have been removed, or replaced by spaces or a literal `\n`.
 pub fn pem(saved: Secret<Vec<u8>>) -> Secret<Vec<u8>> {
-    let saved = text(saved);
-    let mut rest = saved.expose().as_slice();
+    let Ok(saved) = decode(saved.expose()) else {
+        return saved;
+    };
+    let mut rest = saved.expose().as_bytes();
     // Preallocated for the worst case: each marker is longer than eight bytes, and gains at most
     // two line breaks.
     let room = rest.len().saturating_add(rest.len() / 4);
@@ -159,7 +159,7 @@ fn break_line(lines: &mut Vec<u8>) {
 mod tests {
     use std::io::ErrorKind;
 
-    use super::{PIECE_BYTES, pem, read, read_text, text};
+    use super::{NotText, PIECE_BYTES, decode, pem, read_text};
     use crate::Secret;
 
     fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
@@ -176,10 +176,23 @@ mod tests {
             utf16(said, u16::to_le_bytes),
             utf16(said, u16::to_be_bytes),
         ] {
-            assert_eq!(text(Secret::new(saved)).expose(), said.as_bytes());
+            assert_eq!(decode(&saved).unwrap().expose(), said);
         }
-        for odd in [&b"\xff\xfea"[..], b"\xff\xfe\x00\xd8", b"\xff", b""] {
-            assert_eq!(text(Secret::new(odd.to_vec())).expose(), odd);
+        for empty in [&b""[..], b"\xef\xbb\xbf", b"\xff\xfe"] {
+            assert_eq!(decode(empty).unwrap().expose(), "");
+        }
+    }
+
+    #[test]
+    fn an_error_has_the_line_of_the_first_invalid_character() {
+        for (bytes, line) in [
+            (&b"\xff"[..], 1),
+            (b"\xff\xfea", 1),
+            (b"\xff\xfe\n\x00\x00\xd8", 2),
+            (b"a\ncaf\xe9\n", 2),
+            (b"a\n\n\x00\n\xe9", 3),
+        ] {
+            assert_eq!(decode(bytes).err(), Some(NotText { line }), "{bytes:?}");
         }
     }
 
@@ -194,10 +207,10 @@ mod tests {
             utf16(&long, u16::to_be_bytes),
         ] {
             assert_eq!(*read_text(&*saved, most).unwrap().expose(), long);
-            let refused = read(&*saved, most - 1).err().map(|error| error.kind());
+            let refused = read_text(&*saved, most - 1).err().map(|error| error.kind());
             assert_eq!(refused, Some(ErrorKind::FileTooLarge));
             // So long that what follows is not even read.
-            let refused = read(&*saved, most / 3).err().map(|error| error.kind());
+            let refused = read_text(&*saved, most / 3).err().map(|error| error.kind());
             assert_eq!(refused, Some(ErrorKind::FileTooLarge));
         }
     }

@@ -82,9 +82,9 @@ fn read_keys(provider: &IdentityProvider, file: &Path) -> Result<Keys, Failed> {
     provider
         .check_offline()
         .map_err(|error| fault(provider, &error))?;
-    let read = File::open(file).and_then(|file| saved::read(file, JWK_SET_BYTES_MAX));
+    let read = File::open(file).and_then(|file| saved::read_text(file, JWK_SET_BYTES_MAX));
     let content = read.map_err(|error| fault(provider, &error))?;
-    let keys = Keys::File(content.expose().clone());
+    let keys = Keys::File(content.expose().as_bytes().to_vec());
     // Whether they can be used, each is asked for itself.
     add(&mut Providers::default(), provider, &keys)?;
     Ok(keys)

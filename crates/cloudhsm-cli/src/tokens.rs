@@ -281,8 +281,10 @@ fn write(path: &Path, file: &impl Serialize) -> Result<(), CommandError> {
 }
 
 fn read<T: for<'d> Deserialize<'d>>(path: &Path) -> Result<T, CommandError> {
-    let text = saved::text(files::read(path)?.into());
-    serde_json::from_slice(&join_wrapped_strings(text.expose())).map_err(|error| {
+    let text = saved::decode(&files::read(path)?);
+    let text = text.map_err(|_| file_error(path, saved::NOT_TEXT))?;
+    let json = join_wrapped_strings(text.expose().as_bytes());
+    serde_json::from_slice(&json).map_err(|error| {
         let message = error.to_string();
         let cause = if !error.is_data() {
             // Syntax errors quote nothing from the file.

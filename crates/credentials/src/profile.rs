@@ -255,7 +255,7 @@ fn run_process(
         .spawn()
         .map_err(|error| format!("cannot run {program}: {error}"))?;
     let output = child.stdout.take().ok_or("it has no output")?;
-    let reader = thread::Builder::new().spawn(|| saved::read(output, OUTPUT_BYTES_MAX))?;
+    let reader = thread::Builder::new().spawn(|| saved::read_text(output, OUTPUT_BYTES_MAX))?;
     if let Some(time_max) = time_max {
         end_within(&mut child, &reader, time_max)?;
     }
@@ -267,7 +267,13 @@ fn run_process(
     {
         return Err(format!("it ended with {status}").into());
     }
-    let output = serde_json::from_slice::<ProcessOutput>(printed?.expose())
+    let printed = printed.map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => {
+            io::Error::other("its output is not text; make it print UTF-8")
+        }
+        _ => error,
+    })?;
+    let output = serde_json::from_str::<ProcessOutput>(printed.expose())
         .ok()
         .filter(|output| output.version == 1)
         .ok_or("expected JSON with \"Version\": 1, AccessKeyId and SecretAccessKey")?;

@@ -5,6 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use der::Decode;
 use der::asn1::AnyRef;
+use strongroom_base::saved;
 
 /// Returns the content of each block, or `input` itself if it is DER. Returns `None` if a block is
 /// malformed or its label is not one of `labels`.
@@ -12,16 +13,9 @@ pub(crate) fn decode(input: &[u8], labels: &[&str]) -> Option<Vec<Vec<u8>>> {
     if AnyRef::from_der(input).is_ok() {
         return Some(vec![input.to_vec()]);
     }
-    let text = to_text(input);
-    let blocks = text.split("-----BEGIN ").skip(1);
+    let text = saved::decode(input).ok()?;
+    let blocks = text.expose().split("-----BEGIN ").skip(1);
     blocks.map(|block| decode_block(block, labels)).collect()
-}
-
-/// Windows PowerShell redirects output in UTF-16, in which every other byte of PEM is zero.
-fn to_text(input: &[u8]) -> String {
-    let is_utf16 = matches!(input, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
-    let bytes = input.iter().filter(|byte| !is_utf16 || **byte != 0);
-    bytes.map(|byte| char::from(*byte)).collect()
 }
 
 fn decode_block(block: &str, labels: &[&str]) -> Option<Vec<u8>> {

@@ -159,8 +159,8 @@ fn decode(
     bytes: Secret<Vec<u8>>,
     decoder: fn(&str) -> Option<Vec<u8>>,
 ) -> Result<Secret<Vec<u8>>, Failed> {
-    let text = saved::text(bytes);
-    let decoded = str::from_utf8(text.expose()).ok().and_then(decoder);
+    let text = saved::decode(bytes.expose()).ok();
+    let decoded = text.and_then(|text| decoder(text.expose()));
     Ok(Secret::new(
         decoded.ok_or("the key material does not have this --encoding")?,
     ))

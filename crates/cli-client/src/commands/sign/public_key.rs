@@ -22,8 +22,9 @@ pub(super) struct PublicKey {
 impl PublicKey {
     /// Reads PEM, DER, or the base64 that the AWS CLI prints.
     pub(super) fn read(path: &Path) -> Result<Self, Failed> {
-        let bytes = saved::text(files::read_secret(path, "--public-key", FILE_BYTES_MAX)?);
-        let text = str::from_utf8(bytes.expose()).ok();
+        let bytes = files::read_secret(path, "--public-key", FILE_BYTES_MAX)?;
+        let decoded = saved::decode(bytes.expose()).ok();
+        let text = decoded.as_ref().map(|text| text.expose().as_str());
         let spki = match text.and_then(public_keys::parse).as_deref() {
             Some([only]) => only.clone(),
             Some(_) => return Err(FileFault::new(path, "it has several keys; keep one").into()),

@@ -34,18 +34,16 @@ pub(super) fn read(
     path: &Path,
     arguments: &Arguments,
 ) -> Result<(), Failed> {
-    let bytes = saved::text(files::read_secret(
-        path,
-        "the file to import",
-        FILE_BYTES_MAX,
-    )?);
+    let bytes = files::read_secret(path, "the file to import", FILE_BYTES_MAX)?;
     let path = if files::is_standard(path) {
         Path::new("standard input")
     } else {
         path
     };
     let fault = |(line, reason)| FileFault::new(path, reason).at_line(line);
-    let text = decode(bytes.expose()).map_err(fault)?;
+    let decoded = saved::decode(bytes.expose());
+    let decoded = decoded.map_err(|error| fault((error.line, saved::NOT_TEXT)))?;
+    let text = decoded.expose().as_str();
     let entries = parse(text, arguments).map_err(fault)?;
     if let Some(name) = &arguments.name {
         let members: BTreeMap<_, _> = entries
@@ -82,18 +80,6 @@ pub(super) fn read(
         })?;
     }
     Ok(())
-}
-
-fn decode(bytes: &[u8]) -> Result<&str, (usize, &'static str)> {
-    let valid = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-    let text = valid.split('\0').next().unwrap_or_default();
-    match text.len() == bytes.len() {
-        true => Ok(text),
-        false => Err((
-            text.split('\n').count(),
-            "save the file in UTF-8, or in UTF-16 with a byte-order mark",
-        )),
-    }
 }
 
 fn is_json(text: &str) -> bool {

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::acm::KeyAlgorithm;
 use strongroom_aws::pem;
-use strongroom_base::{Env, Secret};
+use strongroom_base::{Env, Secret, saved};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::threads::queue::{Queue, Resource};
 use strongroom_core::threads::scope;
@@ -90,14 +90,11 @@ fn ec(curve: Curve) -> KeyPair {
 /// Returns the content of the block that has a private key, or `input` if it has no blocks. Other
 /// blocks, such as EC PARAMETERS, are skipped.
 fn decode(input: &[u8]) -> Result<Secret<Vec<u8>>, Unusable> {
-    // Dropping all other bytes also reads a byte-order mark and UTF-16. The buffer never grows.
-    let mut text = Secret::new(String::with_capacity(input.len()));
-    let visible = input.iter().filter(|byte| byte.is_ascii_graphic());
-    text.expose_mut()
-        .extend(visible.map(|byte| char::from(*byte)));
-    if !text.expose().contains("-----BEGIN") {
+    let Ok(mut text) = saved::decode(input) else {
         return Ok(Secret::new(input.to_vec()));
-    }
+    };
+    text.expose_mut()
+        .retain(|letter| !letter.is_ascii_whitespace());
     let blocks = text.expose().split("-----BEGIN").skip(1);
     let blocks = blocks.filter_map(|block| block.split_once("-----"));
     let mut keys = blocks.filter(|(label, _)| label.ends_with("PRIVATEKEY"));
