@@ -110,7 +110,7 @@ impl Identity {
 /// Compares the folder `data` with its note.
 pub(crate) fn examine(data: &Path, machine: &Machine) -> Provenance {
     let (Ok(own), Some(noted)) = (Identity::of(data, machine), Identity::read(data)) else {
-        // Version 0.5.0 wrote none. A file that was born after its last change is a copy.
+        // An older folder has no note. A file that was born after its last change is a copy.
         let found = data.join(numbering::FILE).metadata();
         return match found.and_then(|found| Ok(found.created()? > found.modified()?)) {
             Ok(true) => Provenance::Moved,

@@ -88,13 +88,13 @@ pub(super) struct Link {
     /// The last changes of the newest other histories that the store has adopted or discarded.
     #[n(14)]
     pub(super) settled: Option<[Option<Point>; NEWEST_SETTLED]>,
-    /// Present if the writer is a node. Versions up to 0.5.0 wrote none.
+    /// Present if the writer is a node. Older files lack it.
     #[n(15)]
     pub(super) sharing: Option<Sharing>,
     /// The writer's [place](crate::identity::home). Versions that wrote none kept no live record either.
     #[n(16)]
     pub(super) home: Option<u64>,
-    /// Continues `settled` with all older histories. Versions up to 0.5.0 wrote none.
+    /// Continues `settled` with all older histories. Older files lack it.
     #[n(17)]
     pub(super) older_settled: Option<Vec<Point>>,
 }

@@ -103,7 +103,7 @@ fn passphrase_candidates(text: &str) -> Vec<Secret<Vec<u8>>> {
             candidates.push(cleaned);
         }
     }
-    // Version 0.1.0 took a byte-order mark in a file for part of the passphrase: what it sealed so still opens.
+    // An older seal can have the byte-order mark of a file as part of its passphrase.
     candidates.push(format!("{BYTE_ORDER_MARK}{text}").into_bytes().into());
     candidates
 }

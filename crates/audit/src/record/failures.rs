@@ -1,5 +1,5 @@
-//! The events of the server whose details say that they failed. Version 0.4.0 and earlier stored
-//! them as successes, so writers and readers both derive the outcome here.
+//! The events of the server whose details say that they failed. Older records store them as
+//! successes, so writers and readers both derive the outcome here.
 
 use super::{IdentityKind, Outcome, Record};
 

@@ -13,7 +13,7 @@ const FULL_PREFIX: &str = "v2.";
 /// The part of its principal's permissions that a token can use. The tag covers it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BearerScope {
-    /// Reading, writing and listing secrets. Versions up to 0.5.0 know only these tokens.
+    /// Reading, writing and listing secrets.
     Kv,
     /// Everything that the Vault listener serves.
     Full,

@@ -114,7 +114,7 @@ impl JournalEnd {
             Some(change) => settled
                 .iter()
                 .any(|point| point.span == change.span && point.progress.reaches(change.progress)),
-            // The files of version 0.4.0 name no change.
+            // Older files name no change.
             None => other.archive.id() < self.archive.id(),
         };
         other.link.content == Content::End

@@ -177,7 +177,7 @@ impl Follower {
             .map_or((0, UnixMillis(0)), |it| (it.number, it.time.into()))
     }
 
-    /// Returns the link of the last applied file, unless a version up to 0.5.0 applied it.
+    /// Returns the link of the last applied file, if it was recorded.
     pub(crate) fn stored_link(&self) -> Option<Link> {
         locked(&self.position).as_ref()?.link.clone()
     }

@@ -119,7 +119,7 @@ pub(crate) fn find(archive: &Archive, last: u64) -> Result<Option<Move>, Fault> 
     }))
 }
 
-/// Versions up to 0.5.0 left a mark in the journal's folder instead.
+/// An older journal has a mark in its folder instead.
 fn read_mark(archive: &Archive, number: u64) -> std::io::Result<Option<String>> {
     let marks = format!("{}/moved", archive.name);
     let Some(mark) = archive.target.journals().read(&marks, number)? else {

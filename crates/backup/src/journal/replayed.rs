@@ -40,7 +40,7 @@ pub struct Replayed {
     /// Its snapshot's position in the writer's span.
     #[n(5)]
     pub(crate) progress: Option<Progress>,
-    /// Its place in the journal. Versions up to 0.5.0 kept none.
+    /// Its place in the journal. Older records lack it.
     #[n(6)]
     pub(crate) link: Option<Link>,
 }

@@ -459,7 +459,8 @@ impl Caller {
     }
 
     /// Returns the ID that the role sessions which it starts have as their origin: that of its user or
-    /// of the person who signed in, or else the access key ID of the first assumed role in its chain. Tokens of 0.5.0 name no user.
+    /// of the person who signed in, or else the access key ID of the first assumed role in its
+    /// chain. Older tokens name no user.
     pub fn origin(&self) -> Option<&str> {
         match &self.identity {
             Identity::User(user) | Identity::FederatedUser(Some(user)) => {

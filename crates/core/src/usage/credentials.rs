@@ -15,7 +15,7 @@ use crate::state::State;
 use crate::storage::records::{Millis, records};
 use crate::storage::repository::Changes;
 
-/// The last use of an access key or a role. Nodes of version 0.3.0 exchange it as a tuple.
+/// The last use of an access key or a role. Nodes also exchange it, as a tuple.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct CredentialUsageRecord {
     /// When the request was authenticated.

@@ -172,7 +172,7 @@ async fn a_named_grant_has_one_id_whatever_the_order_and_also_when_it_is_made_ag
     assert_ne!(other["GrantId"], made["GrantId"]);
 }
 
-/// Version 0.1 drew the ids of named grants, too.
+/// Older named grants have random IDs too.
 #[tokio::test]
 async fn a_named_grant_of_an_earlier_version_is_found() {
     let granting = Granting::new(json!({})).await;

@@ -120,7 +120,7 @@ impl Repository {
     }
 
     /// Returns the grant on `key` with this name and these terms, or `None` if there is none or the
-    /// terms have no name. Grants of version 0.1 have random ids, so only the index finds them.
+    /// terms have no name. Older grants have random ids, so only the index finds them.
     pub fn named_grant(
         &self,
         key: &KeyName,

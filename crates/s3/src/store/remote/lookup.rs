@@ -29,7 +29,7 @@ pub(super) async fn find(
     if !key_names::may_be_alias(inner, bucket, key).await? {
         return resolve(inner, bucket, key, version).await;
     }
-    // Release 0.1.0 stored objects under such keys, so they cannot simply be missing.
+    // Older objects can have such keys, so they cannot simply be missing.
     match resolve(inner, bucket, key, version).await {
         Ok(Lookup::Object(mut stored)) => {
             stored.may_have_other_key = true;

@@ -203,7 +203,7 @@ async fn no_value_of_an_encryption_context_is_empty() {
     }
 }
 
-/// Version 0.1 let values be empty.
+/// The context of an older ciphertext can have empty values.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_once_encrypted_with_an_empty_value_opens() {
     let bench = Bench::new().await;

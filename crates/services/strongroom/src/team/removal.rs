@@ -43,7 +43,7 @@ struct Plan {
     holdings: Vec<String>,
     steps: Vec<Step>,
     grants: Vec<GrantRecord>,
-    /// The Regions that have a key, and so a secret. Clients of version 0.6.0 search no others.
+    /// The Regions that have a key, and so a secret.
     regions: BTreeSet<String>,
 }
 

@@ -107,7 +107,7 @@ impl Team {
             .take()
     }
 
-    /// Assumes the role `reader`, and returns the session as a token of 0.5.0 describes it.
+    /// Assumes the role `reader`, and returns the session as a token without a user describes it.
     async fn assume(&self, caller: &Caller, name: &str) -> SessionRecord {
         let sts = strongroom_service_iam::sts::DEFINITION.service;
         let parameters = [
