@@ -6,13 +6,13 @@ import shutil
 import pytest
 from cluster import until
 from cryptography import x509
-from previous_release import RELEASES, Release
+from previous_release import PREVIOUS_FORMAT, RELEASES, Release
 from provider_guide import Guide
 
 ALICE = "--username alice --role crypto-user"
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=str)
+@pytest.mark.parametrize("release", [*RELEASES, PREVIOUS_FORMAT], ids=str)
 def test_stored_keys_work_and_former_passwords_wait_for_finalization(guide: Guide, release: Release) -> None:
     hsm, new, old = guide.hsm, guide.hsm.program, pathlib.Path(release.program())
 
@@ -41,10 +41,11 @@ def test_stored_keys_work_and_former_passwords_wait_for_finalization(guide: Guid
         request = guide.run(f"openssl req -new -key 'pkcs11:object={label};type=private' -subj /CN=a")
         assert x509.load_pem_x509_csr(request.encode()).is_signature_valid
     hsm.admin(f"user change-password {ALICE} --password second")
-    switch_to(old)
-    hsm.tool("-O", pin="alice:second")
+    if release in RELEASES:
+        switch_to(old)
+        hsm.tool("-O", pin="alice:second")
+        switch_to(new)
 
-    switch_to(new)
     if release.store_version == 1:
         assert not survives_retries()
         hsm.run(str(new), "upgrade", "finalize", "--data", str(hsm.data), "--yes")

@@ -45,7 +45,8 @@ class Release:
         return build_package(folder, program, folder)
 
 
-PREVIOUS_RELEASE = Release("previous-release", "STRONGROOM_OLD", 3)
-# The last release of stored version 1, whose programs know no markers.
+PREVIOUS_RELEASE = Release("previous-release", "STRONGROOM_OLD", 4)
+# The last release of stored version 1, whose programs know no markers. It only writes data for the tests.
 PREVIOUS_FORMAT = Release("previous-format", "STRONGROOM_OLD_FORMAT", 1)
-RELEASES = [PREVIOUS_RELEASE, PREVIOUS_FORMAT]
+# The releases that can run beside this version, and to which it can be rolled back.
+RELEASES = [PREVIOUS_RELEASE]

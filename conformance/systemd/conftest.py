@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 from machines import Machine, Network, package_under_test
-from previous_release import RELEASES, Release
+from previous_release import PREVIOUS_FORMAT, RELEASES, Release
 
 
 @pytest.fixture(scope="session")
@@ -18,7 +18,7 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
 def old_package(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Release], pathlib.Path]:
     """Builds the package of an earlier release once, in a folder with its sources."""
     # A folder that appears during a test is removed with that test.
-    folders = {release: tmp_path_factory.mktemp("old") for release in RELEASES}
+    folders = {release: tmp_path_factory.mktemp("old") for release in [*RELEASES, PREVIOUS_FORMAT]}
     return functools.cache(lambda release: release.build_package(folders[release]))
 
 

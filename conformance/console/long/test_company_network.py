@@ -23,7 +23,7 @@ from mock_issuer import METADATA, assume, create_role
 from nodes import ACCOUNT, Node, Nodes, credentials_in
 from pages import free_ports
 from playwright.sync_api import Browser
-from previous_release import PREVIOUS_FORMAT, RELEASES, Release
+from previous_release import RELEASES, Release
 from sso_clients import Terminal, expect_role, log_in, start
 
 NAMES = ["sso.corp.test", "token.corp.test"]
@@ -245,17 +245,3 @@ def test_login_works_across_releases(
         terminal = Terminal(folder, server, browser)
         terminal.variables["PATH"] = str(Path(programs["login"]).parent)
         assert "assumed-role/viewer/bob@example.com" in terminal.login("bob")
-
-
-def test_a_node_of_the_previous_release_runs_beside_one_that_stores_keys(nodes: Nodes) -> None:
-    issuer, old = nodes.enter_context(mock_issuer.running()), nodes.add("a")
-    old.program = PREVIOUS_FORMAT.program()
-    nodes.admit(old)
-    role = create_role(old.connect("iam"), ACCOUNT, issuer.host)
-    nodes.more_configuration = issuer.table()
-    nodes.admit(new := nodes.add("b"))
-    eventually(lambda: "stored new keys" in new.log())
-    assert assume(new.endpoint, role, issuer.token("first")) == "OK"
-    old.stop()
-    old.start()
-    assert old.connect("iam").get_role(RoleName="job")["Role"]["Arn"] == role

@@ -27,7 +27,7 @@ from kube_cluster import Cluster, ip
 from kube_namespace import Forward
 from kube_node import Node
 from pages import ROOT, block
-from previous_release import PREVIOUS_FORMAT, RELEASES, Release
+from previous_release import RELEASES, Release
 from workload import CLIENT as CLIENT_PROGRAM
 
 RECIPE = "recipes/containers.md"
@@ -192,9 +192,6 @@ def test_three_pods_upgrade_roll_back_and_finalize(site: Site, tmp_path: Path, r
     site.run(commands.replace("configure", command))
     site.create_administrator()
     site.shell.environment["TAG"] = site.image.tag
-    if release == PREVIOUS_FORMAT:
-        # Its store cannot have a journal until it is finalized. The changelog asks for this step.
-        site.shell.environment["TAG"] += ",backup.journal=off"
     with writing(site, []):
         assert ("run `strongroom upgrade finalize" in site.follow("upgrade status")) == release.needs_finalizing
         site.follow("helm rollback")

@@ -1,4 +1,4 @@
-"""`enforce_fips_mode` on a server of version 0.3.0, which the new clients also use."""
+"""`enforce_fips_mode` on a server of stored version 1."""
 
 import pathlib
 
@@ -16,6 +16,7 @@ def test_enforcement_waits_for_the_upgrade_to_be_finalized(folder: pathlib.Path)
         current, node.program = node.program, PREVIOUS_FORMAT.program()
         node.nodes.admit(node)
         node.program = current
+        server.restart()
         existing = Zones(node.nodes, Mode="FIPS")
         existing.begin_everywhere()
         check(server, existing, is_enforced=False)

@@ -1,7 +1,6 @@
 """The upgrade of a standby and its main server from the previous release."""
 
 import pathlib
-import time
 from collections.abc import Iterator
 
 import pytest
@@ -9,9 +8,6 @@ from journal_site import Site, assert_decrypts, encrypt, new_key
 from previous_release import PREVIOUS_RELEASE
 from second_site import SETTINGS
 from standbys import create_standby
-
-# Twice the time in which a standby follows a change.
-WAIT_SECONDS = 10
 
 
 @pytest.fixture
@@ -29,15 +25,10 @@ def test_a_standby_of_the_previous_release_serves_after_both_upgrades(site: Site
     standby.program, standby.settings["standby"] = current, SETTINGS
     standby.configure()
     standby.spawn()
-    standby.reports("standby_stale", "has not acknowledged")
+    standby.wait_until_ready()
+    assert_decrypts(standby, ciphertext)
     main.stop()
     main.program = current
     main.start()
-    # A main site that can still be rolled back would then ignore the standby's uses.
-    deadline = time.monotonic() + WAIT_SECONDS
-    while time.monotonic() < deadline:
-        assert not standby.is_ready()
-        time.sleep(0.05)
-    main.command(*standby.reports("standby_stale")["next_step"].split("`")[1].split()[1:], "--yes")
     standby.wait_until_ready()
     assert_decrypts(standby, ciphertext)

@@ -1,4 +1,4 @@
-"""Finalizing too early, and version 0.3.0's real program on data that it must not use."""
+"""Finalizing too early, and the real programs of earlier releases on data that it must not use."""
 
 import json
 import os
@@ -12,7 +12,7 @@ from cluster import until
 from copies import contents
 from joining import Joiners, decrypts, encrypt, prepared
 from nodes import Node, Nodes
-from previous_release import NEWEST_STORE_VERSION, PREVIOUS_FORMAT
+from previous_release import NEWEST_STORE_VERSION, PREVIOUS_FORMAT, PREVIOUS_RELEASE, Release
 from release_checks import finalize, start_restored, switch, upgrade_state
 from stored_services import add_node, site
 
@@ -20,9 +20,18 @@ NEW = os.environ["STRONGROOM"]
 NEWER = "newer version of Strongroom"
 
 
+@pytest.fixture
+def release() -> Release:
+    return PREVIOUS_RELEASE
+
+
 @pytest.fixture(autouse=True)
-def start_with_the_old_program(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("STRONGROOM", PREVIOUS_FORMAT.program())
+def start_with_the_old_program(monkeypatch: pytest.MonkeyPatch, release: Release) -> None:
+    monkeypatch.setenv("STRONGROOM", release.program())
+
+
+def old_program() -> str:
+    return os.environ["STRONGROOM"]
 
 
 @pytest.fixture
@@ -51,11 +60,8 @@ def test_finalizing_names_an_old_stopped_or_sealed_node(nodes: Joiners) -> None:
             printed = node.command("upgrade", "finalize", "--yes", status=1)
             assert "nothing was changed" in printed and f"node {node.name} " not in printed
             assert all(f"node {one.name} {cause}" in printed for one, cause in causes.items()), printed
-            assert upgrade_state(node) == (1, "waiting")
+            assert upgrade_state(node) == (PREVIOUS_RELEASE.store_version, "waiting")
 
-    # The new program is installed, but the old one still runs.
-    c.program = NEW
-    assert "older program; restart" in c.command("upgrade", "finalize", "--yes", status=1)
     older, absent = "runs an older program: upgrade", "does not answer: start and unseal"
     switch(c, NEW)
     assert nodes.leader() is a
@@ -64,7 +70,7 @@ def test_finalizing_names_an_old_stopped_or_sealed_node(nodes: Joiners) -> None:
     # A leader that restarts at once can win the next election itself.
     a.stop()
     successor = nodes.leader()
-    switch(a, PREVIOUS_FORMAT.program())
+    switch(a, old_program())
     assert nodes.leader() is successor
     check_refusal({a: older})
 
@@ -79,7 +85,7 @@ def test_finalizing_names_an_old_stopped_or_sealed_node(nodes: Joiners) -> None:
     a.command("unseal", "--secret-file", "../secret")
 
     # Every node can still roll back.
-    for program in (PREVIOUS_FORMAT.program(), NEW):
+    for program in (old_program(), NEW):
         for node in (a, b, c):
             switch(node, program)
             assert decrypts(node, ciphertext) and decrypts(node, encrypt(node))
@@ -171,6 +177,7 @@ def test_the_old_program_refuses_a_new_server(folder: pathlib.Path, store: str) 
         check_folder_is_refused(server)
 
 
+@pytest.mark.parametrize("release", [PREVIOUS_FORMAT], ids=str)
 def test_the_old_program_refuses_a_server_that_the_new_one_restored(server: Node) -> None:
     """It would ignore the hold, and afterwards remove the original's backups."""
     ciphertext = encrypt(server)
@@ -199,7 +206,7 @@ def check_folder_is_refused(node: Node, *more_commands: str) -> None:
             path: data for path, data in contents(node.data).items() if any(data) and not path.name.endswith("-shm")
         }
 
-    node.program, before = PREVIOUS_FORMAT.program(), files()
+    node.program, before = old_program(), files()
     for command in ("serve", "backup refused --allow-stale", *more_commands):
         assert NEWER in node.command(*command.split(), status=1), command
         assert not {path for path, _ in files().items() ^ before.items()}, command
@@ -216,7 +223,7 @@ def check_backup_is_refused(node: Node) -> None:
 
 
 def check_etcd_is_refused(node: Node, ciphertext: bytes) -> None:
-    node.program, start = PREVIOUS_FORMAT.program(), len(node.log())
+    node.program, start = old_program(), len(node.log())
     node.spawn()
     until(lambda: node.log()[start:], lambda log: f"{NEWER} wrote the store in etcd; upgrade this node" in log)
     assert not node.is_ready()

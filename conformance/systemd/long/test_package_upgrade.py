@@ -88,7 +88,7 @@ def test_the_upgrade_warns_of_drop_ins_that_need_a_change(old: Machine) -> None:
     assert "move its files to /etc/strongroom-s3" in printed and "ReadWritePaths=-" in printed
     old.run("mkdir /etc/strongroom-s3\nmv /etc/strongroom/s3.* /etc/strongroom-s3")
     old.edit("strongroom-s3", settings.replace("/etc/strongroom/", "/etc/strongroom-s3/"))
-    old.run("systemctl restart strongroom-s3\ncurl --cacert s3.pem https://s3.example.com:9000")
+    old.run("systemctl restart strongroom strongroom-s3\ncurl --cacert s3.pem https://s3.example.com:9000")
 
 
 def test_a_gateway_with_a_remote_store_behind_a_proxy(old: Machine) -> None:

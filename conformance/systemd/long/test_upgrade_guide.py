@@ -137,7 +137,7 @@ def finalize_and_try_to_roll_back(site: Installation, old: str) -> None:
     # A rollback is now too late, and the guide's remedy is to install the newer version again.
     site.follow("tls.timer")
     site.install(old)
-    # Only the unit of 0.5.0 waits for the start, so that the commands fail, and keeps trying.
+    # The unit waits for the start, so that the commands fail, and keeps trying.
     machine.attempt(site.step("try-restart"))
     machine.wait("journalctl -u strongroom | grep 'written by a newer version'\n! systemctl is-active strongroom")
     site.switch(NEW)
