@@ -89,6 +89,7 @@ def test_bad_input_is_refused_with_its_cause(acm: Client) -> None:
         ({"PrivateKey": private_pem(LEAF.key) + private_pem(new_key())}, "exactly one"),
         ({"PrivateKey": private_pem(LEAF.key)[:-60]}, "exactly one"),
         ({"PrivateKey": LEAF.pem}, "exactly one"),
+        *(({name: value.replace(b"\n", b" ")}, "line breaks are intact") for name, value in REQUEST.items()),
         ({"Certificate": b"web.pem"}, "fileb://"),
         ({"CertificateChain": private_pem(LEAF.key)}, "CertificateChain must contain certificates"),
         ({"CertificateChain": ROOT.pem}, "The issuer of CN=web.example.com is CN=Issuer"),

@@ -2,9 +2,7 @@
 
 use std::fmt;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use strongroom_base::{Secret, saved};
+use strongroom_base::{pem, saved};
 
 use crate::certificate::Certificate;
 use crate::document::CERTIFICATE_BYTES_MAX;
@@ -13,9 +11,6 @@ use crate::document::CERTIFICATE_BYTES_MAX;
 pub const ROOTS_MAX: usize = 8;
 /// The longest file of roots in bytes, with room for what people write between them.
 const PEM_BYTES_MAX: usize = 64 * 1024;
-
-const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-const END: &str = "-----END CERTIFICATE-----";
 
 /// AWS Nitro Enclaves root G1; its SHA-256 fingerprint, in AWS's guide "Verifying the root of trust", begins with
 /// 64:1A:03:21.
@@ -28,8 +23,10 @@ pub struct TrustRoots(Vec<Certificate>);
 /// Why certificates are no trust roots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RootRejected {
-    /// Not PEM (RFC 7468), or longer than 64 KiB.
+    /// The input is not text, is longer than 64 KiB, or has another kind of block, such as a key.
     NotPem,
+    /// A PEM block is malformed.
+    Malformed(pem::Error),
     /// There is no certificate.
     None,
     /// There are more than [`ROOTS_MAX`].
@@ -42,6 +39,7 @@ impl fmt::Display for RootRejected {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RootRejected::NotPem => formatter.write_str("expected certificates in PEM format"),
+            RootRejected::Malformed(error) => formatter.write_str(error.reason()),
             RootRejected::None => formatter.write_str("no certificate was found"),
             RootRejected::TooMany => {
                 write!(formatter, "there are more than {ROOTS_MAX} certificates")
@@ -57,22 +55,32 @@ impl fmt::Display for RootRejected {
 impl std::error::Error for RootRejected {}
 
 impl TrustRoots {
-    /// The certificates of `pem`, one to [`ROOTS_MAX`] blocks of CERTIFICATE; text between them is ignored.
+    /// The certificates of `input`, one to [`ROOTS_MAX`] blocks of CERTIFICATE; text between them is ignored.
     ///
     /// # Errors
     /// [`RootRejected`] when any of them is not a CA certificate of ECDSA; whether it has expired is not looked at.
-    pub fn from_pem(pem: &[u8]) -> Result<Self, RootRejected> {
-        if pem.len() > PEM_BYTES_MAX {
+    pub fn from_pem(input: &[u8]) -> Result<Self, RootRejected> {
+        if input.len() > PEM_BYTES_MAX {
             return Err(RootRejected::NotPem);
         }
-        let pem = saved::pem(Secret::new(pem.to_vec()));
-        let blocks = blocks(pem.expose())?;
+        let text = saved::decode(input).map_err(|_| RootRejected::NotPem)?;
+        let blocks = pem::decode(text.expose()).map_err(RootRejected::Malformed)?;
+        // Another kind of block, such as a private key, is a mistake to report.
+        if blocks
+            .iter()
+            .any(|block| block.kind != pem::Kind::Certificate)
+        {
+            return Err(RootRejected::NotPem);
+        }
         if blocks.is_empty() {
             return Err(RootRejected::None);
         }
+        if blocks.len() > ROOTS_MAX {
+            return Err(RootRejected::TooMany);
+        }
         let roots = blocks.iter().enumerate();
-        let roots = roots.map(|(position, der)| {
-            read(der).ok_or(RootRejected::NotAnAuthority(position.saturating_add(1)))
+        let roots = roots.map(|(position, block)| {
+            read(block.der.expose()).ok_or(RootRejected::NotAnAuthority(position.saturating_add(1)))
         });
         Ok(Self(roots.collect::<Result<_, _>>()?))
     }
@@ -93,34 +101,4 @@ fn read(der: &[u8]) -> Option<Certificate> {
         return None;
     }
     Certificate::read(der).filter(|certificate| certificate.may_issue(0))
-}
-
-/// The content of each block (RFC 7468 §5.1).
-fn blocks(pem: &[u8]) -> Result<Vec<Vec<u8>>, RootRejected> {
-    let text = std::str::from_utf8(pem).map_err(|_| RootRejected::NotPem)?;
-    let mut blocks = Vec::new();
-    let mut lines = text.lines().map(str::trim_end);
-    while let Some(line) = lines.next() {
-        if line == BEGIN {
-            blocks.push(content(&mut lines).ok_or(RootRejected::NotPem)?);
-        } else if line.starts_with("-----") {
-            // Another kind of block, such as a private key, is a mistake to tell, not to pass over.
-            return Err(RootRejected::NotPem);
-        }
-        if blocks.len() > ROOTS_MAX {
-            return Err(RootRejected::TooMany);
-        }
-    }
-    Ok(blocks)
-}
-
-/// The content of a block up to and with its last line.
-fn content<'t>(lines: &mut impl Iterator<Item = &'t str>) -> Option<Vec<u8>> {
-    let mut base64 = String::new();
-    loop {
-        match lines.next()? {
-            END => return STANDARD.decode(base64).ok(),
-            line => base64.push_str(line),
-        }
-    }
 }

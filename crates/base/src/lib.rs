@@ -22,6 +22,7 @@ pub mod memory;
 #[cfg(target_os = "linux")]
 pub mod mounts;
 pub mod network;
+pub mod pem;
 pub mod percent;
 pub mod saved;
 mod secret;

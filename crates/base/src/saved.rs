@@ -9,11 +9,6 @@ use crate::Secret;
 
 /// The cause and the remedy of [`NotText`].
 pub const NOT_TEXT: &str = "the file is not UTF-8 text; save it as UTF-8";
-/// The prefixes and the suffix of PEM boundary lines (RFC 7468 §2).
-const MARKERS: [&[u8]; 2] = [b"-----BEGIN ", b"-----END "];
-const DASHES: &[u8; 5] = b"-----";
-/// The limit on the length of a PEM label.
-const LABEL_BYTES_MAX: usize = 64;
 /// The size of the read buffer.
 const PIECE_BYTES: usize = 8 * 1024;
 
@@ -96,71 +91,11 @@ fn append(whole: &mut Secret<Vec<u8>>, piece: &[u8]) {
     whole.expose_mut().extend_from_slice(piece);
 }
 
-/// Converts PEM (RFC 7468) as [`decode`] does, and puts its markers on their own lines. Line breaks
-/// may have been removed, or replaced by spaces or a literal `\n`.
-pub fn pem(saved: Secret<Vec<u8>>) -> Secret<Vec<u8>> {
-    let Ok(saved) = decode(saved.expose()) else {
-        return saved;
-    };
-    let mut rest = saved.expose().as_bytes();
-    // Preallocated for the worst case: each marker is longer than eight bytes, and gains at most
-    // two line breaks.
-    let room = rest.len().saturating_add(rest.len() / 4);
-    let (mut lines, mut is_inside) = (Secret::new(Vec::with_capacity(room)), false);
-    while let Some((first, others)) = rest.split_first() {
-        if let Some((marker, after)) = marker(rest) {
-            break_line(lines.expose_mut());
-            lines.expose_mut().extend_from_slice(marker);
-            break_line(lines.expose_mut());
-            is_inside = marker.starts_with(MARKERS[0]);
-            rest = after;
-        } else if let Some(after) = strip_break(rest).filter(|_| is_inside || ends_line(&lines)) {
-            break_line(lines.expose_mut());
-            rest = after;
-        } else if matches!(first, b'\r' | b'\n')
-            || (first.is_ascii_whitespace() && (is_inside || ends_line(&lines)))
-        {
-            break_line(lines.expose_mut());
-            rest = others;
-        } else {
-            lines.expose_mut().push(*first);
-            rest = others;
-        }
-    }
-    lines
-}
-
-/// Splits a leading BEGIN or END marker from the rest of `text`.
-fn marker(text: &[u8]) -> Option<(&[u8], &[u8])> {
-    let begins = |start: &&&[u8]| text.starts_with(start);
-    let start = MARKERS.iter().find(begins)?.len();
-    let label = text.get(start..)?.array_windows::<5>();
-    let label = label.take(LABEL_BYTES_MAX).position(|one| one == DASHES)?;
-    text.split_at_checked(start.checked_add(label)?.checked_add(DASHES.len())?)
-}
-
-/// Strips a leading literal `\n` or `\r` from `text`.
-fn strip_break(text: &[u8]) -> Option<&[u8]> {
-    text.strip_prefix(br"\n")
-        .or_else(|| text.strip_prefix(br"\r"))
-}
-
-fn ends_line(lines: &Secret<Vec<u8>>) -> bool {
-    lines.expose().last() == Some(&b'\n')
-}
-
-fn break_line(lines: &mut Vec<u8>) {
-    if lines.last().is_some_and(|last| *last != b'\n') {
-        lines.push(b'\n');
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::io::ErrorKind;
 
-    use super::{NotText, PIECE_BYTES, decode, pem, read_text};
-    use crate::Secret;
+    use super::{NotText, PIECE_BYTES, decode, read_text};
 
     fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
         let marked = format!("\u{feff}{text}");
@@ -222,30 +157,5 @@ mod tests {
             let refused = read_text(saved, 100).err().map(|error| error.kind());
             assert_eq!(refused, Some(ErrorKind::InvalidData), "{saved:?}");
         }
-    }
-
-    #[test]
-    fn blocks_get_their_lines_back() {
-        let clean = "-----BEGIN A KEY-----\nQUJD\nREVG\n-----END A KEY-----\n";
-        for saved in [
-            clean.to_owned(),
-            format!("\u{feff}{clean}"),
-            clean.replace('\n', "\r\n"),
-            clean.replace('\n', "\r"),
-            clean.replace('\n', "\\n"),
-            clean.replace('\n', "\\r\\n"),
-            clean.replace('\n', " "),
-            clean.trim_end().replace('\n', "\n\n"),
-        ] {
-            let read = pem(Secret::new(saved.clone().into_bytes()));
-            assert_eq!(read.expose(), clean.as_bytes(), "{saved:?}");
-        }
-        let joined = "-----BEGIN A KEY-----QUJDREVG-----END A KEY-----";
-        let read = pem(Secret::new(joined.as_bytes().to_vec()));
-        let expected = "-----BEGIN A KEY-----\nQUJDREVG\n-----END A KEY-----\n";
-        assert_eq!(read.expose(), expected.as_bytes());
-        let other = "Bag Attributes: a b\\n\n-----BEGIN unended";
-        let read = pem(Secret::new(other.as_bytes().to_vec()));
-        assert_eq!(read.expose(), other.as_bytes());
     }
 }

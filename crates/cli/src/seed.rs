@@ -9,8 +9,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use strongroom_base::id::{AccountId, Region};
-use strongroom_base::{FileFault, Secret, input, saved};
-use strongroom_core::keys::chosen::{self, Material};
+use strongroom_base::{FileFault, Secret, input, pem};
+use strongroom_core::keys::chosen::Material;
 use strongroom_server::development::seeds::{KeyName, Seed};
 
 use crate::documents::Lines;
@@ -135,8 +135,8 @@ fn of_hex(text: &str) -> Option<Material> {
 }
 
 /// Material in PEM.
-fn of_pem(text: &str) -> Option<Material> {
-    let pem = saved::pem(Secret::new(text.as_bytes().to_vec()));
-    let key = chosen::of_pem(std::str::from_utf8(pem.expose()).ok()?);
-    key.map(Material::Given)
+fn of_pem(text: &str) -> Result<Material, pem::Error> {
+    let key = pem::private_keys(text)?.into_iter().next();
+    key.map(|key| Material::Given(key.der))
+        .ok_or(pem::Error::NoPrivateKey)
 }

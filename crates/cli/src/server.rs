@@ -340,7 +340,7 @@ pub(crate) fn attestation_roots(path: Option<&Path>) -> Result<Arc<TrustRoots>, 
         return Ok(Arc::new(TrustRoots::aws_nitro()));
     };
     let pem = read_pem(path).map_err(|fault| format!("the attestation roots {fault}"))?;
-    let roots = TrustRoots::from_pem(pem.expose());
+    let roots = TrustRoots::from_pem(pem.expose().as_bytes());
     let roots =
         roots.map_err(|error| format!("the attestation roots {}: {error}", path.display()))?;
     Ok(Arc::new(roots))

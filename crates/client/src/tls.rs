@@ -5,10 +5,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use rustls::pki_types::pem::{Error as PemError, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
-use strongroom_base::{FileFault, Secret, saved};
+use strongroom_base::{FileFault, Secret, pem};
 use tokio_rustls::TlsConnector;
 
 mod fault;
@@ -54,15 +53,8 @@ fn add_roots(mut trusted: Trusted, path: &Path) -> Result<Trusted, FileFault> {
 /// # Errors
 /// A file that cannot be used.
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileFault> {
-    let pem = read_pem(path)?;
-    let found = CertificateDer::pem_slice_iter(pem.expose());
-    let found: Vec<_> = found
-        .collect::<Result<_, _>>()
-        .map_err(|error| pem_fault(path, &error))?;
-    match found.is_empty() {
-        true => Err(FileFault::new(path, "the file contains no PEM certificate")),
-        false => Ok(found),
-    }
+    let text = read_pem(path)?;
+    pem::certificates(text.expose()).map_err(|error| FileFault::new(path, error.reason()))
 }
 
 /// The private key in the PEM file at `path`, which `setting` names.
@@ -74,54 +66,17 @@ pub fn private_key(
     setting: &'static str,
 ) -> Result<PrivateKeyDer<'static>, FileFault> {
     let file = File::open(path).map_err(|error| FileFault::unopened(setting, path, &error))?;
-    let pem = pem_in(file, path)?;
-    let key = PrivateKeyDer::from_pem_slice(pem.expose());
-    key.map_err(|error| match error {
-        // RFC 7468 §11, and RFC 1421 §4.6.1.1 as OpenSSL has it.
-        _ if pem.expose().windows(9).any(|word| word == b"ENCRYPTED") => {
-            let reason = "the private key is encrypted; decrypt it with `openssl pkey`";
-            FileFault::new(path, reason)
-        }
-        PemError::NoItemsFound => FileFault::new(path, "the file contains no PEM private key"),
-        error => pem_fault(path, &error),
-    })
+    let text = pem::read(file, path, PEM_BYTES_MAX)?;
+    pem::private_key(text.expose()).map_err(|error| FileFault::new(path, error.reason()))
 }
 
-/// The PEM in the file at `path`, however it was saved.
+/// Reads the text of the PEM file at `path`.
 ///
 /// # Errors
-/// A file that cannot be read, is longer than a megabyte, or has no text.
-pub fn read_pem(path: &Path) -> Result<Secret<Vec<u8>>, FileFault> {
+/// The file cannot be read, is longer than a megabyte, or is not text.
+pub fn read_pem(path: &Path) -> Result<Secret<String>, FileFault> {
     let file = File::open(path).map_err(|error| FileFault::unreadable(path, &error))?;
-    pem_in(file, path)
-}
-
-fn pem_in(file: File, path: &Path) -> Result<Secret<Vec<u8>>, FileFault> {
-    let read = saved::read(file, PEM_BYTES_MAX);
-    let read = read.map_err(|error| FileFault::unreadable(path, &error))?;
-    // X.690 §8.1: a SEQUENCE with a length that takes bytes of its own, which no text begins with.
-    if let [0x30, 0x80..=0x84, ..] = read.expose().as_slice() {
-        let reason = "the file is binary (DER or PKCS #12) and must be PEM, which Windows calls Base-64; convert it with `openssl`";
-        return Err(FileFault::new(path, reason));
-    }
-    Ok(saved::pem(read))
-}
-
-/// What is wrong with the PEM file at `path`. The parser's own words hold the line it failed at, which may be a private key.
-fn pem_fault(path: &Path, error: &PemError) -> FileFault {
-    match error {
-        PemError::Io(error) => FileFault::unreadable(path, error),
-        PemError::MissingSectionEnd { .. } => FileFault::new(path, "a PEM block has no END line"),
-        PemError::IllegalSectionStart { .. } => FileFault::new(
-            path,
-            "a PEM block has a malformed BEGIN line; check that its line breaks are intact",
-        ),
-        PemError::Base64Decode(_) => FileFault::new(path, "a PEM block contains invalid base64"),
-        PemError::NoItemsFound => {
-            FileFault::new(path, "the file contains no PEM block of the expected type")
-        }
-        _ => FileFault::new(path, "the file is not valid PEM"),
-    }
+    pem::read(file, path, PEM_BYTES_MAX)
 }
 
 /// Makes TLS connections to whom `roots` vouch for, or the system's without them.

@@ -4,10 +4,9 @@
 use std::fs::File;
 use std::path::Path;
 
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde::de::DeserializeOwned;
-use strongroom_base::{FileFault, Secret, saved};
+use strongroom_base::{FileFault, Secret, pem, saved};
 
 /// The maximum file size. A configuration of 64 clusters needs a tenth of it.
 const BYTES_MAX: u64 = 256 << 10;
@@ -40,21 +39,17 @@ pub(crate) fn toml<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, Fi
 
 /// Reads the certificates in a PEM file, which must have at least one.
 pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileFault> {
-    let pem = pem(path)?;
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.expose()).collect();
-    let found = found.ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| FileFault::new(path, "the file contains no PEM certificate"))
+    let text = read_pem(path)?;
+    pem::certificates(text.expose()).map_err(|error| FileFault::new(path, error.reason()))
 }
 
 /// Reads the private key in a PEM file.
 pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, FileFault> {
-    let pem = pem(path)?;
-    let reason = "the file contains no unencrypted PEM private key";
-    PrivateKeyDer::from_pem_slice(pem.expose()).map_err(|_| FileFault::new(path, reason))
+    let text = read_pem(path)?;
+    pem::private_key(text.expose()).map_err(|error| FileFault::new(path, error.reason()))
 }
 
-fn pem(path: &Path) -> Result<Secret<Vec<u8>>, FileFault> {
-    let read = File::open(path).and_then(|file| saved::read(file, BYTES_MAX));
-    let read = read.map_err(|error| FileFault::unreadable(path, &error))?;
-    Ok(saved::pem(read))
+fn read_pem(path: &Path) -> Result<Secret<String>, FileFault> {
+    let file = File::open(path).map_err(|error| FileFault::unreadable(path, &error))?;
+    pem::read(file, path, BYTES_MAX)
 }

@@ -2,7 +2,6 @@
 //! any order, and need not reach a root.
 
 use der::Decode;
-use strongroom_aws::pem::CERTIFICATE;
 use x509_cert::Certificate;
 
 use crate::chain::CHAIN_CERTIFICATES_MAX;
@@ -59,7 +58,7 @@ pub fn import_bundle(
 }
 
 fn decode(parameter: &str, input: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
-    let blocks = pem::decode(input, &[CERTIFICATE]).filter(|blocks| !blocks.is_empty());
+    let blocks = Some(pem::certificates(parameter, input)?).filter(|blocks| !blocks.is_empty());
     blocks.ok_or_else(|| {
         Error::certificate(format!(
             "{parameter} must contain certificates in PEM or DER, and nothing else. With the AWS \

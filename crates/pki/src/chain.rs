@@ -1,7 +1,6 @@
 //! The certificates that a client sends as a path: their decoding and their order.
 
 use der::Decode;
-use strongroom_aws::pem::CERTIFICATE;
 use x509_cert::Certificate;
 
 use crate::error::Error;
@@ -15,7 +14,7 @@ const CHAIN_BYTES_MAX: usize = 128 << 10;
 /// Decodes the parameters Certificate and CertificateChain into well-formed DER certificates, and
 /// puts them in order. `chain` may be empty, and may repeat `certificate`.
 pub(crate) fn decode(certificate: &[u8], chain: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
-    let own = pem::decode(certificate, &[CERTIFICATE]).filter(|own| own.len() == 1);
+    let own = Some(pem::certificates("Certificate", certificate)?).filter(|own| own.len() == 1);
     let mut path = own.ok_or_else(|| {
         Error::certificate(
             "Certificate must be exactly one certificate in PEM. With the AWS CLI, pass the file \
@@ -72,7 +71,7 @@ fn sorted_by_issuer(path: &[Vec<u8>]) -> Option<Vec<Vec<u8>>> {
 }
 
 fn decode_above(chain: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
-    let above = pem::decode(chain, &[CERTIFICATE]).filter(|above| {
+    let above = Some(pem::certificates("CertificateChain", chain)?).filter(|above| {
         (1..=CHAIN_CERTIFICATES_MAX).contains(&above.len())
             && above.iter().map(Vec::len).sum::<usize>() <= CHAIN_BYTES_MAX
     });

@@ -9,7 +9,6 @@ use der::oid::AssociatedOid;
 use der::oid::db::rfc4519;
 use der::{Decode, Encode};
 use strongroom_aws::acm_pca::CertificateAuthorityConfiguration;
-use strongroom_aws::pem::CERTIFICATE_REQUEST;
 use strongroom_crypto::digest::sha256;
 use x509_cert::SubjectPublicKeyInfo;
 use x509_cert::attr::Attribute;
@@ -25,8 +24,6 @@ use crate::public_key::{ACCEPTED_KEYS, KeyType};
 use crate::signature::{SignatureAlgorithm, SignatureError, Signed, Unsigned};
 use crate::{names, pem, summary};
 
-/// The second label is that of keytool and Windows.
-const LABELS: [&str; 2] = [CERTIFICATE_REQUEST, "NEW CERTIFICATE REQUEST"];
 /// The attribute in which older Windows tools request extensions.
 const MICROSOFT_EXTENSIONS: ObjectIdentifier =
     ObjectIdentifier::new_unwrap("1.3.6.1.4.1.311.2.1.14");
@@ -48,8 +45,10 @@ impl Csr {
     /// # Errors
     /// [`Error::Csr`] if it is malformed, its key is weak, or its signature is not valid.
     pub fn parse(input: &[u8]) -> Result<Self, Error> {
-        match pem::decode(input, &LABELS).as_deref() {
-            Some([der]) => Self::from_der(der),
+        let requests = pem::decode(input, pem::Kind::Csr)
+            .map_err(|error| Error::csr(format!("The CSR is not valid PEM: {error}.")))?;
+        match requests.as_slice() {
+            [der] => Self::from_der(der),
             _ => Err(Error::csr(
                 "The CSR must be exactly one CERTIFICATE REQUEST in PEM or DER. With the AWS CLI, \
                  pass the file as fileb://PATH.",

@@ -1,44 +1,66 @@
-//! Decodes PEM as tools and editors write it (RFC 7468 §3, the lax grammar): any line ending, any
-//! line length, a byte-order mark, and text around the blocks.
+//! Decodes API parameters that hold certificates or requests, in PEM or DER.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use der::Decode;
 use der::asn1::AnyRef;
-use strongroom_base::saved;
+pub(crate) use strongroom_base::pem::Kind;
+use strongroom_base::{Secret, pem, saved};
 
-/// Returns the content of each block, or `input` itself if it is DER. Returns `None` if a block is
-/// malformed or its label is not one of `labels`.
-pub(crate) fn decode(input: &[u8], labels: &[&str]) -> Option<Vec<Vec<u8>>> {
+use crate::error::Error;
+
+/// Returns the content of each block, or `input` itself if it is DER. The result is empty if `input`
+/// is neither, or has a block of another kind.
+pub(crate) fn decode(input: &[u8], kind: Kind) -> Result<Vec<Vec<u8>>, pem::Error> {
     if AnyRef::from_der(input).is_ok() {
-        return Some(vec![input.to_vec()]);
+        return Ok(vec![input.to_vec()]);
     }
-    let text = saved::decode(input).ok()?;
-    let blocks = text.expose().split("-----BEGIN ").skip(1);
-    blocks.map(|block| decode_block(block, labels)).collect()
+    let Ok(mut text) = saved::decode(input) else {
+        return Ok(Vec::new());
+    };
+    if kind == Kind::Csr {
+        // RFC 7468 §7 allows this label, which keytool and Windows write. The parser lacks it.
+        let relabelled = text
+            .expose()
+            .replace(" NEW CERTIFICATE REQUEST-", " CERTIFICATE REQUEST-");
+        text = Secret::new(relabelled);
+    }
+    let blocks = pem::decode(text.expose())?;
+    if blocks.iter().any(|block| block.kind != kind) {
+        return Ok(Vec::new());
+    }
+    Ok(blocks
+        .iter()
+        .map(|block| block.der.expose().clone())
+        .collect())
 }
 
-fn decode_block(block: &str, labels: &[&str]) -> Option<Vec<u8>> {
-    let (label, rest) = block.split_once("-----")?;
-    let (body, _) = rest.split_once(&format!("-----END {label}-----"))?;
-    let body: String = body.split_ascii_whitespace().collect();
-    labels
-        .contains(&label)
-        .then(|| STANDARD.decode(body).ok())?
+/// Like [`decode`], for the certificates in `parameter`.
+pub(crate) fn certificates(parameter: &str, input: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
+    decode(input, Kind::Certificate)
+        .map_err(|error| Error::certificate(format!("{parameter} is not valid PEM: {error}.")))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::decode;
+    use strongroom_base::pem::Error;
+
+    use super::{Kind, decode};
 
     #[test]
     fn blocks_are_found_in_any_text_and_checked() {
-        let block = "-----BEGIN X-----\r\nAQ\r\nID\r\n-----END X-----";
-        let found = |text: String| decode(text.as_bytes(), &["X"]);
-        assert_eq!(found(format!("\u{feff}{block}")), Some(vec![vec![1, 2, 3]]));
-        assert_eq!(found(format!("a\n{block}\nb\n{block}")).unwrap().len(), 2);
-        assert_eq!(found(block.replace("END X", "END Y")), None);
-        assert_eq!(found(block.replace('X', "Y")), None);
-        assert_eq!(found(block.replace("AQ", "A!")), None);
+        let label = "CERTIFICATE REQUEST";
+        let block = format!("-----BEGIN {label}-----\r\nAQ\r\nID\r\n-----END {label}-----");
+        let other = block.replace(label, "PRIVATE KEY");
+        let cases: [(String, Result<usize, Error>); 6] = [
+            (format!("\u{feff}{block}"), Ok(1)),
+            (block.replace(label, "NEW CERTIFICATE REQUEST"), Ok(1)),
+            (format!("a\n{block}\nb\n{block}"), Ok(2)),
+            (format!("{block}\n{other}"), Ok(0)),
+            (block.replace("\r\n", " "), Err(Error::MissingEnd)),
+            (block.replace("AQ", "A!"), Err(Error::InvalidBase64)),
+        ];
+        for (text, expected) in cases {
+            let expected = expected.map(|count| vec![vec![1_u8, 2, 3]; count]);
+            assert_eq!(decode(text.as_bytes(), Kind::Csr), expected, "{text:?}");
+        }
     }
 }

@@ -3,6 +3,7 @@
 use rcgen::{IsCa, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
 use strongroom_attestation::{ROOTS_MAX, RootRejected, TrustRoots};
 use strongroom_base::hex;
+use strongroom_base::pem::Error::MissingEnd;
 use strongroom_crypto::digest::sha256;
 
 use crate::forge::{Chain, Level, chain, pem};
@@ -28,7 +29,7 @@ fn roots_are_authorities_in_pem() {
     check(&vec![b'\n'; 64 * 1024 + 1], Err(RootRejected::NotPem));
     check(&chain().authorities[0], Err(RootRejected::NotPem));
     let unended = root.replace("-----END", "----END");
-    check(unended.as_bytes(), Err(RootRejected::NotPem));
+    check(unended.as_bytes(), Err(RootRejected::Malformed(MissingEnd)));
     let labelled = root.replace("CERTIFICATE", "PRIVATE KEY");
     check(labelled.as_bytes(), Err(RootRejected::NotPem));
     let empty = "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n";

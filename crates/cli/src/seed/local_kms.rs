@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use serde_saphyr::Spanned;
 use strongroom_aws::time::typed;
 use strongroom_base::id::{AccountId, Region};
+use strongroom_base::pem::Error as PemError;
 use strongroom_base::{Secret, UnixMillis, input};
 use strongroom_core::keys::chosen::{self, ChosenKey, Material, Rotation};
 use strongroom_server::development::seeds::{KeyName, Seed, SeededKey};
@@ -287,7 +288,11 @@ impl Key {
         const UNFIT: &str = "PrivateKeyPem must be an RSA private key, or an EC private key on a \
              curve that KMS supports";
         let pem = self.private_key_pem.as_deref();
-        let material = of_pem(pem.ok_or("PrivateKeyPem is missing")?).ok_or(UNFIT)?;
+        let material =
+            of_pem(pem.ok_or("PrivateKeyPem is missing")?).map_err(|error| match error {
+                PemError::NoPrivateKey => UNFIT,
+                _ => error.reason(),
+            })?;
         let spec = match &material {
             Material::Given(der) => chosen::spec_of(der.expose()),
             Material::Derived(_) => None,

@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use strongroom_base::Secret;
 use strongroom_base::id::AccountId;
 use strongroom_base::input::{account_id, region, trim};
+use strongroom_base::pem::Error as PemError;
 use strongroom_core::keys::chosen::{ChosenAccessKey, ChosenKey, Material, Rotation};
 use strongroom_server::development::seeds::{
     KeyName, ParameterName, People, Seed, SeededAccessKey, SeededKey, SeededParameter,
@@ -234,9 +235,8 @@ impl Key {
             period_days,
             next: None,
         });
-        let materials = materials(self.materials, self.origin.as_deref()).ok_or_else(|| {
-            format!("{place}: the key material is not valid hexadecimal, base64 or PEM")
-        })?;
+        let materials = materials(self.materials, self.origin.as_deref())
+            .map_err(|reason| format!("{place}: {reason}"))?;
         let chosen = ChosenKey::new(name.id.clone(), materials, rotation);
         Ok(SeededKey {
             place,
@@ -327,18 +327,17 @@ impl Parameter {
 }
 
 /// Without a word a key has the material that the empty text decides, unless it waits for an import.
-fn materials(words: Vec<Words>, origin: Option<&str>) -> Option<Vec<Material>> {
+fn materials(words: Vec<Words>, origin: Option<&str>) -> Result<Vec<Material>, &'static str> {
     if words.is_empty() && origin != Some("EXTERNAL") {
-        return Some(vec![Material::Derived(Secret::new(String::new()))]);
+        return Ok(vec![Material::Derived(Secret::new(String::new()))]);
     }
     let read = |words| match words {
-        Words::Text(text) => Some(Material::Derived(Secret::new(text))),
-        Words::Hex(text) => of_hex(&text),
-        Words::Base64(text) => {
-            let bytes = input::base64(&text)?;
-            Some(Material::Given(Secret::from(bytes)))
-        }
-        Words::Pem(text) => of_pem(&text),
+        Words::Text(text) => Ok(Material::Derived(Secret::new(text))),
+        Words::Hex(text) => of_hex(&text).ok_or("the key material is not valid hexadecimal"),
+        Words::Base64(text) => input::base64(&text)
+            .map(|bytes| Material::Given(Secret::from(bytes)))
+            .ok_or("the key material is not valid base64"),
+        Words::Pem(text) => of_pem(&text).map_err(PemError::reason),
     };
     words.into_iter().map(read).collect()
 }

@@ -11,6 +11,21 @@ fn files_without_certificates_are_refused_by_their_names() {
             "invalid certificate",
         ),
         ("binary.cer", Some(b"\x30\x82\x01\x02\x30"), "must be PEM"),
+        (
+            "joined.pem",
+            Some(b"-----BEGIN CERTIFICATE-----AAAA-----END CERTIFICATE-----\n"),
+            "line breaks are intact",
+        ),
+        (
+            "escaped.pem",
+            Some(br"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"),
+            "line breaks are intact",
+        ),
+        (
+            "indented.pem",
+            Some(b"  -----BEGIN CERTIFICATE-----\n  AAAA\n  -----END CERTIFICATE-----\n"),
+            "must start a line",
+        ),
         ("none.pem", None, "No such file"),
     ] {
         let path = folder.path().join(name);
@@ -59,7 +74,6 @@ fn a_bundle_is_read_however_it_was_saved() {
     for (content, is_good) in [
         (pem.clone().into_bytes(), true),
         (utf16, true),
-        (pem.replace('\n', "\\n").into_bytes(), true),
         (format!("{unreadable}{pem}").into_bytes(), true),
         (unreadable.into(), false),
     ] {

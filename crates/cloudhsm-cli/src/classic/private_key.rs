@@ -2,7 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strongroom_base::Secret;
+use strongroom_base::pem::{Error as PemError, Kind, private_keys};
+use strongroom_base::{Secret, saved};
 use strongroom_crypto::der::{self, NotDer};
 use strongroom_hsm_api::attribute::key_type;
 
@@ -13,21 +14,30 @@ const PKCS8_LABEL: &str = "PRIVATE KEY";
 /// RFC 7468 §2.
 const LINE_BYTES: usize = 48;
 
-/// Returns the key type and PKCS #8 form of an unencrypted key in PKCS #8, PKCS #1 or SEC 1.
-pub(super) fn from_pem(text: &str) -> Option<(u64, Secret<Vec<u8>>)> {
-    let pkcs8 = if let Some(key) = block(text, "RSA PRIVATE KEY") {
-        to_pkcs8(RSA, &der::element(der::NULL, &[]), key.expose())
-    } else if let Some(key) = block(text, "EC PRIVATE KEY") {
-        to_pkcs8(EC, curve(key.expose()).ok()?, key.expose())
-    } else {
-        block(text, PKCS8_LABEL)?
+/// Returns the key type and PKCS #8 form of an unencrypted key in PKCS #8, PKCS #1 or SEC 1, or the
+/// reason why `file` has none.
+pub(super) fn from_pem(file: &[u8]) -> Result<(u64, Secret<Vec<u8>>), &'static str> {
+    const EXPECTED: &str = "the file must hold an unencrypted RSA or EC private key, in PEM";
+    let text = saved::decode(file).map_err(|_| EXPECTED)?;
+    let keys = private_keys(text.expose()).map_err(|error| match error {
+        PemError::NoPrivateKey => EXPECTED,
+        _ => error.reason(),
+    })?;
+    let key = keys.into_iter().next().ok_or(EXPECTED)?;
+    let pkcs8 = match key.kind {
+        Kind::RsaPrivateKey => to_pkcs8(RSA, &der::element(der::NULL, &[]), key.der.expose()),
+        Kind::EcPrivateKey => {
+            let curve = curve(key.der.expose()).map_err(|NotDer| EXPECTED)?;
+            to_pkcs8(EC, curve, key.der.expose())
+        }
+        _ => key.der,
     };
-    let kind = match algorithm(pkcs8.expose()).ok()? {
-        RSA => key_type::RSA,
-        EC => key_type::EC,
-        _ => return None,
+    let kind = match algorithm(pkcs8.expose()) {
+        Ok(RSA) => key_type::RSA,
+        Ok(EC) => key_type::EC,
+        _ => return Err(EXPECTED),
     };
-    Some((kind, pkcs8))
+    Ok((kind, pkcs8))
 }
 
 pub(super) fn to_pem(pkcs8: &[u8]) -> Secret<String> {
@@ -41,18 +51,6 @@ pub(super) fn to_pem(pkcs8: &[u8]) -> Secret<String> {
     }
     text.push_str(&format!("-----END {PKCS8_LABEL}-----\n"));
     pem
-}
-
-fn block(text: &str, label: &str) -> Option<Secret<Vec<u8>>> {
-    let (_, rest) = text.split_once(&format!("-----BEGIN {label}-----"))?;
-    let (body, _) = rest.split_once(&format!("-----END {label}-----"))?;
-    let mut base64 = Secret::new(String::with_capacity(body.len()));
-    base64.expose_mut().extend(body.split_whitespace());
-    let mut bytes = Secret::new(Vec::with_capacity(body.len()));
-    STANDARD
-        .decode_vec(base64.expose(), bytes.expose_mut())
-        .ok()?;
-    Some(bytes)
 }
 
 /// RFC 5208 §5.

@@ -117,15 +117,7 @@ pub(super) fn import_secret_key(context: &mut Context, options: &Options<'_>) ->
 pub(super) fn import_private_key(context: &mut Context, options: &Options<'_>) -> Outcome {
     let path = options.path("-f")?;
     let file = read_secret(path)?;
-    let key = str::from_utf8(file.expose())
-        .ok()
-        .and_then(private_key::from_pem);
-    let (kind, key) = key.ok_or_else(|| {
-        in_file(
-            path,
-            "the file must hold an unencrypted RSA or EC private key, in PEM",
-        )
-    })?;
+    let (kind, key) = private_key::from_pem(file.expose()).map_err(|cause| in_file(path, cause))?;
     let handle = import(context, options, class::PRIVATE_KEY, kind, key.expose())?;
     Ok(format!("\tPrivate Key Unwrapped.  Key Handle: {handle}\n"))
 }

@@ -6,13 +6,13 @@ use rcgen::{
     PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_RSA_SHA256, PublicKeyData,
     SignatureAlgorithm,
 };
-use strongroom_base::hex;
+use strongroom_base::{hex, pem};
 use strongroom_crypto::certificate::Certificate;
 use strongroom_crypto::der;
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::application::ACTIVATION_MARK;
 
-use crate::{Failed, input};
+use crate::Failed;
 
 /// The attribute `description` (X.520 §6.5.1).
 const DESCRIPTION: [u64; 4] = [2, 5, 4, 13];
@@ -66,9 +66,9 @@ fn named(name: &str) -> CertificateParams {
     parameters
 }
 
-fn decode(pem: &str) -> Option<Vec<u8>> {
-    let lines = pem.lines().filter(|line| !line.starts_with("-----"));
-    input::standard_base64(&lines.collect::<String>())
+fn decode(text: &str) -> Option<Vec<u8>> {
+    let certificates = pem::contents(text, pem::Kind::Certificate).ok()?;
+    certificates.into_iter().next()
 }
 
 impl<'k> ClusterKey<'k> {

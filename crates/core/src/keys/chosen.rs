@@ -31,7 +31,7 @@ use crate::storage::records::{
     KeyRecord, KeySpec, KeyState, MaterialRecord, RotationKind, RotationMark, RotationRecord,
 };
 
-pub use private_keys::{of_pem, spec_of};
+pub use private_keys::spec_of;
 use taken::Taken;
 
 /// LocalStack documentation, KMS, "Custom IDs for KMS keys via tags" and "Custom Key Material for KMS Keys via Tags".

@@ -146,10 +146,10 @@ impl Review {
 /// Returns the names that `file` lists after [`REMOVED_PREFIX`].
 pub fn removed_names(file: &Path) -> Vec<String> {
     // A pipe can be read only once.
-    let Some(Ok(bytes)) = file.is_file().then(|| read_pem(file)) else {
+    let Some(Ok(text)) = file.is_file().then(|| read_pem(file)) else {
         return Vec::new();
     };
-    let lines = str::from_utf8(bytes.expose()).unwrap_or_default().lines();
+    let lines = text.expose().lines();
     let lists = lines.filter_map(|line| line.strip_prefix(REMOVED_PREFIX));
     lists
         .flat_map(str::split_whitespace)

@@ -2,9 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject;
-use strongroom_base::{Env, Secret, saved};
+use strongroom_base::{Env, Secret, pem, saved};
 use strongroom_crypto::rsa_encryption::{OaepHash, RsaDecryptingKey, oaep_encrypt};
 use strongroom_crypto::signature::{Curve, EcKeyPair, Ed25519KeyPair};
 use strongroom_crypto::sm2::Sm2KeyPair;
@@ -61,13 +59,11 @@ impl MaterialFile {
         if let Some(file) = &self.unwrap_with {
             bytes = unwrap(file, bytes.expose())?;
         }
-        let pem = saved::pem(Secret::new(bytes.expose().clone()));
-        let is_pem = pem.expose().windows(10).any(|text| text == b"-----BEGIN");
-        if is_pem {
-            let key = PrivateKeyDer::from_pem_slice(pem.expose()).map_err(|_| {
-                "the file has no plain PEM private key; if it is \
-                     encrypted, pipe it through `openssl pkey`"
-            })?;
+        let text = saved::decode(bytes.expose()).ok();
+        let text = text.filter(|text| text.expose().contains("-----BEGIN"));
+        let is_pem = text.is_some();
+        if let Some(text) = text {
+            let key = pem::private_key(text.expose())?;
             bytes = Secret::new(key.secret_der().to_vec());
         }
         if let Ok(pair) = pkcs8::read(bytes.expose()) {

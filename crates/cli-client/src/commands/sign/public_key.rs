@@ -3,8 +3,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use strongroom_base::{FileFault, saved};
-use strongroom_cli_common::public_keys;
+use strongroom_base::{FileFault, pem, saved};
 use strongroom_crypto::signature::{self, Hash, Input, RsaPadding, Scheme};
 use strongroom_crypto::sm2::Sm2PublicKey;
 
@@ -23,14 +22,9 @@ impl PublicKey {
     /// Reads PEM, DER, or the base64 that the AWS CLI prints.
     pub(super) fn read(path: &Path) -> Result<Self, Failed> {
         let bytes = files::read_secret(path, "--public-key", FILE_BYTES_MAX)?;
-        let decoded = saved::decode(bytes.expose()).ok();
-        let text = decoded.as_ref().map(|text| text.expose().as_str());
-        let spki = match text.and_then(public_keys::parse).as_deref() {
-            Some([only]) => only.clone(),
-            Some(_) => return Err(FileFault::new(path, "it has several keys; keep one").into()),
-            None => text
-                .and_then(input::standard_base64)
-                .unwrap_or_else(|| bytes.expose().clone()),
+        let spki = match saved::decode(bytes.expose()) {
+            Ok(text) => decode(text.expose()).map_err(|reason| FileFault::new(path, reason))?,
+            Err(_) => bytes.expose().clone(),
         };
         let algorithms = match signature::usual_scheme(&spki) {
             Some(usual) => related(usual)
@@ -84,6 +78,16 @@ impl PublicKey {
                 _ => false,
             },
         }
+    }
+}
+
+/// Decodes one key in PEM or base64. The result is empty if `text` is neither.
+fn decode(text: &str) -> Result<Vec<u8>, &'static str> {
+    let keys = pem::contents(text, pem::Kind::PublicKey).map_err(pem::Error::reason)?;
+    match keys.as_slice() {
+        [] => Ok(input::standard_base64(text).unwrap_or_default()),
+        [only] => Ok(only.clone()),
+        _ => Err("it has several keys; keep one"),
     }
 }
 

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 
 use strongroom_audit::CheckpointKeyId;
 use strongroom_audit::log::checkpoint_key_id;
-use strongroom_cli_common::public_keys::{not_a_key, parse, read};
+use strongroom_base::pem;
+use strongroom_cli_common::public_keys;
+use strongroom_client::read_pem;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 
@@ -27,7 +29,7 @@ pub(super) fn run(server: &Server, as_json: bool) -> Result<(), Failed> {
     }
     let keys: Vec<String> = files
         .iter()
-        .map(|path| read(path))
+        .map(|path| read_pem(path).map(|text| text.expose().clone()))
         .collect::<Result<_, _>>()?;
     match as_json {
         true => json::print(&keys.into())?,
@@ -62,14 +64,18 @@ pub(super) fn beside(data: &Path) -> Result<Vec<PathBuf>, Failed> {
 pub(super) fn load(files: &[PathBuf]) -> Result<Keys, Failed> {
     let mut keys = Keys::new();
     for path in files {
-        let found = in_text(&read(path)?);
-        keys.extend(found.ok_or_else(|| not_a_key(path))?);
+        keys.extend(by_id(public_keys::in_file(path)?));
     }
     Ok(keys)
 }
 
-/// The keys in `text`, of which there is one at least.
+/// Returns the keys in `text`, or `None` if it is malformed.
 pub(crate) fn in_text(text: &str) -> Option<Keys> {
-    let found = parse(text)?.into_iter();
-    Some(found.map(|spki| (checkpoint_key_id(&spki), spki)).collect())
+    pem::contents(text, pem::Kind::PublicKey).ok().map(by_id)
+}
+
+fn by_id(keys: Vec<Vec<u8>>) -> Keys {
+    keys.into_iter()
+        .map(|spki| (checkpoint_key_id(&spki), spki))
+        .collect()
 }

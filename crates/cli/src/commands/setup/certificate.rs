@@ -63,7 +63,6 @@ pub(super) fn draft(
     // Encoding the certificates again keeps a key in the same file out of the public copy.
     copy(chain_file, CHAIN_FILE, &pem(&chain), Access::Public)?;
     let key = read_pem(key_file)?;
-    let key = Secret::new(String::from_utf8_lossy(key.expose()).into_owned());
     copy(key_file, KEY_FILE, key.expose(), Access::Server(owner))?;
     if !authorities.is_empty() {
         let source = arguments.ca.as_ref().unwrap_or(chain_file);

@@ -1,8 +1,5 @@
-//! Converts private keys from PEM, and from the formats that predate PKCS#8. The key process
-//! validates the keys.
+//! Converts private keys from the formats that predate PKCS#8. The key process validates the keys.
 
-use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject;
 use strongroom_base::Secret;
 use strongroom_crypto::der::{self, INTEGER, OCTET_STRING, Reader, SEQUENCE, sequence};
 use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeyPair, RsaKeySize};
@@ -26,12 +23,6 @@ const TOLD: &[KeySpec] = &[
     KeySpec::Rsa3072,
     KeySpec::Rsa4096,
 ];
-
-/// Returns the private key in `pem` as DER, if there is one.
-pub fn of_pem(pem: &str) -> Option<Secret<Vec<u8>>> {
-    let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).ok()?;
-    Some(Secret::new(key.secret_der().to_vec()))
-}
 
 /// Returns the KeySpec of a DER private key for RSA or for a NIST or SECG curve, and `None` for any
 /// other key.

@@ -3,11 +3,9 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
 use strongroom_aws::transit::{VERSION_TAG, version_alias};
-use strongroom_base::Secret;
+use strongroom_base::{Secret, pem};
 use strongroom_crypto::pkcs8;
 use strongroom_crypto::signature::Ed25519KeyPair;
 
@@ -216,7 +214,7 @@ fn material(key: &SourceKey, exported: &Exported, version: u32) -> Result<Materi
             let seed = bytes.expose().first_chunk();
             seed.map(|seed| Ed25519KeyPair::from_seed(seed).to_pkcs8())
         }
-        _ => PrivateKeyDer::from_pem_slice(exported.text(version)?.as_bytes())
+        _ => pem::private_key(exported.text(version)?)
             .ok()
             .and_then(|der| pkcs8::read(der.secret_der()).ok())
             .map(|pair| pair.private),

@@ -1,12 +1,11 @@
-//! Generates, reads and exports private keys. Every buffer that holds one is wiped, and the slow
-//! steps run on a thread that serves no connection.
+//! Generates, reads and exports private keys. Every buffer that holds one is wiped, that of the PEM
+//! parser by the allocator. The slow steps run on a thread that serves no connection.
 
 use std::sync::LazyLock;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::acm::KeyAlgorithm;
 use strongroom_aws::pem;
+use strongroom_base::pem::{Error as PemError, private_keys};
 use strongroom_base::{Env, Secret, saved};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::threads::queue::{Queue, Resource};
@@ -15,6 +14,10 @@ use strongroom_crypto::pkcs8::{self, KeyPair, Unusable};
 use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeyPair, RsaKeySize};
 
 use crate::acm::invalid;
+
+const ENCRYPTED: &str =
+    "The private key is encrypted. Decrypt it first, for example with `openssl pkey`.";
+const EXPECTED: &str = "PrivateKey must be exactly one RSA or EC private key in PEM or DER";
 
 /// Generates a key pair.
 pub(super) async fn generate(algorithm: KeyAlgorithm) -> Result<KeyPair, Failure> {
@@ -32,18 +35,9 @@ pub(super) async fn generate(algorithm: KeyAlgorithm) -> Result<KeyPair, Failure
 
 /// Reads the only private key in `input`, which is PEM or DER. Errors: ValidationException.
 pub(super) fn read(input: &[u8]) -> Result<KeyPair, Failure> {
-    let pair = decode(input).and_then(|der| pkcs8::read(der.expose()));
-    pair.map_err(|error| {
-        let message = match error {
-            Unusable::Encrypted => {
-                "The private key is encrypted. Decrypt it first, for example with `openssl pkey`."
-            }
-            Unusable::Malformed => {
-                "PrivateKey must be exactly one RSA or EC private key in PEM or DER. With the AWS \
-                 CLI, pass the file as fileb://PATH."
-            }
-        };
-        invalid(message).into()
+    pkcs8::read(decode(input)?.expose()).map_err(|error| match error {
+        Unusable::Encrypted => invalid(ENCRYPTED).into(),
+        Unusable::Malformed => not_one_key(),
     })
 }
 
@@ -87,28 +81,26 @@ fn ec(curve: Curve) -> KeyPair {
     }
 }
 
-/// Returns the content of the block that has a private key, or `input` if it has no blocks. Other
-/// blocks, such as EC PARAMETERS, are skipped.
-fn decode(input: &[u8]) -> Result<Secret<Vec<u8>>, Unusable> {
-    let Ok(mut text) = saved::decode(input) else {
+/// Returns the content of the block that has a private key, or `input` if it is binary. Other blocks,
+/// such as EC PARAMETERS, are skipped.
+fn decode(input: &[u8]) -> Result<Secret<Vec<u8>>, Failure> {
+    let Ok(text) = saved::decode(input) else {
         return Ok(Secret::new(input.to_vec()));
     };
-    text.expose_mut()
-        .retain(|letter| !letter.is_ascii_whitespace());
-    let blocks = text.expose().split("-----BEGIN").skip(1);
-    let blocks = blocks.filter_map(|block| block.split_once("-----"));
-    let mut keys = blocks.filter(|(label, _)| label.ends_with("PRIVATEKEY"));
-    let (Some((_, rest)), None) = (keys.next(), keys.next()) else {
-        return Err(Unusable::Malformed);
-    };
-    // RFC 1421 §4.6.1.1: the header of OpenSSL's traditional encryption.
-    if rest.starts_with("Proc-Type:4,ENCRYPTED") {
-        return Err(Unusable::Encrypted);
+    match private_keys(text.expose()) {
+        Ok(keys) => match keys.as_slice() {
+            [key] => Ok(Secret::new(key.der.expose().clone())),
+            _ => Err(not_one_key()),
+        },
+        Err(PemError::NoPrivateKey) => Err(not_one_key()),
+        Err(PemError::EncryptedKey) => Err(invalid(ENCRYPTED).into()),
+        Err(error) => Err(invalid(format!("{EXPECTED}, but {error}.")).into()),
     }
-    let (body, _) = rest.split_once("-----END").ok_or(Unusable::Malformed)?;
-    let mut der = Secret::new(Vec::with_capacity(input.len()));
-    STANDARD
-        .decode_vec(body, der.expose_mut())
-        .map_err(|_| Unusable::Malformed)?;
-    Ok(der)
+}
+
+fn not_one_key() -> Failure {
+    invalid(format!(
+        "{EXPECTED}. With the AWS CLI, pass the file as fileb://PATH."
+    ))
+    .into()
 }
