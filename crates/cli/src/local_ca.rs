@@ -6,14 +6,13 @@ pub(crate) mod installed;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use rcgen::{
     BasicConstraints, CertificateParams, CidrSubnet, DnType, ExtendedKeyUsagePurpose,
     GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints,
     PKCS_ECDSA_P256_SHA256, date_time_ymd,
 };
 use rustls::pki_types::{CertificateDer, ServerName};
+use strongroom_aws::pem::{CERTIFICATE, encode};
 use strongroom_base::{Env, Secret, UnixMillis, hex, input};
 
 use crate::Failed;
@@ -28,8 +27,6 @@ const SERVER_VALIDITY: Duration = Duration::from_secs(730 * DAY_SECONDS);
 const CA_VALIDITY: Duration = Duration::from_secs(20 * 365 * DAY_SECONDS);
 /// For clients whose clocks are behind.
 const BACKDATING: Duration = Duration::from_secs(DAY_SECONDS);
-/// RFC 7468 §2.
-const PEM_LINE_BYTES: usize = 48;
 
 /// Generates the key of a CA or a server. Every TLS client supports its curve, P-256.
 pub(crate) fn generate_key() -> Result<KeyPair, rcgen::Error> {
@@ -96,16 +93,10 @@ pub(crate) fn parse_name(text: &str) -> Result<String, &'static str> {
 }
 
 pub(crate) fn pem(certificates: &[CertificateDer<'_>]) -> String {
-    let mut text = String::new();
-    for certificate in certificates {
-        text.push_str("-----BEGIN CERTIFICATE-----\n");
-        for line in certificate.chunks(PEM_LINE_BYTES) {
-            STANDARD.encode_string(line, &mut text);
-            text.push('\n');
-        }
-        text.push_str("-----END CERTIFICATE-----\n");
-    }
-    text
+    certificates
+        .iter()
+        .map(|der| encode(CERTIFICATE, der))
+        .collect()
 }
 
 pub(crate) fn parameters(

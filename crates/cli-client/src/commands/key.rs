@@ -16,10 +16,9 @@ pub(super) mod transit;
 use std::collections::HashMap;
 use std::io::{self, Write};
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
+use strongroom_aws::pem;
 use strongroom_aws::transit::versions::Version;
 
 use super::alias;
@@ -171,12 +170,7 @@ fn print_public_key(
     if target.json {
         writeln!(out, "{public:#}")?;
     } else {
-        writeln!(out, "-----BEGIN PUBLIC KEY-----")?;
-        // RFC 7468 §2: lines of 64 characters.
-        for line in der.chunks(48) {
-            writeln!(out, "{}", STANDARD.encode(line))?;
-        }
-        writeln!(out, "-----END PUBLIC KEY-----")?;
+        out.write_all(pem::encode(pem::PUBLIC_KEY, &der).as_bytes())?;
     }
     out.finish()
 }

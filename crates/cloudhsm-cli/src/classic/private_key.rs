@@ -1,7 +1,6 @@
 //! Converts RSA and EC private keys between PEM files and PKCS #8. The HSM validates the key itself.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use strongroom_aws::pem;
 use strongroom_base::pem::{Error as PemError, Kind, private_keys};
 use strongroom_base::{Secret, saved};
 use strongroom_crypto::der::{self, NotDer};
@@ -11,8 +10,6 @@ use strongroom_hsm_api::attribute::key_type;
 const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01];
 const EC: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01];
 const PKCS8_LABEL: &str = "PRIVATE KEY";
-/// RFC 7468 §2.
-const LINE_BYTES: usize = 48;
 
 /// Returns the key type and PKCS #8 form of an unencrypted key in PKCS #8, PKCS #1 or SEC 1, or the
 /// reason why `file` has none.
@@ -41,16 +38,7 @@ pub(super) fn from_pem(file: &[u8]) -> Result<(u64, Secret<Vec<u8>>), &'static s
 }
 
 pub(super) fn to_pem(pkcs8: &[u8]) -> Secret<String> {
-    // Growing would leave copies of the key behind.
-    let mut pem = Secret::new(String::with_capacity(2 * pkcs8.len() + 128));
-    let text = pem.expose_mut();
-    text.push_str(&format!("-----BEGIN {PKCS8_LABEL}-----\n"));
-    for line in pkcs8.chunks(LINE_BYTES) {
-        STANDARD.encode_string(line, text);
-        text.push('\n');
-    }
-    text.push_str(&format!("-----END {PKCS8_LABEL}-----\n"));
-    pem
+    Secret::new(pem::encode(PKCS8_LABEL, pkcs8))
 }
 
 /// RFC 5208 §5.
