@@ -1,50 +1,57 @@
 //! Percent-encoding (RFC 3986 §2.1).
 
-use std::fmt::Write as _;
+use percent_encoding::{
+    AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode, percent_encode, percent_encode_byte,
+};
+
+const ALL_BUT_UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
+const CONTROLS_AND_PERCENT: &AsciiSet = &CONTROLS.add(b'%');
 
 /// Appends `bytes` to `out`, escaping all but the unreserved characters of §2.3.
 pub fn encode(bytes: &[u8], out: &mut String) {
-    let is_unreserved = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    encode_except(bytes, is_unreserved, out);
+    out.extend(percent_encode(bytes, ALL_BUT_UNRESERVED));
 }
 
-/// Appends `bytes` to `out`, escaping all but the ASCII characters that `is_literal` accepts. A
-/// percent sign is always escaped.
-pub fn encode_except(bytes: &[u8], is_literal: impl Fn(u8) -> bool, out: &mut String) {
-    for &byte in bytes {
-        if byte.is_ascii() && byte != b'%' && is_literal(byte) {
-            out.push(char::from(byte));
-        } else {
-            // Writing to a String cannot fail.
-            let _ = write!(out, "%{byte:02X}");
-        }
-    }
+/// Appends `bytes` to `out`, escaping the percent sign and every byte that is not printable ASCII.
+pub fn encode_unprintable(bytes: &[u8], out: &mut String) {
+    out.extend(percent_encode(bytes, CONTROLS_AND_PERCENT));
+}
+
+/// Appends `bytes` to `out`, escaping every byte.
+pub fn encode_all(bytes: &[u8], out: &mut String) {
+    out.extend(bytes.iter().copied().map(percent_encode_byte));
 }
 
 /// Decodes escapes. Returns `None` if a percent sign does not start one.
 pub fn decode(bytes: &[u8]) -> Option<Vec<u8>> {
-    decode_with(bytes, |byte| (byte != b'%').then_some(byte))
+    decode_strictly(bytes, b'+')
 }
 
 /// Decodes a name or value of a form, in which a plus sign is a space.
 pub fn decode_form(bytes: &[u8]) -> Option<Vec<u8>> {
-    decode_with(bytes, |byte| match byte {
-        b'%' => None,
-        b'+' => Some(b' '),
-        _ => Some(byte),
-    })
+    decode_strictly(bytes, b' ')
 }
 
 /// Decodes escapes, and keeps a percent sign that does not start one.
 pub fn decode_leniently(bytes: &[u8]) -> Vec<u8> {
-    decode_with(bytes, Some).unwrap_or_default()
+    let mut decoded = Vec::with_capacity(bytes.len());
+    decoded.extend(percent_decode(bytes));
+    decoded
 }
 
-/// `literal` translates or rejects each byte outside an escape.
-fn decode_with(mut bytes: &[u8], literal: impl Fn(u8) -> Option<u8>) -> Option<Vec<u8>> {
+/// Decodes a plus sign as `plus`. The library's decoder cannot reject a malformed escape.
+fn decode_strictly(mut bytes: &[u8], plus: u8) -> Option<Vec<u8>> {
     let mut decoded = Vec::with_capacity(bytes.len());
     while let [first, rest @ ..] = bytes {
-        let (byte, rest) = split_escape(bytes).or_else(|| Some((literal(*first)?, rest)))?;
+        let (byte, rest) = match *first {
+            b'%' => split_escape(bytes)?,
+            b'+' => (plus, rest),
+            other => (other, rest),
+        };
         decoded.push(byte);
         bytes = rest;
     }
@@ -61,7 +68,7 @@ fn split_escape(bytes: &[u8]) -> Option<(u8, &[u8])> {
 
 #[cfg(test)]
 mod tests {
-    use super::{decode, decode_form, decode_leniently, encode, encode_except};
+    use super::{decode, decode_form, decode_leniently, encode, encode_all, encode_unprintable};
 
     #[test]
     fn only_unreserved_characters_are_literal() {
@@ -72,9 +79,17 @@ mod tests {
 
     #[test]
     fn every_byte_survives_whatever_is_literal() {
-        let (bytes, mut text) = (Vec::from_iter(0..=u8::MAX), String::new());
-        encode_except(&bytes, |_| true, &mut text);
-        assert_eq!(decode(text.as_bytes()), Some(bytes));
+        type Encoder = fn(&[u8], &mut String);
+        let bytes = Vec::from_iter(0..=u8::MAX);
+        let encoders: [(Encoder, usize); 3] =
+            [(encode, 66), (encode_unprintable, 94), (encode_all, 0)];
+        for (encoder, literals) in encoders {
+            let mut text = String::new();
+            encoder(&bytes, &mut text);
+            assert_eq!(text.matches('%').count(), 256 - literals);
+            assert_eq!(decode(text.as_bytes()).unwrap(), bytes);
+            assert_eq!(decode_leniently(text.as_bytes()), bytes);
+        }
     }
 
     #[test]

@@ -116,7 +116,7 @@ fn percent_encode(text: &str) -> String {
     let text = text.get(..text.floor_char_boundary(STATUS_MESSAGE_BYTES_MAX));
     let text = text.unwrap_or_default().trim().as_bytes();
     let mut encoded = String::new();
-    percent::encode_except(text, |byte| !byte.is_ascii_control(), &mut encoded);
+    percent::encode_unprintable(text, &mut encoded);
     encoded
 }
 

@@ -184,7 +184,7 @@ impl fmt::Display for Uri {
             let mut encoded = String::new();
             match attribute {
                 // §2.3: the whole value of `id` should be percent-encoded.
-                Attribute::Id => percent::encode_except(value, |_| false, &mut encoded),
+                Attribute::Id => percent::encode_all(value, &mut encoded),
                 _ => percent::encode(value, &mut encoded),
             }
             write!(out, "{separator}{name}={encoded}")?;
