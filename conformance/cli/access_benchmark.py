@@ -129,7 +129,7 @@ def review(me: Workstation) -> tuple[float, list[int]]:
     """Runs `access --unused` on a terminal, and returns its peak MiB and the counts that it showed."""
     screen, terminal = pty.openpty()
     words, peak, shown = [me.program, "access", "--unused", "90d"], 0.0, b""
-    with subprocess.Popen(words, env=me.environment, stdout=terminal, stderr=terminal) as command:
+    with subprocess.Popen(words, env=me.environment | {"TERM": "xterm"}, stdout=terminal, stderr=terminal) as command:
         is_running = True
         while is_running:
             peak = max(peak, peak_mib(command.pid))

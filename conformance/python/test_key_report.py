@@ -298,7 +298,7 @@ def test_a_long_export_shows_progress_and_can_be_interrupted(tmp_path: Path, int
         server = stack.enter_context(http.server.HTTPServer(("127.0.0.1", 0), EndlessReport))
         threading.Thread(target=server.serve_forever).start()
         stack.callback(server.shutdown)
-        variables = {**os.environ, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.server_port}"}
+        variables = {**os.environ, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.server_port}", "TERM": "xterm"}
         command = [*COMMAND, "--output", "keys.csv"]
         export = stack.enter_context(subprocess.Popen(command, env=variables, cwd=tmp_path, stderr=terminal))
         stack.callback(export.kill)

@@ -1,100 +1,85 @@
-//! How far something is read, told on a terminal once that takes longer than a second.
+//! Shows progress on standard error once the work has taken a second. Nothing is shown unless that is
+//! a terminal whose `TERM` can redraw a line.
 
 use std::fs::File;
-use std::io::{self, IsTerminal, Read, Write};
+use std::io::{self, Read};
 use std::time::Duration;
 
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use strongroom_base::{Env, Instant};
 
 use crate::files::Input;
-use crate::table::size;
 
-/// How long nothing is told.
-const PATIENCE: Duration = Duration::from_secs(1);
-/// How often it is told.
-const PACE: Duration = Duration::from_millis(200);
-/// Back to the start of the line, and clears it (ECMA-48, EL).
-const AGAIN: &str = "\r\x1b[K";
-const BAR_COLUMNS: u64 = 20;
+/// Work that is faster than this shows no progress.
+const DELAY: Duration = Duration::from_secs(1);
+const DRAWS_PER_SECOND: u8 = 5;
 
-/// Tells how much of something is read, from now on.
+const BYTES: &str = "{decimal_bytes}, {decimal_bytes_per_sec}";
+const BYTES_OF_TOTAL: &str =
+    "{percent}%, {decimal_bytes} of {decimal_total_bytes}, {decimal_bytes_per_sec}, {eta} left";
+const ITEMS: &str = "{pos} {msg}";
+const ITEMS_OF_TOTAL: &str = "[{bar:20}] {pos} of {len} {msg}";
+
+/// A progress bar. Dropping it clears its line.
 pub struct Meter {
+    bar: ProgressBar,
     env: Env,
-    started: Instant,
-    /// When to tell the next time; never when nobody would see it.
-    next: Option<Instant>,
-    is_told: bool,
-    read: u64,
-    /// How many bytes there are, where that is known.
-    length: Option<u64>,
-    /// The plural of what is counted, unless it is bytes.
-    items: Option<&'static str>,
+    /// When the bar appears; `None` afterwards.
+    hidden_until: Option<Instant>,
 }
 
 impl Meter {
-    /// Begins now.
+    /// Starts a progress bar that counts bytes, up to `length` if that is known.
     pub fn begin(length: Option<u64>, env: &Env) -> Self {
-        let started = env.clock.monotonic();
-        let is_seen = io::stderr().is_terminal();
-        Self {
-            env: env.clone(),
-            started,
-            next: is_seen.then(|| Instant(started.0 + PATIENCE)),
-            is_told: false,
-            read: 0,
-            length,
-            items: None,
-        }
+        Self::start(length, BYTES, BYTES_OF_TOTAL, env)
     }
 
     /// Starts a progress bar that counts `items`, such as "keys".
     pub fn counting(items: &'static str, total: Option<u64>, env: &Env) -> Self {
-        let mut meter = Self::begin(total, env);
-        meter.items = Some(items);
+        let meter = Self::start(total, ITEMS, ITEMS_OF_TOTAL, env);
+        meter.bar.set_message(items);
         meter
     }
 
-    /// Notes that so many bytes more are read.
-    pub fn advance(&mut self, bytes: u64) {
-        self.read = self.read.saturating_add(bytes);
-        let Some(next) = self.next else {
-            return;
-        };
-        let now = self.env.clock.monotonic();
-        if now < next {
-            return;
+    fn start(total: Option<u64>, without_total: &str, with_total: &str, env: &Env) -> Self {
+        let total = total.filter(|total| *total > 0);
+        let style = ProgressStyle::with_template(total.map_or(without_total, |_| with_total))
+            .unwrap_or_else(|_| ProgressStyle::default_bar())
+            .progress_chars("#-");
+        let bar = ProgressBar::with_draw_target(total, ProgressDrawTarget::hidden());
+        Self {
+            bar: bar.with_style(style),
+            env: env.clone(),
+            hidden_until: Some(Instant(env.clock.monotonic().0 + DELAY)),
         }
-        self.next = Some(Instant(now.0 + PACE));
-        self.is_told = true;
-        let told = match self.items {
-            Some(items) => bar(self.read, self.length, items),
-            None => told(self.read, self.length, now.since(self.started)),
-        };
-        let _nobody_sees_it = write!(io::stderr(), "{AGAIN}{told}");
     }
 
-    /// How many bytes are read.
+    /// Adds `count` bytes or items.
+    pub fn advance(&mut self, count: u64) {
+        if let Some(time) = self.hidden_until
+            && self.env.clock.monotonic() >= time
+        {
+            self.hidden_until = None;
+            let target = ProgressDrawTarget::stderr_with_hz(DRAWS_PER_SECOND);
+            self.bar.set_draw_target(target);
+        }
+        self.bar.inc(count);
+    }
+
+    /// Returns the number of bytes or items so far.
     pub fn read(&self) -> u64 {
-        self.read
+        self.bar.position()
     }
 }
 
-impl Drop for Meter {
-    fn drop(&mut self) {
-        if self.is_told {
-            let _nobody_sees_it = write!(io::stderr(), "{AGAIN}");
-        }
-    }
-}
-
-/// An input that tells how far it is read.
+/// An input with a progress bar.
 pub struct Progress {
     content: File,
     meter: Meter,
 }
 
 impl Progress {
-    /// Begins now.
+    /// Starts a progress bar for `input`.
     pub fn of(input: Input, env: &Env) -> Self {
         Self {
             content: input.content,
@@ -102,7 +87,7 @@ impl Progress {
         }
     }
 
-    /// How many bytes are read.
+    /// Returns the number of bytes read so far.
     pub fn bytes(&self) -> u64 {
         self.meter.read()
     }
@@ -116,67 +101,16 @@ impl Read for Progress {
     }
 }
 
-/// `34%, 345.0 MB of 1.0 GB, 800.0 MB/s, 1 s left`
-fn told(read: u64, length: Option<u64>, passed: Duration) -> String {
-    let millis = u64::try_from(passed.as_millis()).unwrap_or(u64::MAX).max(1);
-    let rate = read.saturating_mul(1000) / millis;
-    let Some(length) = length.filter(|length| *length >= read && read > 0) else {
-        return format!("{}, {}/s", size(read), size(rate));
-    };
-    let percent = read.saturating_mul(100) / length;
-    let left = (length - read) / rate.max(1);
-    format!(
-        "{percent}%, {} of {}, {}/s, {left} s left",
-        size(read),
-        size(length),
-        size(rate)
-    )
-}
-
-fn bar(done: u64, total: Option<u64>, items: &str) -> String {
-    let Some(total) = total.filter(|total| *total >= done.max(1)) else {
-        return format!("{done} {items}");
-    };
-    let filled = done.saturating_mul(BAR_COLUMNS) / total;
-    let bar: String = (0..BAR_COLUMNS)
-        .map(|column| if column < filled { '#' } else { '-' })
-        .collect();
-    format!("[{bar}] {done} of {total} {items}")
-}
-
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use indicatif::ProgressStyle;
 
-    use super::{bar, told};
-
-    #[test]
-    fn a_bar_needs_a_plausible_total() {
-        assert_eq!(
-            bar(1, Some(4), "keys"),
-            "[#####---------------] 1 of 4 keys"
-        );
-        for total in [None, Some(0), Some(4)] {
-            assert_eq!(bar(5, total, "keys"), "5 keys");
-        }
-    }
+    use super::{BYTES, BYTES_OF_TOTAL, ITEMS, ITEMS_OF_TOTAL};
 
     #[test]
-    fn progress_has_what_is_known() {
-        let second = Duration::from_secs(1);
-        for (read, length, passed, expected) in [
-            (
-                250,
-                Some(1000),
-                second,
-                "25%, 250 bytes of 1.0 kB, 250 bytes/s, 3 s left",
-            ),
-            (2_000_000, None, 2 * second, "2.0 MB, 1.0 MB/s"),
-            (0, Some(0), Duration::ZERO, "0 bytes, 0 bytes/s"),
-            // The file grew.
-            (2000, Some(1000), second, "2.0 kB, 2.0 kB/s"),
-        ] {
-            assert_eq!(told(read, length, passed), expected);
+    fn the_templates_are_valid() {
+        for template in [BYTES, BYTES_OF_TOTAL, ITEMS, ITEMS_OF_TOTAL] {
+            assert!(ProgressStyle::with_template(template).is_ok(), "{template}");
         }
     }
 }
