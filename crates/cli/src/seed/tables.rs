@@ -331,18 +331,19 @@ fn materials(words: Vec<Words>, origin: Option<&str>) -> Result<Vec<Material>, &
     if words.is_empty() && origin != Some("EXTERNAL") {
         return Ok(vec![Material::Derived(Secret::new(String::new()))]);
     }
-    let read = |words| {
-        match words {
+    let read = |words| match words {
         Words::Text(text) => Ok(Material::Derived(Secret::new(text))),
         Words::Hex(text) => of_hex(&text).ok_or("the key material is not valid hexadecimal"),
         Words::Base64(text) => input::base64(&text)
             .map(|bytes| Material::Given(Secret::from(bytes)))
             .ok_or("the key material is not valid base64"),
         Words::Pem(text) => of_pem(&text).map_err(|error| match error {
-            PemError::NoPrivateKey => "the key material is not valid PEM of a private key; its BEGIN marker must start a line",
+            PemError::NoPrivateKey => {
+                "the key material is not valid PEM of a private key; its BEGIN marker must start \
+                 a line"
+            }
             _ => error.reason(),
         }),
-    }
     };
     words.into_iter().map(read).collect()
 }
