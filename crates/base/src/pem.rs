@@ -1,7 +1,6 @@
-//! Decodes PEM (RFC 7468) with any line ending, any line length, and text around the blocks. A BEGIN
-//! marker counts only at the start of a line. Errors never quote the input, which may hold a key.
+//! Decodes PEM (RFC 7468) with any line ending, any line length, and text around the blocks. Errors
+//! never quote the input, which may hold a key.
 
-use std::fmt;
 use std::io::{ErrorKind, Read};
 use std::path::Path;
 
@@ -23,8 +22,11 @@ pub struct Block {
 }
 
 /// Why PEM text cannot be used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.reason())]
 pub enum Error {
+    /// A BEGIN marker does not start its line.
+    MisplacedBegin,
     /// A BEGIN line does not end with five hyphens.
     MalformedBegin,
     /// A block has no END line with its label.
@@ -45,6 +47,10 @@ impl Error {
     /// Returns the cause and the remedy.
     pub fn reason(self) -> &'static str {
         match self {
+            Self::MisplacedBegin => {
+                "the BEGIN marker of a PEM block must start a line; remove any indentation, and \
+                 check that its line breaks are intact"
+            }
             Self::MalformedBegin => {
                 "a PEM block has a malformed BEGIN line; check that its line breaks are intact"
             }
@@ -54,24 +60,12 @@ impl Error {
             }
             Self::InvalidBase64 => "a PEM block contains invalid base64",
             Self::Malformed => "the file is not valid PEM",
-            Self::NoCertificate => {
-                "the file contains no PEM certificate; its BEGIN marker must start a line"
-            }
-            Self::NoPrivateKey => {
-                "the file contains no PEM private key; its BEGIN marker must start a line"
-            }
+            Self::NoCertificate => "the file contains no PEM certificate",
+            Self::NoPrivateKey => "the file contains no PEM private key",
             Self::EncryptedKey => "the private key is encrypted; decrypt it with `openssl pkey`",
         }
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(self.reason())
-    }
-}
-
-impl std::error::Error for Error {}
 
 /// Reads the text of the PEM file at `path`, which is open as `file`.
 ///
@@ -89,6 +83,11 @@ pub fn read(file: impl Read, path: &Path, bytes_max: u64) -> Result<Secret<Strin
 /// # Errors
 /// A block is malformed.
 pub fn decode(text: &str) -> Result<Vec<Block>, Error> {
+    // The parser would skip such a block, and a bundle would silently lose a certificate.
+    let mut lines = text.split(['\n', '\r']);
+    if lines.any(|line| line.rfind("-----BEGIN ").is_some_and(|at| at > 0)) {
+        return Err(Error::MisplacedBegin);
+    }
     <(Kind, Vec<u8>)>::pem_slice_iter(text.as_bytes())
         .map(|section| match section {
             Ok((kind, der)) => Ok(Block {

@@ -5,7 +5,7 @@ const PUBLIC: &str = "-----BEGIN PUBLIC KEY-----\nQUJD\nREVG\n-----END PUBLIC KE
 #[test]
 fn blocks_are_read_and_never_repaired() {
     let private = PUBLIC.replace("PUBLIC", "PRIVATE");
-    let cases: [(String, Result<usize, Error>); 14] = [
+    let cases: [(String, Result<usize, Error>); 15] = [
         (PUBLIC.to_owned(), Ok(1)),
         (PUBLIC.trim_end().to_owned(), Ok(1)),
         (PUBLIC.replace('\n', "\r\n"), Ok(1)),
@@ -13,7 +13,8 @@ fn blocks_are_read_and_never_repaired() {
         (format!("a comment\n{PUBLIC}{private}b\n{PUBLIC}"), Ok(2)),
         (String::new(), Ok(0)),
         (PUBLIC.replace("PUBLIC KEY", "UNKNOWN"), Ok(0)),
-        (format!("  {PUBLIC}"), Ok(0)),
+        (format!("{PUBLIC}  {PUBLIC}"), Err(Error::MisplacedBegin)),
+        (PUBLIC.trim_end().repeat(2), Err(Error::MisplacedBegin)),
         (PUBLIC.replace('\n', ""), Err(Error::MissingEnd)),
         (PUBLIC.replace('\n', " "), Err(Error::MissingEnd)),
         (PUBLIC.replace("END PUBLIC", "END"), Err(Error::MissingEnd)),

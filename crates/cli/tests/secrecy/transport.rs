@@ -299,7 +299,7 @@ fn tls_files_that_cannot_be_used_are_named() {
         (
             "server.pem",
             Some(b"text"),
-            "the file contains no PEM certificate; its BEGIN marker must start a line",
+            "the file contains no PEM certificate",
         ),
         (
             "server.pem",
@@ -310,7 +310,7 @@ fn tls_files_that_cannot_be_used_are_named() {
         (
             "server.key",
             Some(b"text"),
-            "the file contains no PEM private key; its BEGIN marker must start a line",
+            "the file contains no PEM private key",
         ),
         (
             "server.key",
