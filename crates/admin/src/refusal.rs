@@ -8,13 +8,16 @@ use strongroom_core::key_process::CallError;
 use strongroom_hsm_api::Code;
 
 /// Why a request did not succeed.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The shares are valid, but more are needed.
+    #[error("{}", Code::TooFewShares)]
     TooFewShares,
     /// The request was not carried out, for this reason.
+    #[error("{0}")]
     Refused(String),
     /// The change may or may not have taken effect.
+    #[error("{0}")]
     Uncertain(String),
 }
 
@@ -47,17 +50,6 @@ impl Refusal {
         Self::Uncertain(reason.to_owned())
     }
 }
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooFewShares => write!(f, "{}", Code::TooFewShares),
-            Self::Refused(reason) | Self::Uncertain(reason) => f.write_str(reason),
-        }
-    }
-}
-
-impl std::error::Error for Refusal {}
 
 impl From<CallError> for Refusal {
     fn from(error: CallError) -> Self {

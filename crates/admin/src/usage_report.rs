@@ -6,8 +6,6 @@ mod class;
 mod keys;
 mod seen;
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 use strongroom_audit::{IdentityKind, Record};
 use strongroom_base::UnixMillis;
@@ -82,11 +80,15 @@ impl StandingKey {
 }
 
 /// There is more to tell apart than this many.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TooMany {
     /// [`CALL_ROWS_MAX`].
+    #[error(
+        "the report would have more than {CALL_ROWS_MAX} rows; select a shorter period or one account, or use --by account"
+    )]
     CallRows,
     /// [`KEYS_MAX`].
+    #[error("there are more than {KEYS_MAX} keys")]
     Keys,
 }
 
@@ -160,20 +162,6 @@ impl Scope {
         self.account.is_none_or(|asked| asked.as_str() == account)
     }
 }
-
-impl fmt::Display for TooMany {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::CallRows => write!(
-                out,
-                "the report would have more than {CALL_ROWS_MAX} rows; select a shorter period or one account, or use --by account"
-            ),
-            Self::Keys => write!(out, "there are more than {KEYS_MAX} keys"),
-        }
-    }
-}
-
-impl std::error::Error for TooMany {}
 
 #[cfg(test)]
 mod tests;

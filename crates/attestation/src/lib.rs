@@ -2,7 +2,6 @@
 //! I/O, reads no clock, never panics, and says nothing of a document whose signature it has not checked.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
 
 use strongroom_base::UnixMillis;
@@ -59,45 +58,33 @@ impl Attestation {
 }
 
 /// Why a document was refused, for the operator's log. A client is told no difference.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Rejected {
     /// Not a COSE_Sign1 of ES384 with a map inside, or longer than [`DOCUMENT_BYTES_MAX`].
+    #[error("not a signed attestation document")]
     NotADocument,
     /// This field of the payload is missing, twice there, of another type or outside its limits.
+    #[error("the field {0} is missing or not valid")]
     Field(&'static str),
     /// A certificate is malformed, or uses what no certificate of an enclave uses.
+    #[error("a certificate is malformed")]
     Certificate,
     /// The certificates do not lead from a trusted root to the leaf.
+    #[error("the certificate chain does not end at a trusted root")]
     Untrusted,
     /// A certificate is not valid at the document's time and now, or the document is not of now.
+    #[error("the document or a certificate is expired or not yet valid")]
     Expired,
     /// The leaf's key did not sign this document.
+    #[error("the signature is not valid")]
     BadSignature,
     /// The document is genuine but has no public key, so nothing can be encrypted to it.
+    #[error("the document has no public key")]
     NoPublicKey,
     /// The document is genuine but its public key is not a DER RSA key of 2048 to 4096 bits.
+    #[error("the public key is not an RSA key of 2048 to 4096 bits")]
     PublicKey,
 }
-
-impl fmt::Display for Rejected {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = match self {
-            Rejected::Field(name) => {
-                return write!(formatter, "the field {name} is missing or not valid");
-            }
-            Rejected::NotADocument => "not a signed attestation document",
-            Rejected::Certificate => "a certificate is malformed",
-            Rejected::Untrusted => "the certificate chain does not end at a trusted root",
-            Rejected::Expired => "the document or a certificate is expired or not yet valid",
-            Rejected::BadSignature => "the signature is not valid",
-            Rejected::NoPublicKey => "the document has no public key",
-            Rejected::PublicKey => "the public key is not an RSA key of 2048 to 4096 bits",
-        };
-        formatter.write_str(text)
-    }
-}
-
-impl std::error::Error for Rejected {}
 
 /// Reads `document` and verifies that an enclave whose certificates lead to one of `roots` has made it just
 /// before `now`. The key is looked at last: a document refused for its key is genuine.

@@ -1,7 +1,5 @@
 //! The roots that documents may chain to. They are the operator's decision and never come from a document.
 
-use std::fmt;
-
 use strongroom_base::{pem, saved};
 
 use crate::certificate::Certificate;
@@ -21,38 +19,24 @@ const AWS_NITRO_ROOT_G1: &[u8] = include_bytes!("aws-nitro-enclaves-root-g1.pem"
 pub struct TrustRoots(Vec<Certificate>);
 
 /// Why certificates are no trust roots.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RootRejected {
     /// The input is not text, is longer than 64 KiB, or has another kind of block, such as a key.
+    #[error("expected certificates in PEM format")]
     NotPem,
     /// A PEM block is malformed.
+    #[error("{}", .0.reason())]
     Malformed(pem::Error),
     /// There is no certificate.
+    #[error("no certificate was found")]
     None,
     /// There are more than [`ROOTS_MAX`].
+    #[error("there are more than {ROOTS_MAX} certificates")]
     TooMany,
     /// This one, counted from 1, is no CA certificate of ECDSA on P-256 or P-384.
+    #[error("certificate {0} is not a CA certificate with a P-256 or P-384 key")]
     NotAnAuthority(usize),
 }
-
-impl fmt::Display for RootRejected {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RootRejected::NotPem => formatter.write_str("expected certificates in PEM format"),
-            RootRejected::Malformed(error) => formatter.write_str(error.reason()),
-            RootRejected::None => formatter.write_str("no certificate was found"),
-            RootRejected::TooMany => {
-                write!(formatter, "there are more than {ROOTS_MAX} certificates")
-            }
-            RootRejected::NotAnAuthority(number) => write!(
-                formatter,
-                "certificate {number} is not a CA certificate with a P-256 or P-384 key"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for RootRejected {}
 
 impl TrustRoots {
     /// The certificates of `input`, one to [`ROOTS_MAX`] blocks of CERTIFICATE; text between them is ignored.

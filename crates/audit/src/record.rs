@@ -196,13 +196,16 @@ pub enum Outcome {
 }
 
 /// Why a record is not written or read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// This member exceeds its bound.
+    #[error("the audit record's {0} is too large")]
     TooLarge(&'static str),
     /// The bytes are of a format this program does not know.
+    #[error("audit record format {0} is unknown")]
     UnknownFormat(u8),
     /// The bytes are no record.
+    #[error("the audit record is malformed")]
     Malformed,
 }
 
@@ -357,18 +360,6 @@ impl fmt::Display for Record {
         Ok(())
     }
 }
-
-impl fmt::Display for RecordError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooLarge(member) => write!(out, "the audit record's {member} is too large"),
-            Self::UnknownFormat(format) => write!(out, "audit record format {format} is unknown"),
-            Self::Malformed => write!(out, "the audit record is malformed"),
-        }
-    }
-}
-
-impl std::error::Error for RecordError {}
 
 #[cfg(test)]
 pub(crate) mod tests;

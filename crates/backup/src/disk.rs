@@ -1,6 +1,5 @@
 //! The disk of a data folder, on which a server must be able to go on while a backup is written.
 
-use std::fmt;
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::MetadataExt;
@@ -148,18 +147,11 @@ impl Write for Watched<'_> {
 }
 
 /// The disk of the data folder has too little room.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the backup was aborted, because the data folder's disk has too little space left for the server; write it to another disk"
+)]
 struct NoRoom;
-
-impl fmt::Display for NoRoom {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(
-            "the backup was aborted, because the data folder's disk has too little space left for the server; write it to another disk",
-        )
-    }
-}
-
-impl std::error::Error for NoRoom {}
 
 #[cfg(test)]
 mod tests {

@@ -79,7 +79,7 @@ struct Segment {
 }
 
 /// Why there is no backup.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum NotMade {
     /// The data folder cannot be used.
     Folder(FolderError),
@@ -102,7 +102,7 @@ pub enum NotMade {
     /// The backup would leave too little room on the disk of the data folder.
     NoRoom,
     /// The backup cannot be written.
-    Write(io::Error),
+    Write(#[source] io::Error),
 }
 
 impl fmt::Display for NotMade {
@@ -133,15 +133,6 @@ impl fmt::Display for NotMade {
                 "it would leave the server too little space on the data folder's disk",
             ),
             Self::Write(error) => error.fmt(out),
-        }
-    }
-}
-
-impl std::error::Error for NotMade {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Write(error) => Some(error),
-            _ => None,
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Reads a backup, and makes a data folder of it. Everything is checked that can be checked without the secret; whether the
 //! records are genuine, the key process tells once it is unsealed.
 
-use std::fmt;
 use std::io::{self, Read};
 use std::path::Path;
 
@@ -19,34 +18,21 @@ use super::local_store::{Pieces, piece_in};
 use super::{OmittedLog, Origin, Part, Summary, domain_of};
 
 /// Why a backup was not read, or no data folder made of it.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum NotRead {
     /// The backup cannot be used.
+    #[error("{0}")]
     Backup(BackupFault),
     /// It is what was written, but not by a strongroom.
+    #[error("the parts of this backup do not belong together; use another copy")]
     Strange,
     /// It is a file of a journal.
+    #[error("this is one file of a journal, not a backup; use `strongroom restore --until`")]
     JournalFile,
     /// The data folder cannot be made.
+    #[error("{0}")]
     Folder(FolderError),
 }
-
-impl fmt::Display for NotRead {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Backup(fault) => fault.fmt(out),
-            Self::Strange => {
-                out.write_str("the parts of this backup do not belong together; use another copy")
-            }
-            Self::JournalFile => out.write_str(
-                "this is one file of a journal, not a backup; use `strongroom restore --until`",
-            ),
-            Self::Folder(error) => error.fmt(out),
-        }
-    }
-}
-
-impl std::error::Error for NotRead {}
 
 impl From<BackupFault> for NotRead {
     fn from(fault: BackupFault) -> Self {

@@ -5,7 +5,6 @@
 mod once;
 
 use std::error::Error;
-use std::fmt;
 use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
@@ -17,7 +16,8 @@ pub use once::{is_discarded, show_once};
 const READER_GONE: u8 = 141;
 
 /// Standard output could not be written.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("cannot write to standard output: {1}")]
 struct Unwritten(ErrorKind, String);
 
 /// The result of writing to standard output, whose errors [`exit_code`] knows.
@@ -27,14 +27,6 @@ pub fn written<T>(result: io::Result<T>) -> io::Result<T> {
         io::Error::new(kind, Unwritten(kind, error.to_string()))
     })
 }
-
-impl fmt::Display for Unwritten {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "cannot write to standard output: {}", self.1)
-    }
-}
-
-impl Error for Unwritten {}
 
 /// Writes to standard output.
 pub struct Standard;

@@ -192,35 +192,27 @@ impl Endpoint {
 }
 
 /// Why there was no answer. Whether the request was heeded is not known.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum Unreachable {
     /// Nobody listens, or the name is unknown.
+    #[error("{0}")]
     Connect(io::Error),
     /// The proxy opened no tunnel.
+    #[error("{0}")]
     Proxy(io::Error),
     /// TLS failed: most likely the certificate is not trusted.
+    #[error(
+        "TLS failed: {}",
+        TlsFault::of(.0).map_or_else(|| .0.to_string(), |fault| fault.to_string())
+    )]
     Tls(io::Error),
     /// It took too long.
+    #[error("the request timed out")]
     Timeout,
     /// The connection ended, or what came is no HTTP.
+    #[error("the connection was closed: {0}")]
     Ended(String),
 }
-
-impl fmt::Display for Unreachable {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Connect(error) | Self::Proxy(error) => write!(out, "{error}"),
-            Self::Tls(error) => match TlsFault::of(error) {
-                Some(fault) => write!(out, "TLS failed: {fault}"),
-                None => write!(out, "TLS failed: {error}"),
-            },
-            Self::Timeout => out.write_str("the request timed out"),
-            Self::Ended(reason) => write!(out, "the connection was closed: {reason}"),
-        }
-    }
-}
-
-impl std::error::Error for Unreachable {}
 
 /// A connection; it ends with this value.
 pub struct Connection {

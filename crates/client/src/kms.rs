@@ -1,7 +1,6 @@
 //! The KMS API, as its callers see it (AWS JSON 1.1). A call that changes something is repeated only
 //! if it was throttled, because after another failure it may have taken effect.
 
-use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -126,11 +125,13 @@ pub struct KmsClient {
 }
 
 /// Why a call has no output.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum NotDone {
     /// There was no answer.
+    #[error("{0}")]
     Unreachable(Unreachable),
     /// The answer was an exception, or no answer of KMS.
+    #[error("{code}{}{message}", if .message.is_empty() { "" } else { ": " })]
     Refused {
         /// The exception's name, such as `NotFoundException`; the HTTP status when there is none.
         code: String,
@@ -138,21 +139,9 @@ pub enum NotDone {
         message: String,
     },
     /// The credentials have characters that no header can have.
+    #[error("the credentials contain invalid characters")]
     Credentials,
 }
-
-impl fmt::Display for NotDone {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unreachable(error) => write!(out, "{error}"),
-            Self::Refused { code, message } if message.is_empty() => out.write_str(code),
-            Self::Refused { code, message } => write!(out, "{code}: {message}"),
-            Self::Credentials => out.write_str("the credentials contain invalid characters"),
-        }
-    }
-}
-
-impl std::error::Error for NotDone {}
 
 impl KmsClient {
     /// A client that signs with `credentials` for `region`; nothing is sent yet.

@@ -4,10 +4,10 @@
 mod exemption;
 
 use std::fs::File;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
-use std::{fmt, io};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -44,13 +44,16 @@ enum Login {
 }
 
 /// Why the URL of a proxy is unusable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidProxy {
     /// Its scheme is not `http`.
+    #[error("only http:// proxies are supported; they also carry https connections")]
     Scheme,
     /// It is not a host with an optional port.
+    #[error("expected a URL without a path, such as http://proxy.example.com:3128")]
     Address,
     /// A setting contains a user name.
+    #[error("move USER:PASSWORD from the URL to the proxy's credentials file")]
     Password,
 }
 
@@ -172,18 +175,6 @@ impl Proxy {
         }))
     }
 }
-
-impl fmt::Display for InvalidProxy {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(match self {
-            Self::Scheme => "only http:// proxies are supported; they also carry https connections",
-            Self::Address => "expected a URL without a path, such as http://proxy.example.com:3128",
-            Self::Password => "move USER:PASSWORD from the URL to the proxy's credentials file",
-        })
-    }
-}
-
-impl std::error::Error for InvalidProxy {}
 
 /// Parses `[http://][user:password@]host[:port][/]` into an address and a login.
 fn parse_url(url: &str) -> Result<(String, Option<Login>), InvalidProxy> {

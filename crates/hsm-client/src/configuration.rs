@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -93,82 +92,49 @@ pub enum Trust {
 }
 
 /// The reason that a configuration is invalid.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ConfigurationError {
     /// The file, or one that it names, cannot be used.
-    File(FileFault),
+    #[error(transparent)]
+    File(#[from] FileFault),
     /// An address of the named cluster is not in the expected form.
+    #[error("an address of cluster {0} is invalid: expected {1}")]
     Address(String, &'static str),
     /// A path of the named cluster cannot be resolved.
+    #[error("a path of cluster {0} is invalid: {1}")]
     Path(String, &'static str),
     /// The label of the named cluster does not fit a token.
+    #[error(
+        "the label of cluster {0} must have 1 to {LABEL_BYTES_MAX} bytes, without control characters or a final space"
+    )]
     Label(String),
     /// A key is not 64 hexadecimal digits.
+    #[error("the key of cluster {0} must be 64 hexadecimal digits: SHA-256 of its public key")]
     Key(String),
     /// Only one of the client certificate and its private key is configured.
+    #[error("cluster {0} needs client_certificate and client_key together")]
     Identity(String),
     /// A cluster has no endpoint, or too many.
+    #[error(
+        "cluster {0} must have a socket, sockets or an address, for at most {ENDPOINTS_MAX} HSMs"
+    )]
     Endpoints(String),
     /// A cluster has a TCP address, but neither a key nor a CA to authenticate it.
+    #[error("cluster {0} has an address, so it needs key or ca to authenticate its HSMs")]
     Unauthenticated(String),
     /// Two clusters, named here, have the same slot ID.
+    #[error(
+        "clusters {1} and {2} both have slot {0}; give each its own `slot`, which defaults to its position in the file"
+    )]
     Slot(u32, String, String),
     /// The slot ID of the named cluster is too high.
+    #[error(
+        "cluster {0} needs a slot below {CLUSTERS_MAX}; choose a free one with `slot` or --slot"
+    )]
     SlotRange(String),
     /// The file lists too many clusters.
+    #[error("the file may list at most {CLUSTERS_MAX} clusters")]
     TooMany,
-}
-
-impl fmt::Display for ConfigurationError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::File(fault) => fault.fmt(out),
-            Self::Address(name, expected) => write!(
-                out,
-                "an address of cluster {name} is invalid: expected {expected}"
-            ),
-            Self::Path(name, reason) => {
-                write!(out, "a path of cluster {name} is invalid: {reason}")
-            }
-            Self::Label(name) => write!(
-                out,
-                "the label of cluster {name} must have 1 to {LABEL_BYTES_MAX} bytes, without control characters or a final space"
-            ),
-            Self::Key(name) => write!(
-                out,
-                "the key of cluster {name} must be 64 hexadecimal digits: SHA-256 of its public key"
-            ),
-            Self::Identity(name) => write!(
-                out,
-                "cluster {name} needs client_certificate and client_key together"
-            ),
-            Self::Endpoints(name) => write!(
-                out,
-                "cluster {name} must have a socket, sockets or an address, for at most {ENDPOINTS_MAX} HSMs"
-            ),
-            Self::Unauthenticated(name) => write!(
-                out,
-                "cluster {name} has an address, so it needs key or ca to authenticate its HSMs"
-            ),
-            Self::Slot(slot, first, second) => write!(
-                out,
-                "clusters {first} and {second} both have slot {slot}; give each its own `slot`, which defaults to its position in the file"
-            ),
-            Self::SlotRange(name) => write!(
-                out,
-                "cluster {name} needs a slot below {CLUSTERS_MAX}; choose a free one with `slot` or --slot"
-            ),
-            Self::TooMany => write!(out, "the file may list at most {CLUSTERS_MAX} clusters"),
-        }
-    }
-}
-
-impl std::error::Error for ConfigurationError {}
-
-impl From<FileFault> for ConfigurationError {
-    fn from(fault: FileFault) -> Self {
-        Self::File(fault)
-    }
 }
 
 #[derive(Deserialize)]

@@ -2,7 +2,6 @@
 //! connection. The client stays with one HSM while it is reachable, because session objects exist
 //! only there.
 
-use std::fmt;
 use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -81,15 +80,19 @@ pub struct Hsm {
 }
 
 /// The reason that a call failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
     /// The HSM returned an error.
+    #[error("the HSM refused with PKCS#11 error {:#x}", *.0 as u16)]
     Refused(ErrorCode),
     /// No HSM could be reached and authenticated.
+    #[error("no HSM could be reached and authenticated")]
     Unreachable,
     /// The availability check is enabled, and fewer than two HSMs are reachable.
+    #[error("fewer than two HSMs of the cluster are reachable")]
     TooFewHsms,
     /// The connection was lost during a mutating command, which may or may not have taken effect.
+    #[error("the connection was lost before the HSM replied")]
     OutcomeUnknown,
 }
 
@@ -114,23 +117,6 @@ impl From<ConnectError> for ClientError {
         }
     }
 }
-
-impl fmt::Display for ClientError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Refused(code) => write!(
-                out,
-                "the HSM refused with PKCS#11 error {:#x}",
-                *code as u16
-            ),
-            Self::Unreachable => out.write_str("no HSM could be reached and authenticated"),
-            Self::TooFewHsms => out.write_str("fewer than two HSMs of the cluster are reachable"),
-            Self::OutcomeUnknown => out.write_str("the connection was lost before the HSM replied"),
-        }
-    }
-}
-
-impl std::error::Error for ClientError {}
 
 impl From<ErrorCode> for ClientError {
     fn from(code: ErrorCode) -> Self {

@@ -2,7 +2,6 @@
 //! keeps every allocation of the key process inside it. It must never hand out memory that still
 //! contains an earlier owner's data.
 
-use std::fmt;
 use std::io;
 
 mod c_memory;
@@ -86,38 +85,22 @@ pub struct Shelter {
 }
 
 /// Why an arena cannot be created or entered.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ArenaError {
     /// Not even [`ARENA_BYTES_MIN`] could be mapped and locked.
+    #[error(
+        "the secret arena needs {ARENA_BYTES_MIN} bytes of locked memory, but RLIMIT_MEMLOCK allows {granted}"
+    )]
     TooSmall {
         /// The bytes that RLIMIT_MEMLOCK grants.
         granted: usize,
         /// The kernel's error for the smallest attempt.
+        #[source]
         cause: io::Error,
     },
     /// The heap allocates from an arena already.
+    #[error("the heap already uses an arena")]
     AlreadyEntered,
-}
-
-impl fmt::Display for ArenaError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooSmall { granted, .. } => write!(
-                out,
-                "the secret arena needs {ARENA_BYTES_MIN} bytes of locked memory, but RLIMIT_MEMLOCK allows {granted}"
-            ),
-            Self::AlreadyEntered => out.write_str("the heap already uses an arena"),
-        }
-    }
-}
-
-impl std::error::Error for ArenaError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::TooSmall { cause, .. } => Some(cause),
-            Self::AlreadyEntered => None,
-        }
-    }
 }
 
 /// A contiguous region of secret memory, all zero, that no one uses yet.

@@ -1,7 +1,6 @@
 //! The sandbox (jail) that the key process enters before it sees any secret. It has two
 //! irreversible steps, and threads can be created only between them.
 
-use std::fmt;
 use std::io;
 use std::os::fd::BorrowedFd;
 
@@ -19,42 +18,23 @@ mod signals;
 pub use protections::{Protection, Protections};
 
 /// Why the key process must not start.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum JailError {
     /// There is more than one thread, and most restrictions apply only to the calling thread.
+    #[error("the jail must be entered before any thread is started")]
     Threads,
     /// The process is still dumpable, so its user may trace it.
-    Dumpable(io::Error),
+    #[error("the process could not be made undumpable")]
+    Dumpable(#[source] io::Error),
     /// no_new_privs could not be set.
-    NoNewPrivileges(io::Error),
+    #[error("no_new_privs could not be set")]
+    NoNewPrivileges(#[source] io::Error),
     /// The process could not drop its capabilities.
-    Privileges(io::Error),
+    #[error("privileges could not be dropped")]
+    Privileges(#[source] io::Error),
     /// The seccomp filter could not be built or applied.
-    Seccomp(seccompiler::Error),
-}
-
-impl fmt::Display for JailError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(match self {
-            Self::Threads => "the jail must be entered before any thread is started",
-            Self::Dumpable(_) => "the process could not be made undumpable",
-            Self::NoNewPrivileges(_) => "no_new_privs could not be set",
-            Self::Privileges(_) => "privileges could not be dropped",
-            Self::Seccomp(_) => "the seccomp filter could not be applied",
-        })
-    }
-}
-
-impl std::error::Error for JailError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Threads => None,
-            Self::Dumpable(cause) | Self::NoNewPrivileges(cause) | Self::Privileges(cause) => {
-                Some(cause)
-            }
-            Self::Seccomp(cause) => Some(cause),
-        }
-    }
+    #[error("the seccomp filter could not be applied")]
+    Seccomp(#[source] seccompiler::Error),
 }
 
 /// The peers of a key process, which determine the additional system calls that it may make.

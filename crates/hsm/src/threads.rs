@@ -3,7 +3,6 @@
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::{CString, c_void};
-use std::fmt;
 use std::io;
 use std::mem::MaybeUninit;
 use std::panic::AssertUnwindSafe;
@@ -29,36 +28,20 @@ pub const fn thread_arena_bytes(page_bytes: usize) -> usize {
 }
 
 /// Why a thread could not be started.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum SpawnError {
     /// The arena has no room for the stack, or the heap has no arena.
+    #[error("the secret arena has no room for the stack of a thread")]
     NoStack,
     /// The page below the stack could not be made inaccessible.
-    NoGuard(io::Error),
+    #[error("the guard page of a stack could not be protected")]
+    NoGuard(#[source] io::Error),
     /// The name contains a NUL.
+    #[error("the name of a thread contains a NUL")]
     Name,
     /// The C library or the kernel refused.
-    Refused(io::Error),
-}
-
-impl fmt::Display for SpawnError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(match self {
-            Self::NoStack => "the secret arena has no room for the stack of a thread",
-            Self::NoGuard(_) => "the guard page of a stack could not be protected",
-            Self::Name => "the name of a thread contains a NUL",
-            Self::Refused(_) => "a thread could not be created",
-        })
-    }
-}
-
-impl std::error::Error for SpawnError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::NoGuard(cause) | Self::Refused(cause) => Some(cause),
-            Self::NoStack | Self::Name => None,
-        }
-    }
+    #[error("a thread could not be created")]
+    Refused(#[source] io::Error),
 }
 
 /// Starts a thread that runs `work` on a stack in the arena of `heap`. Its name is the first 15

@@ -1,21 +1,25 @@
 //! The errors of this crate. Messages are for the client, and contain only data that it sent.
 
-use std::fmt;
-
 /// The reason why nothing was issued or imported.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The certificate signing request is unacceptable.
+    #[error("{0}")]
     Csr(String),
     /// Another parameter is unacceptable.
+    #[error("{0}")]
     Argument(String),
     /// The certificate would exceed the validity or the path length of its issuer.
+    #[error("{0}")]
     BeyondIssuer(String),
     /// A certificate or its chain is unacceptable.
+    #[error("{0}")]
     Certificate(String),
     /// A certificate does not belong to the CA.
+    #[error("{0}")]
     Mismatch(String),
     /// The CA's own path is not valid, so it can issue nothing.
+    #[error("{0}")]
     Issuer(String),
 }
 
@@ -39,18 +43,3 @@ impl From<der::Error> for Error {
         Self::Argument(format!("A parameter cannot be encoded in X.509: {error}."))
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Csr(message)
-            | Self::Argument(message)
-            | Self::BeyondIssuer(message)
-            | Self::Certificate(message)
-            | Self::Mismatch(message)
-            | Self::Issuer(message) => out.write_str(message),
-        }
-    }
-}
-
-impl std::error::Error for Error {}

@@ -553,16 +553,9 @@ impl Drop for UnderWay {
 }
 
 /// The error that drops a reply. It closes the connection, or resets the stream in HTTP/2.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("the response was dropped")]
 struct Lost;
-
-impl std::fmt::Display for Lost {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str("the response was dropped")
-    }
-}
-
-impl std::error::Error for Lost {}
 
 async fn respond(
     shared: Arc<Shared>,

@@ -175,87 +175,78 @@ pub struct Parts {
 }
 
 /// An error while starting or unsealing the server.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The data folder cannot be used.
+    #[error("{0}")]
     Folder(FolderError),
     /// The store cannot be opened.
+    #[error("{0}")]
     Store(OpenError),
     /// The audit log cannot be opened.
+    #[error("the audit log could not be opened: {0}{remedy}", remedy = ownership_remedy(.0))]
     Audit(io::Error),
     /// The key process cannot be started.
+    #[error("the key process could not be started: {0}")]
     KeyProcess(io::Error),
     /// The domain cannot be loaded or unsealed.
+    #[error("{0}")]
     Domain(DomainError),
     /// The store cannot be read or written.
+    #[error("the store could not be read or written: {0}")]
     Records(Failure),
     /// The store does not match its anchor, or the anchor cannot be used.
+    #[error("{0}")]
     Anchor(AnchorError),
     /// Requests from before the last sealing are still running.
+    #[error("requests from before the server was sealed are still running; try again")]
     Busy,
     /// The seed of a development server cannot be applied.
+    #[error("{0}")]
     Seed(String),
     /// The node cannot take part in its cluster.
+    #[error("{0}")]
     Node(io::Error),
     /// Only a promotion opens the store of a standby.
+    #[error("this server is a standby; `strongroom promote` makes it the main server")]
     Standby,
     /// The tamper sensors cannot be watched.
+    #[error("the tamper sensors cannot be watched: {0}")]
     Sensors(io::Error),
     /// This tamper sensor reports an intrusion.
+    #[error(
+        "the sensor {} reports an intrusion; inspect the machine and write 0 to that file, \
+         or remove a faulty sensor from [tamper] and restart the server",
+        .0.display()
+    )]
     Intrusion(PathBuf),
     /// The journal has replaced `hsm.seal`, and the slot that unsealed the server does not open the
     /// new file.
+    #[error(
+        "the journal has brought another hsm.seal; run `strongroom unseal` with one of its passphrases or shares"
+    )]
     SealReplaced,
     /// A seal hold began while the server was being unsealed.
+    #[error("the server was sealed again in the meantime; see `strongroom status`")]
     Held,
     /// A TPM or token was used during a seal hold.
+    #[error(
+        "auto-unseal is blocked, and only a passphrase or shares end the block; run \
+         `strongroom unseal` without --slot"
+    )]
     HardwareDuringHold,
 }
 
-impl std::fmt::Display for StartError {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Folder(error) => error.fmt(out),
-            Self::Store(error) => error.fmt(out),
-            Self::Audit(error) if error.kind() == io::ErrorKind::PermissionDenied => write!(
-                out,
-                "the audit log could not be opened: {error}; if the server once ran as root, \
-                 use `chown -R` to return the data folder to the server's user"
-            ),
-            Self::Audit(error) => write!(out, "the audit log could not be opened: {error}"),
-            Self::KeyProcess(error) => write!(out, "the key process could not be started: {error}"),
-            Self::Domain(error) => error.fmt(out),
-            Self::Anchor(error) => error.fmt(out),
-            Self::Seed(error) => out.write_str(error),
-            Self::Node(error) => error.fmt(out),
-            Self::Standby => out.write_str(
-                "this server is a standby; `strongroom promote` makes it the main server",
-            ),
-            Self::Sensors(error) => write!(out, "the tamper sensors cannot be watched: {error}"),
-            Self::Intrusion(sensor) => write!(
-                out,
-                "the sensor {} reports an intrusion; inspect the machine and write 0 to that file, \
-                 or remove a faulty sensor from [tamper] and restart the server",
-                sensor.display()
-            ),
-            Self::HardwareDuringHold => out.write_str(
-                "auto-unseal is blocked, and only a passphrase or shares end the block; run \
-                 `strongroom unseal` without --slot",
-            ),
-            Self::SealReplaced => out.write_str("the journal has brought another hsm.seal; run `strongroom unseal` with one of its passphrases or shares"),
-            Self::Held => out
-                .write_str("the server was sealed again in the meantime; see `strongroom status`"),
-            Self::Busy => out.write_str(
-                "requests from before the server was sealed are still running; try again",
-            ),
-            Self::Records(failure) => {
-                write!(out, "the store could not be read or written: {failure}")
-            }
+/// The end of the message of [`StartError::Audit`]. It is empty unless permission was denied.
+fn ownership_remedy(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::PermissionDenied => {
+            "; if the server once ran as root, use `chown -R` to return the data folder to the \
+             server's user"
         }
+        _ => "",
     }
 }
-
-impl std::error::Error for StartError {}
 
 /// A running server, sealed or unsealed.
 pub struct Server {

@@ -21,7 +21,8 @@ pub struct Location {
 }
 
 /// Why a text is not a [`Location`]. It does not quote the text, which may contain a password.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}; write etcd://HOST:PORT,HOST:PORT/PREFIX")]
 pub struct InvalidLocation(&'static str);
 
 /// The client address of one etcd member.
@@ -56,14 +57,6 @@ impl fmt::Display for Location {
         write!(out, "{SCHEME}{}/{}", members.join(","), self.prefix)
     }
 }
-
-impl fmt::Display for InvalidLocation {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}; write etcd://HOST:PORT,HOST:PORT/PREFIX", self.0)
-    }
-}
-
-impl std::error::Error for InvalidLocation {}
 
 impl Member {
     pub(crate) fn parse(text: &str) -> Result<Self, InvalidLocation> {

@@ -21,7 +21,6 @@ mod writer;
 pub use reader::{BackupFile, BackupReader};
 pub use writer::BackupWriter;
 
-use std::fmt;
 use std::io;
 
 use strongroom_base::UnixMillis;
@@ -55,58 +54,35 @@ pub struct Head {
 }
 
 /// Why a backup cannot be used.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum BackupFault {
     /// The file does not begin with a backup's header.
+    #[error("this file is not a Strongroom backup")]
     NotABackup,
     /// Its format is newer than [`StoreVersion::NEWEST`].
+    #[error(
+        "this backup was created by a newer version of Strongroom (format {found}; this \
+         version supports {BACKUP_FORMAT}); use that version"
+    )]
     Newer {
         /// The format it states.
         found: u16,
     },
     /// The backup is truncated.
+    #[error("this backup is truncated after {length} bytes; use another copy")]
     Cut {
         /// Its length in bytes.
         length: u64,
     },
     /// The backup is corrupt.
+    #[error("this backup is damaged at byte {offset}; use another copy")]
     Damaged {
         /// The byte offset of the damaged part.
         offset: u64,
     },
     /// It cannot be read.
-    Read(io::Error),
-}
-
-impl fmt::Display for BackupFault {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotABackup => out.write_str("this file is not a Strongroom backup"),
-            Self::Newer { found } => write!(
-                out,
-                "this backup was created by a newer version of Strongroom (format {found}; this \
-                 version supports {BACKUP_FORMAT}); use that version"
-            ),
-            Self::Cut { length } => write!(
-                out,
-                "this backup is truncated after {length} bytes; use another copy"
-            ),
-            Self::Damaged { offset } => write!(
-                out,
-                "this backup is damaged at byte {offset}; use another copy"
-            ),
-            Self::Read(error) => write!(out, "this backup cannot be read: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for BackupFault {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Read(error) => Some(error),
-            _ => None,
-        }
-    }
+    #[error("this backup cannot be read: {0}")]
+    Read(#[source] io::Error),
 }
 
 /// The type of a frame.

@@ -33,50 +33,39 @@ pub const SCAN_ENTRIES_MAX: usize = 1000;
 
 /// Why a store operation failed. A commit that fails has changed nothing, unless the error is
 /// [`StoreError::Uncertain`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The disk is full, or has less than the reserve left.
+    #[error("the disk of the data folder is full")]
     Full,
     /// The data on disk differs from the data that was written.
+    #[error("the stored data is damaged")]
     Damaged,
     /// Too many commits or reads are waiting. Try again later.
+    #[error("the store is busy")]
     Busy,
     /// A key, value or commit exceeds its limit.
+    #[error("a key, value or commit is too large for the store")]
     TooLarge,
     /// The engine is shutting down.
+    #[error("the store is closed")]
     Closed,
     /// The anchor issued no statement for the store's new state.
+    #[error("the key process did not confirm the store's rollback anchor")]
     Unanchored,
     /// Another node is the leader, or there is no leader.
+    #[error("no leader accepted the change; see `strongroom status --all`")]
     NotLeader,
     /// The shared store is out of space.
+    #[error("etcd is full; compact and defragment it, or raise its quota")]
     SharedFull,
     /// The shared store does not report how much space it has.
+    #[error("etcd does not report its free space; see `strongroom status`")]
     SharedUnmeasured,
     /// The shared store did not answer. The commit may have taken effect, or may still do so.
+    #[error("the change was not confirmed; check whether it took effect")]
     Uncertain,
 }
-
-impl std::fmt::Display for StoreError {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str(match self {
-            Self::Full => "the disk of the data folder is full",
-            Self::Damaged => "the stored data is damaged",
-            Self::Busy => "the store is busy",
-            Self::TooLarge => "a key, value or commit is too large for the store",
-            Self::Closed => "the store is closed",
-            Self::Unanchored => "the key process did not confirm the store's rollback anchor",
-            Self::NotLeader => "no leader accepted the change; see `strongroom status --all`",
-            Self::SharedFull => "etcd is full; compact and defragment it, or raise its quota",
-            Self::SharedUnmeasured => {
-                "etcd does not report its free space; see `strongroom status`"
-            }
-            Self::Uncertain => "the change was not confirmed; check whether it took effect",
-        })
-    }
-}
-
-impl std::error::Error for StoreError {}
 
 /// A commit's precondition on a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]

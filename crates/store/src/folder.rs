@@ -51,88 +51,58 @@ impl Kind {
 }
 
 /// Why a folder cannot be used.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum FolderError {
     /// Another process holds the lock.
+    #[error(
+        "another strongroom process is using this data folder; stop it, or choose another folder"
+    )]
     InUse,
     /// The layout is newer than [`FORMAT_VERSION`].
+    #[error(
+        "this data folder was written by a newer version of Strongroom (format {found}; \
+         this version supports {FORMAT_VERSION}); start that version"
+    )]
     Newer {
         /// The version the folder states.
         found: u32,
     },
     /// The folder was made for the other kind of server.
+    #[error("{}", other_kind_message(.found))]
     OtherKind {
         /// The folder's actual kind.
         found: Kind,
     },
     /// The folder has no `format` file.
+    #[error(
+        "this folder is not a data folder: it contains files but no format file; choose \
+         an empty folder"
+    )]
     NoFormat,
     /// The `format` file is not one that any strongroom writes.
+    #[error("the format file of this data folder is invalid; restore it from a backup")]
     UnknownFormat,
     /// The folder cannot be created, because it exists and is not empty.
+    #[error("this folder is not empty; choose an empty folder")]
     NotEmpty,
     /// There is no such folder.
+    #[error(
+        "there is no data folder here; check the path, bring a lost one back with `strongroom recover`, or create one with `strongroom setup` or `strongroom init`"
+    )]
     Missing,
     /// An I/O operation failed.
-    Io(io::Error),
+    #[error("the data folder cannot be used ({0}); check its path, owner and disk")]
+    Io(#[from] io::Error),
 }
 
-impl std::fmt::Display for FolderError {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::InUse => write!(
-                out,
-                "another strongroom process is using this data folder; stop it, or choose another folder"
-            ),
-            Self::Newer { found } => write!(
-                out,
-                "this data folder was written by a newer version of Strongroom (format {found}; \
-                 this version supports {FORMAT_VERSION}); start that version"
-            ),
-            Self::OtherKind {
-                found: Kind::Server,
-            } => write!(
-                out,
-                "dev cannot use a production data folder; choose another folder, or use `strongroom serve`"
-            ),
-            Self::OtherKind { found: Kind::Dev } => write!(
-                out,
-                "serve cannot use a development data folder; create a production folder with `strongroom init`"
-            ),
-            Self::NoFormat => write!(
-                out,
-                "this folder is not a data folder: it contains files but no format file; choose \
-                 an empty folder"
-            ),
-            Self::UnknownFormat => write!(
-                out,
-                "the format file of this data folder is invalid; restore it from a backup"
-            ),
-            Self::NotEmpty => write!(out, "this folder is not empty; choose an empty folder"),
-            Self::Missing => write!(
-                out,
-                "there is no data folder here; check the path, bring a lost one back with `strongroom recover`, or create one with `strongroom setup` or `strongroom init`"
-            ),
-            Self::Io(error) => write!(
-                out,
-                "the data folder cannot be used ({error}); check its path, owner and disk"
-            ),
+fn other_kind_message(found: &Kind) -> &'static str {
+    match found {
+        Kind::Server => {
+            "dev cannot use a production data folder; choose another folder, or use `strongroom serve`"
         }
-    }
-}
-
-impl std::error::Error for FolderError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Io(error) => Some(error),
-            _ => None,
+        Kind::Dev => {
+            "serve cannot use a development data folder; create a production folder with `strongroom init`"
         }
-    }
-}
-
-impl From<io::Error> for FolderError {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
     }
 }
 

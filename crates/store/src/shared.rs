@@ -3,7 +3,6 @@
 
 mod memory;
 
-use std::fmt;
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -27,30 +26,21 @@ pub type Revision = u64;
 pub type SharedCall<'s, T> = Pin<Box<dyn Future<Output = Result<T, SharedError>> + Send + 's>>;
 
 /// Why a call failed. Texts are for operators, and state the cause and the remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SharedError {
     /// There was no answer. A transaction may have taken effect, or may still do so.
+    #[error("{0}")]
     Unavailable(String),
     /// The store rejected the call, which had no effect: for example, a certificate has expired.
+    #[error("{0}")]
     Rejected(String),
     /// The store is out of space. The transaction may have taken effect.
+    #[error("{0}")]
     Full(String),
     /// The requested revision is no longer kept, or does not exist yet.
+    #[error("etcd no longer has the requested revision")]
     Compacted,
 }
-
-impl fmt::Display for SharedError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unavailable(text) | Self::Rejected(text) | Self::Full(text) => {
-                out.write_str(text)
-            }
-            Self::Compacted => out.write_str("etcd no longer has the requested revision"),
-        }
-    }
-}
-
-impl std::error::Error for SharedError {}
 
 /// A key with its new value, or with `None` if it is deleted.
 pub type SharedWrite = (Vec<u8>, Option<Vec<u8>>);

@@ -1,6 +1,5 @@
 //! A blocking client for a few requests.
 
-use std::fmt;
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -29,27 +28,46 @@ pub struct Connection {
 }
 
 /// Why a call failed. The text gives the cause and the remedy.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The socket cannot be connected to.
+    #[error(
+        "cannot connect to strongroom-token at {0:?}: {1}; start it, or correct \
+         the path of its socket"
+    )]
     Unreachable(PathBuf, io::Error),
     /// No reply arrived in time.
+    #[error("strongroom-token did not answer in time; check its log and the token, and try again")]
     TimedOut,
     /// The connection ended before the reply.
+    #[error(
+        "strongroom-token exited during the request, as it does if the token's module \
+         hangs or crashes; check its log, and try again once it has restarted"
+    )]
     Closed,
     /// The peer speaks another protocol or version.
+    #[error(
+        "the socket does not speak this version's protocol of strongroom-token; check its \
+         path, and install the same version of both programs"
+    )]
     Incompatible,
     /// The program refused the request.
+    #[error("{0}")]
     Refused(Refusal),
     /// The URI is invalid.
-    Uri(UriError),
+    #[error(transparent)]
+    Uri(#[from] UriError),
     /// The slot needs a PIN, but none was given.
+    #[error("the slot needs the token's PIN; enter it with `strongroom unseal`")]
     PinRequired,
     /// The slot needs no PIN, but one was given.
+    #[error("the slot uses the PIN of strongroom-token; do not give one")]
     PinUnexpected,
     /// The PIN is empty or too long.
+    #[error("the PIN must have 1 to {PIN_BYTES_MAX} bytes")]
     PinLength,
     /// The stored bytes of a slot cannot be read.
+    #[error("the PKCS#11 slot is damaged, or a newer version wrote it; unseal with another slot")]
     SlotUnreadable,
 }
 
@@ -148,46 +166,3 @@ impl From<Malformed> for Error {
         Self::Incompatible
     }
 }
-
-impl From<UriError> for Error {
-    fn from(error: UriError) -> Self {
-        Self::Uri(error)
-    }
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unreachable(socket, error) => write!(
-                out,
-                "cannot connect to strongroom-token at {socket:?}: {error}; start it, or correct \
-                 the path of its socket"
-            ),
-            Self::TimedOut => out.write_str(
-                "strongroom-token did not answer in time; check its log and the token, and try again",
-            ),
-            Self::Closed => out.write_str(
-                "strongroom-token exited during the request, as it does if the token's module \
-                 hangs or crashes; check its log, and try again once it has restarted",
-            ),
-            Self::Incompatible => out.write_str(
-                "the socket does not speak this version's protocol of strongroom-token; check its \
-                 path, and install the same version of both programs",
-            ),
-            Self::Refused(refusal) => refusal.fmt(out),
-            Self::Uri(error) => error.fmt(out),
-            Self::PinRequired => {
-                out.write_str("the slot needs the token's PIN; enter it with `strongroom unseal`")
-            }
-            Self::PinUnexpected => {
-                out.write_str("the slot uses the PIN of strongroom-token; do not give one")
-            }
-            Self::PinLength => write!(out, "the PIN must have 1 to {PIN_BYTES_MAX} bytes"),
-            Self::SlotUnreadable => out.write_str(
-                "the PKCS#11 slot is damaged, or a newer version wrote it; unseal with another slot",
-            ),
-        }
-    }
-}
-
-impl std::error::Error for Error {}

@@ -50,29 +50,50 @@ pub enum Attribute {
 pub struct Uri(BTreeMap<Attribute, Vec<u8>>);
 
 /// Why a URI is refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UriError {
     /// It has another scheme.
+    #[error("the PKCS#11 URI must begin with `pkcs11:`, as in pkcs11:token=NAME")]
     Scheme,
     /// It has `pin-value` or `pin-source`.
+    #[error(
+        "the PKCS#11 URI must not contain a PIN; remove it, and give strongroom-token a --pin-file"
+    )]
     Pin,
     /// It has a query, such as `module-path`.
+    #[error(
+        "the PKCS#11 URI must not have a query; remove it, because the --module of strongroom-token \
+         selects the module"
+    )]
     Query,
     /// It has `slot-id`.
+    #[error(
+        "the PKCS#11 URI must not contain `slot-id`, because slot numbers change; use `token` or `serial`"
+    )]
     SlotId,
     /// It has an attribute that RFC 7512 does not define.
+    #[error(
+        "the PKCS#11 URI has an unknown attribute; use NAME=VALUE pairs separated by `;`, with names such \
+         as `token`, `serial`, `object` and `id`"
+    )]
     Unknown,
     /// It has this attribute twice.
+    #[error("the PKCS#11 URI has `{0}` twice; remove one")]
     Duplicate(&'static str),
     /// This attribute has an invalid value.
+    #[error("the PKCS#11 URI has an empty or invalid `{0}`; write special bytes as in %20")]
     Value(&'static str),
     /// Its `type` is not that of a secret or private key.
+    #[error("the PKCS#11 URI must have the `type` secret-key or private, or none")]
     Type,
     /// It is longer than [`URI_BYTES_MAX`].
+    #[error("the PKCS#11 URI is longer than {URI_BYTES_MAX} bytes; remove unnecessary attributes")]
     TooLong,
     /// It must name a key, but does not.
+    #[error("the PKCS#11 URI names no key; add `;object=LABEL` or `;id=%01`")]
     NoKey,
     /// It must name a token, but names a key.
+    #[error("the PKCS#11 URI must name only a token; remove `object`, `id` and `type`")]
     NotAToken,
 }
 
@@ -193,45 +214,6 @@ impl fmt::Display for Uri {
         Ok(())
     }
 }
-
-impl fmt::Display for UriError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("the PKCS#11 URI ")?;
-        match self {
-            Self::Scheme => out.write_str("must begin with `pkcs11:`, as in pkcs11:token=NAME"),
-            Self::Pin => out.write_str(
-                "must not contain a PIN; remove it, and give strongroom-token a --pin-file",
-            ),
-            Self::Query => out.write_str(
-                "must not have a query; remove it, because the --module of strongroom-token \
-                 selects the module",
-            ),
-            Self::SlotId => out.write_str(
-                "must not contain `slot-id`, because slot numbers change; use `token` or `serial`",
-            ),
-            Self::Unknown => out.write_str(
-                "has an unknown attribute; use NAME=VALUE pairs separated by `;`, with names such \
-                 as `token`, `serial`, `object` and `id`",
-            ),
-            Self::Duplicate(name) => write!(out, "has `{name}` twice; remove one"),
-            Self::Value(name) => write!(
-                out,
-                "has an empty or invalid `{name}`; write special bytes as in %20"
-            ),
-            Self::Type => out.write_str("must have the `type` secret-key or private, or none"),
-            Self::TooLong => write!(
-                out,
-                "is longer than {URI_BYTES_MAX} bytes; remove unnecessary attributes"
-            ),
-            Self::NoKey => out.write_str("names no key; add `;object=LABEL` or `;id=%01`"),
-            Self::NotAToken => {
-                out.write_str("must name only a token; remove `object`, `id` and `type`")
-            }
-        }
-    }
-}
-
-impl std::error::Error for UriError {}
 
 /// §2.3: a version without a minor number has the minor number 0.
 fn parse_version(text: &str) -> Option<Vec<u8>> {

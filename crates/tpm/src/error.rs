@@ -1,8 +1,8 @@
 //! The errors of this crate, and their mapping from I/O errors and response codes. Each message
 //! names the cause and a remedy, and contains no secret.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fmt, io};
 
 use crate::connection::CALL_TIME_MAX;
 use crate::wire::Command;
@@ -32,66 +32,165 @@ mod rc {
     pub(super) const BAD_AUTH: u32 = 0x0a2;
 }
 
+const REPLACE_SLOT: &str = "unseal with another slot, then replace this one";
+const ADMIT_DEVICE: &str =
+    "under systemd, PrivateDevices=yes hides the TPM, so install the drop-in that admits it";
+
 /// The reason why nothing was parsed, sealed or unsealed.
-#[derive(Debug)]
+// Paths are written with `Debug`, which escapes control characters.
+#[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The text is not a list of PCRs.
+    #[error(
+        "invalid list of PCRs; enter numbers from 0 to 23 with commas between them, such \
+         as 7 or 0,2,7"
+    )]
     InvalidPcrs,
     /// The sealed object is malformed, or fails the TPM's integrity check.
+    #[error("the sealed TPM object is damaged; {REPLACE_SLOT}")]
     Damaged,
     /// The sealed object has this unknown version.
+    #[error("the sealed TPM object has the unknown format {0}; upgrade Strongroom")]
     NewerFormat(u8),
     /// The PIN is missing or empty. The TPM was not contacted.
+    #[error("the TPM PIN is missing or empty; enter a PIN")]
     PinRequired,
     /// A PIN was given for an object that has none. The TPM was not contacted.
+    #[error("this TPM slot has no PIN; unseal without one")]
     UnexpectedPin,
 
     /// The device does not exist.
+    #[error(
+        "the TPM device {0:?} does not exist; check the path, and enable the TPM in \
+         the firmware settings; {ADMIT_DEVICE}"
+    )]
     Absent(PathBuf),
     /// The path is neither a character device nor a socket.
+    #[error(
+        "{0:?} is neither a character device nor a Unix socket; name a TPM, such as \
+         /dev/tpmrm0"
+    )]
     NotADevice(PathBuf),
     /// The process may not open the device.
+    #[error(
+        "permission to open the TPM device {0:?} is denied; add this user to the \
+         device's group, usually tss; {ADMIT_DEVICE}"
+    )]
     PermissionDenied(PathBuf),
     /// Another process has opened a device that admits only one.
+    #[error(
+        "another process is using the TPM device {0:?}; use /dev/tpmrm0, which \
+         processes can share"
+    )]
     InUse(PathBuf),
     /// Any other I/O error.
+    #[error(
+        "cannot use the TPM device {0:?}: {1}; check the kernel log, or that \
+         the simulator is running"
+    )]
     Io(PathBuf, io::Error),
     /// The TPM closed the connection.
+    #[error(
+        "the TPM closed the connection; check that the device is a TPM, or restart the \
+         simulator"
+    )]
     Closed,
     /// The TPM did not answer in time.
+    #[error(
+        "the TPM did not answer within {} seconds; stop any program that is holding it, \
+         or restart the machine",
+        CALL_TIME_MAX.as_secs()
+    )]
     TimedOut,
     /// A response is malformed.
+    #[error("the TPM's response is malformed; check that the device is a TPM 2.0")]
     InvalidResponse,
     /// A command or a response fails its HMAC check.
+    #[error(
+        "a message to or from the TPM was altered; check the machine for tampering before \
+         you try again"
+    )]
     Unauthentic,
 
     /// The device is a TPM 1.2.
+    #[error(
+        "the device is a TPM 1.2; select TPM 2.0 in the firmware settings, or start swtpm \
+         with --tpm2"
+    )]
     Version,
     /// The TPM has not received TPM2_Startup.
+    #[error(
+        "the TPM has not been started up; run `tpm2_startup --clear`, or start swtpm with \
+         --flags startup-clear"
+    )]
     NotStarted,
     /// The TPM is in failure mode.
+    #[error(
+        "the TPM is in failure mode or not initialized; restart the machine, or start \
+         swtpm with --flags startup-clear"
+    )]
     Failed,
     /// The TPM keeps postponing a command.
+    #[error("the TPM is busy or testing itself; try again later")]
     Busy,
     /// The TPM has no room for another object or session.
+    #[error(
+        "the TPM is full of objects or sessions that other programs left; run \
+         `tpm2_flushcontext -t` and `tpm2_flushcontext -l` on the raw device, and then \
+         use /dev/tpmrm0, which frees them itself"
+    )]
     Full,
     /// The owner hierarchy has a password.
+    #[error(
+        "the TPM has an owner password, which is not supported; remove it with \
+         `tpm2_changeauth -c owner -p PASSWORD`, or use another kind of slot"
+    )]
     OwnerPassword,
     /// The owner hierarchy is disabled.
+    #[error(
+        "the TPM's storage hierarchy is disabled; enable it in the firmware settings, and \
+         restart the machine"
+    )]
     OwnerDisabled,
     /// The storage key is not the one that sealed the object.
+    #[error("the slot was sealed to another TPM, or this TPM has been cleared; {REPLACE_SLOT}")]
     OtherTpm,
     /// The SHA-256 bank lacks this PCR.
+    #[error(
+        "the TPM has no PCR {0} in its SHA-256 bank; enable the bank in the firmware \
+         settings or with `tpm2_pcrallocate sha256:all`, and restart the machine"
+    )]
     PcrNotAllocated(u8),
     /// A selected PCR has another value than at sealing.
+    #[error(
+        "the TPM's PCRs have changed since the slot was sealed; undo the change to the \
+         firmware or boot settings, or {REPLACE_SLOT}"
+    )]
     PcrsChanged,
     /// PCRs are extended too often for a policy session to complete.
+    #[error(
+        "the TPM's PCRs are being extended continuously; try again when the machine is \
+         less busy"
+    )]
     PcrsUnstable,
     /// The TPM rejected the PIN, and counted the attempt.
+    #[error(
+        "the TPM rejected the PIN; check it before you try again, because repeated \
+         failures lock the TPM"
+    )]
     WrongPin,
     /// The TPM accepts no PIN until its lockout ends.
+    #[error(
+        "the TPM is locked after too many wrong PINs or power failures; wait for its \
+         recovery time, run `tpm2_dictionarylockout --clear-lockout`, or unseal with \
+         another slot"
+    )]
     Lockout,
     /// Any other response code.
+    #[error(
+        "the TPM refused command {command:#x} with code {code:#x}; run \
+         `tpm2_rc_decode {code:#x}` for the cause"
+    )]
     Refused {
         /// The `TPM_CC`.
         command: u32,
@@ -143,127 +242,3 @@ impl Error {
         }
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const REPLACE_SLOT: &str = "unseal with another slot, then replace this one";
-        const ADMIT_DEVICE: &str = "under systemd, PrivateDevices=yes hides the TPM, so install \
-                                    the drop-in that admits it";
-        // Paths are written with `Debug`, which escapes control characters.
-        match self {
-            Self::InvalidPcrs => out.write_str(
-                "invalid list of PCRs; enter numbers from 0 to 23 with commas between them, such \
-                 as 7 or 0,2,7",
-            ),
-            Self::Damaged => write!(out, "the sealed TPM object is damaged; {REPLACE_SLOT}"),
-            Self::NewerFormat(version) => write!(
-                out,
-                "the sealed TPM object has the unknown format {version}; upgrade Strongroom"
-            ),
-            Self::PinRequired => out.write_str("the TPM PIN is missing or empty; enter a PIN"),
-            Self::UnexpectedPin => out.write_str("this TPM slot has no PIN; unseal without one"),
-            Self::Absent(device) => write!(
-                out,
-                "the TPM device {device:?} does not exist; check the path, and enable the TPM in \
-                 the firmware settings; {ADMIT_DEVICE}"
-            ),
-            Self::NotADevice(device) => write!(
-                out,
-                "{device:?} is neither a character device nor a Unix socket; name a TPM, such as \
-                 /dev/tpmrm0"
-            ),
-            Self::PermissionDenied(device) => write!(
-                out,
-                "permission to open the TPM device {device:?} is denied; add this user to the \
-                 device's group, usually tss; {ADMIT_DEVICE}"
-            ),
-            Self::InUse(device) => write!(
-                out,
-                "another process is using the TPM device {device:?}; use /dev/tpmrm0, which \
-                 processes can share"
-            ),
-            Self::Io(device, error) => write!(
-                out,
-                "cannot use the TPM device {device:?}: {error}; check the kernel log, or that \
-                 the simulator is running"
-            ),
-            Self::Closed => out.write_str(
-                "the TPM closed the connection; check that the device is a TPM, or restart the \
-                 simulator",
-            ),
-            Self::TimedOut => write!(
-                out,
-                "the TPM did not answer within {} seconds; stop any program that is holding it, \
-                 or restart the machine",
-                CALL_TIME_MAX.as_secs()
-            ),
-            Self::InvalidResponse => {
-                out.write_str("the TPM's response is malformed; check that the device is a TPM 2.0")
-            }
-            Self::Unauthentic => out.write_str(
-                "a message to or from the TPM was altered; check the machine for tampering before \
-                 you try again",
-            ),
-            Self::Version => out.write_str(
-                "the device is a TPM 1.2; select TPM 2.0 in the firmware settings, or start swtpm \
-                 with --tpm2",
-            ),
-            Self::NotStarted => out.write_str(
-                "the TPM has not been started up; run `tpm2_startup --clear`, or start swtpm with \
-                 --flags startup-clear",
-            ),
-            Self::Failed => out.write_str(
-                "the TPM is in failure mode or not initialized; restart the machine, or start \
-                 swtpm with --flags startup-clear",
-            ),
-            Self::Busy => out.write_str("the TPM is busy or testing itself; try again later"),
-            Self::Full => out.write_str(
-                "the TPM is full of objects or sessions that other programs left; run \
-                 `tpm2_flushcontext -t` and `tpm2_flushcontext -l` on the raw device, and then \
-                 use /dev/tpmrm0, which frees them itself",
-            ),
-            Self::OwnerPassword => out.write_str(
-                "the TPM has an owner password, which is not supported; remove it with \
-                 `tpm2_changeauth -c owner -p PASSWORD`, or use another kind of slot",
-            ),
-            Self::OwnerDisabled => out.write_str(
-                "the TPM's storage hierarchy is disabled; enable it in the firmware settings, and \
-                 restart the machine",
-            ),
-            Self::OtherTpm => write!(
-                out,
-                "the slot was sealed to another TPM, or this TPM has been cleared; {REPLACE_SLOT}"
-            ),
-            Self::PcrNotAllocated(index) => write!(
-                out,
-                "the TPM has no PCR {index} in its SHA-256 bank; enable the bank in the firmware \
-                 settings or with `tpm2_pcrallocate sha256:all`, and restart the machine"
-            ),
-            Self::PcrsChanged => write!(
-                out,
-                "the TPM's PCRs have changed since the slot was sealed; undo the change to the \
-                 firmware or boot settings, or {REPLACE_SLOT}"
-            ),
-            Self::PcrsUnstable => out.write_str(
-                "the TPM's PCRs are being extended continuously; try again when the machine is \
-                 less busy",
-            ),
-            Self::WrongPin => out.write_str(
-                "the TPM rejected the PIN; check it before you try again, because repeated \
-                 failures lock the TPM",
-            ),
-            Self::Lockout => out.write_str(
-                "the TPM is locked after too many wrong PINs or power failures; wait for its \
-                 recovery time, run `tpm2_dictionarylockout --clear-lockout`, or unseal with \
-                 another slot",
-            ),
-            Self::Refused { command, code } => write!(
-                out,
-                "the TPM refused command {command:#x} with code {code:#x}; run \
-                 `tpm2_rc_decode {code:#x}` for the cause"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for Error {}

@@ -1,7 +1,5 @@
 //! Error responses, and the reasons for which a message is invalid.
 
-use std::fmt;
-
 use crate::members::{Members, write_object};
 
 /// The specification requires fewer than 512 characters.
@@ -47,17 +45,22 @@ pub struct ErrorResponse {
 }
 
 /// The reason that a message was rejected. It never contains the message's content.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Invalid {
     /// The body is not one JSON object with unique member names.
+    #[error("the body must be a JSON object with unique names")]
     NotJson,
     /// A request has a member that its operation does not define.
+    #[error("the body has a member that the operation does not define")]
     UnknownMember,
     /// The named member is required.
+    #[error("{0} is required")]
     Missing(&'static str),
     /// The named member does not have the described form.
+    #[error("{0} must be {1}")]
     Malformed(&'static str, &'static str),
     /// The named member has more than this number of bytes.
+    #[error("{0} must have at most {1} bytes")]
     TooLong(&'static str, usize),
 }
 
@@ -158,19 +161,3 @@ impl From<Invalid> for ErrorResponse {
         Self::new(name, &format!("The request is invalid: {invalid}."))
     }
 }
-
-impl fmt::Display for Invalid {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotJson => out.write_str("the body must be a JSON object with unique names"),
-            Self::UnknownMember => {
-                out.write_str("the body has a member that the operation does not define")
-            }
-            Self::Missing(member) => write!(out, "{member} is required"),
-            Self::Malformed(member, form) => write!(out, "{member} must be {form}"),
-            Self::TooLong(member, limit) => write!(out, "{member} must have at most {limit} bytes"),
-        }
-    }
-}
-
-impl std::error::Error for Invalid {}

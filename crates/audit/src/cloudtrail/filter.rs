@@ -1,7 +1,5 @@
 //! The filters of a search, which the server and the command line share.
 
-use std::fmt;
-
 use minicbor::{Decode, Encode};
 
 use super::assets::{folder_mark, may_change_folder_of};
@@ -88,11 +86,15 @@ pub enum OutcomeFilter {
 }
 
 /// Why a filter cannot match any event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidFilter {
     /// The principal or the resource is no exact name.
+    #[error(
+        "a principal or resource must be an exact name, ID or complete ARN, without wildcards or surrounding spaces"
+    )]
     Name,
     /// An operation is no name of one.
+    #[error("an operation must be a name such as Decrypt, without its service")]
     Operation,
 }
 
@@ -321,16 +323,3 @@ impl Event<'_> {
             && !self.has_outcome(OutcomeFilter::Denied)
     }
 }
-
-impl fmt::Display for InvalidFilter {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(match self {
-            Self::Name => {
-                "a principal or resource must be an exact name, ID or complete ARN, without wildcards or surrounding spaces"
-            }
-            Self::Operation => "an operation must be a name such as Decrypt, without its service",
-        })
-    }
-}
-
-impl std::error::Error for InvalidFilter {}

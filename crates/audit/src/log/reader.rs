@@ -1,7 +1,6 @@
 //! Reads a segment frame by frame and checks each against the one before it. Whether the segment belongs where
 //! it stands is the verifier's business.
 
-use std::fmt;
 use std::io::{self, Read};
 
 use super::dictionary::Dictionary;
@@ -32,9 +31,10 @@ impl Frame {
 }
 
 /// Why a segment cannot be read on.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// The segment ends within the frame at `offset`, as after a crash. Everything before is intact.
+    #[error("the audit log ends within a frame at byte {offset}")]
     Torn {
         /// The end of the intact part.
         offset: u64,
@@ -42,6 +42,7 @@ pub enum LogError {
         bytes: u64,
     },
     /// The frame at `offset` is damaged, and no crash explains it.
+    #[error("the audit log is damaged at byte {offset}")]
     Damaged {
         /// Where the damaged frame begins.
         offset: u64,
@@ -49,7 +50,8 @@ pub enum LogError {
         payload: Option<Vec<u8>>,
     },
     /// The source failed.
-    Read(io::Error),
+    #[error("the audit log cannot be read")]
+    Read(#[source] io::Error),
 }
 
 /// Iterates over the frames of a segment from its start; ends after the first error.
@@ -225,27 +227,4 @@ impl<R: Read> Iterator for LogReader<R> {
 
 fn long(count: usize) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
-}
-
-impl fmt::Display for LogError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Torn { offset, .. } => {
-                write!(out, "the audit log ends within a frame at byte {offset}")
-            }
-            Self::Damaged { offset, .. } => {
-                write!(out, "the audit log is damaged at byte {offset}")
-            }
-            Self::Read(_) => write!(out, "the audit log cannot be read"),
-        }
-    }
-}
-
-impl std::error::Error for LogError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Read(error) => Some(error),
-            Self::Torn { .. } | Self::Damaged { .. } => None,
-        }
-    }
 }

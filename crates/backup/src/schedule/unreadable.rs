@@ -11,7 +11,8 @@ use rustix::io::Errno;
 pub(crate) const SKIPPED_MAX: usize = 16;
 
 /// The payload of an error that concerns only the file `name`. As a reader, it fails with that error.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{name}: {obstacle}")]
 pub(crate) struct Unreadable {
     pub(crate) name: String,
     pub(crate) obstacle: Obstacle,
@@ -37,14 +38,6 @@ impl io::Read for Unreadable {
         Err(io::Error::other(self.clone()))
     }
 }
-
-impl fmt::Display for Unreadable {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}: {}", self.name, self.obstacle)
-    }
-}
-
-impl std::error::Error for Unreadable {}
 
 impl Obstacle {
     pub(crate) fn remedy(self) -> &'static str {

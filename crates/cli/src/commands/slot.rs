@@ -3,7 +3,6 @@
 mod add;
 mod list;
 
-use std::fmt;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -75,16 +74,9 @@ struct Removal {
 }
 
 /// A failure after which the change may still take effect.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 struct Uncertain(String);
-
-impl fmt::Display for Uncertain {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Uncertain {}
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {

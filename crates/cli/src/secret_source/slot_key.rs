@@ -1,7 +1,6 @@
 //! The key file of a destroyable slot. The slot's secret is the XOR of this file and the value that
 //! its device protects, so erasing the file disables the slot in every copy of `hsm.seal`.
 
-use std::fmt;
 use std::path::Path;
 
 use strongroom_base::{Env, Secret};
@@ -17,7 +16,11 @@ type Bytes = Secret<[u8; HARDWARE_SECRET_LENGTH]>;
 pub(crate) struct SlotKey([u8; 16]);
 
 /// The data folder does not have a slot's key file.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "a tamper alarm destroyed the slot, or it was added in another data folder; unseal \
+     with a passphrase or shares, and add a new slot"
+)]
 pub(crate) struct Missing;
 
 impl SlotKey {
@@ -84,17 +87,6 @@ impl SlotKey {
         slot_key_name(&self.0)
     }
 }
-
-impl fmt::Display for Missing {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(
-            "a tamper alarm destroyed the slot, or it was added in another data folder; unseal \
-             with a passphrase or shares, and add a new slot",
-        )
-    }
-}
-
-impl std::error::Error for Missing {}
 
 #[cfg(test)]
 mod tests {

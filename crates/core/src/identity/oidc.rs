@@ -120,16 +120,9 @@ impl Provider {
 }
 
 /// The reason why an identity provider is invalid, as a message for the operator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct InvalidProvider(&'static str);
-
-impl std::fmt::Display for InvalidProvider {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str(self.0)
-    }
-}
-
-impl std::error::Error for InvalidProvider {}
 
 /// An account's own registration of a provider in IAM.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -86,7 +86,7 @@ impl std::fmt::Display for Mismatch {
 }
 
 /// Why the store is not anchored.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum AnchorError {
     /// The store does not match its anchor.
     Mismatch(Box<Mismatch>),
@@ -148,8 +148,6 @@ impl std::fmt::Display for AnchorError {
         }
     }
 }
-
-impl std::error::Error for AnchorError {}
 
 impl From<CallError> for AnchorError {
     fn from(error: CallError) -> Self {

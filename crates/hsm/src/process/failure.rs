@@ -1,7 +1,6 @@
 //! The errors that prevent a key process from starting, with their remedies. They occur before any
 //! secret exists.
 
-use std::error::Error;
 use std::fmt;
 use std::io;
 
@@ -12,23 +11,35 @@ use crate::jail::JailError;
 use crate::threads::SpawnError;
 
 /// Why the process does not start.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// There is no secret memory to work in.
+    #[error(transparent)]
     Arena(ArenaError),
     /// The ordinary memory, for data that is not secret, could not be mapped.
-    Ordinary(io::Error),
+    #[error("cannot allocate memory")]
+    Ordinary(#[source] io::Error),
     /// The crypto library would keep keys outside the arena.
+    #[error("the crypto library would allocate keys outside the secret arena")]
     Allocator,
     /// The passphrase memory could not be mapped.
-    Scratch(io::Error),
+    #[error("cannot allocate memory for passphrase derivation")]
+    Scratch(#[source] io::Error),
     /// The sockets are not those of its role, or cannot be prepared.
-    Sockets(io::Error),
+    #[error("the inherited sockets are not valid for this process's role")]
+    Sockets(#[source] io::Error),
     /// A mandatory protection is missing.
+    #[error(transparent)]
     Jail(JailError),
     /// A thread could not be made.
+    #[error(transparent)]
     Thread(SpawnError),
     /// Too little memory may be locked for a single lane.
+    #[error(
+        "keys need at least {} MiB of locked memory, but the limit RLIMIT_MEMLOCK is {} \
+         KiB; {RAISE_LOCK_LIMIT}",
+        .least.div_ceil(1 << 20), .allowed >> 10
+    )]
     NoRoom {
         /// The bytes that are needed.
         least: usize,
@@ -36,6 +47,7 @@ pub enum StartError {
         allowed: usize,
     },
     /// Secret memory is required, and the kernel provides too little.
+    #[error(fmt = no_secret_memory)]
     NoSecretMemory {
         /// The bytes that are needed.
         least: usize,
@@ -57,63 +69,25 @@ impl StartError {
     }
 }
 
-impl fmt::Display for StartError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Arena(error) => write!(out, "{error}"),
-            Self::Ordinary(_) => out.write_str("cannot allocate memory"),
-            Self::Allocator => {
-                out.write_str("the crypto library would allocate keys outside the secret arena")
-            }
-            Self::Scratch(_) => out.write_str("cannot allocate memory for passphrase derivation"),
-            Self::Sockets(_) => {
-                out.write_str("the inherited sockets are not valid for this process's role")
-            }
-            Self::Jail(error) => write!(out, "{error}"),
-            Self::Thread(error) => write!(out, "{error}"),
-            Self::NoRoom { least, allowed } => write!(
-                out,
-                "keys need at least {} MiB of locked memory, but the limit RLIMIT_MEMLOCK is {} \
-                 KiB; {RAISE_LOCK_LIMIT}",
-                least.div_ceil(1 << 20),
-                allowed >> 10
-            ),
-            Self::NoSecretMemory {
-                least,
-                allowed,
-                cause,
-            } => match cause.kind() {
-                io::ErrorKind::OutOfMemory | io::ErrorKind::WouldBlock => write!(
-                    out,
-                    "{} MiB of secret memory are required, but less is available under the limit \
-                     of {} KiB, which other processes of this user may share; {RAISE_LOCK_LIMIT}",
-                    least.div_ceil(1 << 20),
-                    allowed >> 10
-                ),
-                _ => write!(
-                    out,
-                    "secret memory is required, but memfd_secret failed: {cause}; it needs Linux \
-                     5.14 or newer, secretmem.enable=1 before Linux 6.5, and a seccomp profile that \
-                     allows it"
-                ),
-            },
-        }
-    }
-}
-
-impl Error for StartError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        match self {
-            Self::Arena(ArenaError::TooSmall { cause, .. })
-            | Self::Ordinary(cause)
-            | Self::Scratch(cause)
-            | Self::Sockets(cause) => Some(cause),
-            Self::Jail(error) => error.source(),
-            Self::Thread(error) => error.source(),
-            Self::Arena(ArenaError::AlreadyEntered)
-            | Self::Allocator
-            | Self::NoRoom { .. }
-            | Self::NoSecretMemory { .. } => None,
-        }
+fn no_secret_memory(
+    least: &usize,
+    allowed: &usize,
+    cause: &io::Error,
+    out: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
+    match cause.kind() {
+        io::ErrorKind::OutOfMemory | io::ErrorKind::WouldBlock => write!(
+            out,
+            "{} MiB of secret memory are required, but less is available under the limit \
+             of {} KiB, which other processes of this user may share; {RAISE_LOCK_LIMIT}",
+            least.div_ceil(1 << 20),
+            allowed >> 10
+        ),
+        _ => write!(
+            out,
+            "secret memory is required, but memfd_secret failed: {cause}; it needs Linux \
+             5.14 or newer, secretmem.enable=1 before Linux 6.5, and a seccomp profile that \
+             allows it"
+        ),
     }
 }

@@ -16,16 +16,9 @@ pub type ResponseBody = UnsyncBoxBody<Bytes, StreamAborted>;
 
 /// The rest of an object could not be read or authenticated. This aborts the connection, so that
 /// the client cannot mistake the partial body for the whole object.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("the rest of the object cannot be read")]
 pub struct StreamAborted;
-
-impl std::fmt::Display for StreamAborted {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str("the rest of the object cannot be read")
-    }
-}
-
-impl std::error::Error for StreamAborted {}
 
 /// A response body that streams an object. Each frame is authenticated before it is sent, and the
 /// next is read only on demand.

@@ -17,7 +17,6 @@ mod tombstones;
 mod uploads;
 mod writer;
 
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -53,51 +52,33 @@ const LOW_DIVISOR: u64 = 5;
 const PLENTY_BYTES: u64 = 10 << 30;
 
 /// Why a folder cannot be opened.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Another process has locked it.
+    #[error("another process is using this object folder")]
     InUse,
     /// A newer release wrote it.
+    #[error("this object folder was written by a newer version of Strongroom; start that version")]
     Newer,
     /// It has a pre-release format.
+    #[error(
+        "this object folder has a pre-release format; copy its objects out with the \
+         version that wrote it, then start this version with a new folder"
+    )]
     Unreleased,
     /// This directory contains files that are newer than the index.
+    #[error(
+        "index.db is missing or older than the files in {}; put back the matching index.db, or move those files away",
+        .0.display()
+    )]
     StaleIndex(PathBuf),
     /// The index is corrupt, or belongs to another application.
+    #[error("index.db in the object folder is damaged ({0}); restore the folder from a backup")]
     Corrupt(String),
     /// An I/O operation failed.
+    #[error("cannot use the object folder ({0}); check its path, owner and disk")]
     Io(io::Error),
 }
-
-impl fmt::Display for OpenError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::InUse => out.write_str("another process is using this object folder"),
-            Self::Newer => out.write_str(
-                "this object folder was written by a newer version of Strongroom; start that version",
-            ),
-            Self::Unreleased => out.write_str(
-                "this object folder has a pre-release format; copy its objects out with the \
-                 version that wrote it, then start this version with a new folder",
-            ),
-            Self::StaleIndex(files) => write!(
-                out,
-                "index.db is missing or older than the files in {}; put back the matching index.db, or move those files away",
-                files.display()
-            ),
-            Self::Corrupt(reason) => write!(
-                out,
-                "index.db in the object folder is damaged ({reason}); restore the folder from a backup"
-            ),
-            Self::Io(error) => write!(
-                out,
-                "cannot use the object folder ({error}); check its path, owner and disk"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for OpenError {}
 
 impl From<io::Error> for OpenError {
     fn from(error: io::Error) -> Self {

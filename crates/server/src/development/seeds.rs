@@ -131,7 +131,7 @@ pub struct SeededParameter {
 }
 
 /// An error while applying a seed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub struct SeedError {
     place: String,
     failure: Failure,
@@ -147,8 +147,6 @@ impl std::fmt::Display for SeedError {
         }
     }
 }
-
-impl std::error::Error for SeedError {}
 
 /// Creates the resources of `seed` that `kms` lacks. Users come before keys, whose policies and
 /// grants may name them.

@@ -235,16 +235,9 @@ enum Piece {
 }
 
 /// The error for a body that was truncated, or stalled for too long.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("the body ended unexpectedly")]
 pub(super) struct BrokenOff;
-
-impl std::fmt::Display for BrokenOff {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str("the body ended unexpectedly")
-    }
-}
-
-impl std::error::Error for BrokenOff {}
 
 impl Body for Piped {
     type Data = Bytes;

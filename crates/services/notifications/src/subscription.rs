@@ -1,7 +1,6 @@
 //! The conditions and events that a webhook receives.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use strongroom_audit::Record;
 use strongroom_audit::cloudtrail::{Event, Filter};
@@ -65,25 +64,40 @@ pub struct Rule {
 }
 
 /// Why a subscription is refused.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSubscription {
     /// No kind or operation has this name, but one may have a similar name. The list has the kinds.
+    #[error("unknown event {0:?}; {advice}", advice = suggest_event(*.1, .2))]
     UnknownName(String, Option<&'static str>, Vec<&'static str>),
     /// The operation is recorded only as a data event of a trail.
+    #[error("{0} cannot be an event; to record calls on S3 objects, select data events in a trail")]
     ObjectOperation(&'static str),
     /// This name cannot be limited to a resource.
+    #[error("the event {0} takes no resource")]
     TakesNoResource(&'static str),
     /// The resource is a pattern or a partial ARN.
+    #[error(
+        "an event's resource must be an exact name or ARN, or a folder such as prod/ or prod/*"
+    )]
     InexactResource,
     /// The resource is a folder, but this event concerns neither secrets nor parameters.
+    #[error("the event {0} can never match this folder; only secrets and parameters have folders")]
     HasNoFolders(&'static str),
     /// No secret or parameter can have this name or ARN.
+    #[error("the event can never match, because no secret or parameter can have this name or ARN")]
     NotAPath,
     /// The resource of a KMS operation is no key ID or ARN.
+    #[error("name a key by its ID or ARN; an alias would miss the calls that do not use it")]
     NotAKey,
     /// Too many webhooks of one scope have events.
+    #[error(
+        "at most {EVENT_WEBHOOKS_MAX} webhooks of the server, and of each account, can have events"
+    )]
     TooManyWebhooks,
     /// An automation is not the ARN of a user or role.
+    #[error(
+        "name an automation by the ARN of its user or role, such as arn:aws:iam::111122223333:role/deploy"
+    )]
     NotAPrincipal,
 }
 
@@ -311,46 +325,13 @@ pub fn check_limits(subscriptions: &[Subscription]) -> Result<(), InvalidSubscri
     }
 }
 
-impl fmt::Display for InvalidSubscription {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::UnknownName(name, Some(meant), _) => {
-                write!(out, "unknown event {name:?}; did you mean {meant}?")
-            }
-            Self::UnknownName(name, None, kinds) => {
-                let kinds = kinds.join(", ");
-                write!(
-                    out,
-                    "unknown event {name:?}; use an API operation such as DeleteSecret, or one of {DEFAULT}, {kinds}"
-                )
-            }
-            Self::ObjectOperation(name) => write!(
-                out,
-                "{name} cannot be an event; to record calls on S3 objects, select data events in a trail"
-            ),
-            Self::TakesNoResource(name) => write!(out, "the event {name} takes no resource"),
-            Self::InexactResource => {
-                out.write_str("an event's resource must be an exact name or ARN, or a folder such as prod/ or prod/*")
-            }
-            Self::HasNoFolders(name) => write!(
-                out,
-                "the event {name} can never match this folder; only secrets and parameters have folders"
-            ),
-            Self::NotAPath => out.write_str(
-                "the event can never match, because no secret or parameter can have this name or ARN",
-            ),
-            Self::NotAKey => out.write_str(
-                "name a key by its ID or ARN; an alias would miss the calls that do not use it",
-            ),
-            Self::NotAPrincipal => out.write_str(
-                "name an automation by the ARN of its user or role, such as arn:aws:iam::111122223333:role/deploy",
-            ),
-            Self::TooManyWebhooks => write!(
-                out,
-                "at most {EVENT_WEBHOOKS_MAX} webhooks of the server, and of each account, can have events"
-            ),
-        }
+/// Suggests what to write instead of an unknown event name.
+fn suggest_event(meant: Option<&str>, kinds: &[&str]) -> String {
+    match meant {
+        Some(meant) => format!("did you mean {meant}?"),
+        None => format!(
+            "use an API operation such as DeleteSecret, or one of {DEFAULT}, {}",
+            kinds.join(", ")
+        ),
     }
 }
-
-impl std::error::Error for InvalidSubscription {}

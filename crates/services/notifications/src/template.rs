@@ -3,7 +3,6 @@
 
 mod ready;
 
-use std::fmt;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -37,17 +36,30 @@ enum Body {
 }
 
 /// Why a template is refused. It can contain a secret, so no error repeats it.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTemplate {
     /// It is no ready template, and has no placeholder.
+    #[error(
+        "the template must be one of {}, or a body with a placeholder such as {{{{text}}}}",
+        ready_names()
+    )]
     Constant,
     /// It begins like JSON, but has an error in this line and column.
+    #[error(
+        "the template is invalid JSON at line {0}, column {1}; placeholders belong inside strings"
+    )]
     Json(usize, usize),
     /// A placeholder is unknown, is not closed, or is in the name of a member.
+    #[error(
+        "the template has an invalid placeholder; write {{{{NAME}}}} in a value, where NAME is one of {}",
+        PLACEHOLDERS.join(", ")
+    )]
     Placeholder,
     /// A filter is unknown.
+    #[error("the template has an unknown filter; use slack, code, or a length of at least 3 bytes")]
     Filter,
     /// It needs a token, and the webhook has none.
+    #[error("the template contains a token; set token_file")]
     NoToken,
 }
 
@@ -219,30 +231,3 @@ fn filtered(value: &str, filter: &str) -> Option<String> {
         }
     })
 }
-
-impl fmt::Display for InvalidTemplate {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Constant => write!(
-                out,
-                "the template must be one of {}, or a body with a placeholder such as {{{{text}}}}",
-                ready_names()
-            ),
-            Self::Json(line, column) => write!(
-                out,
-                "the template is invalid JSON at line {line}, column {column}; placeholders belong inside strings"
-            ),
-            Self::Placeholder => write!(
-                out,
-                "the template has an invalid placeholder; write {{{{NAME}}}} in a value, where NAME is one of {}",
-                PLACEHOLDERS.join(", ")
-            ),
-            Self::Filter => out.write_str(
-                "the template has an unknown filter; use slack, code, or a length of at least 3 bytes",
-            ),
-            Self::NoToken => out.write_str("the template contains a token; set token_file"),
-        }
-    }
-}
-
-impl std::error::Error for InvalidTemplate {}

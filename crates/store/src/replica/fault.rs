@@ -1,7 +1,5 @@
 //! Why a copy cannot follow its shared store, with the remedy for each cause.
 
-use std::fmt;
-
 use crate::engine::StoreError;
 use crate::shared::SharedError;
 
@@ -11,19 +9,34 @@ const START_OVER: &str = "check the etcd address; if the data is lost, stop all 
     the node with the highest index among those that report this";
 
 /// Why a copy cannot follow its shared store. Nothing in the copy was changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// The shared store failed.
-    Shared(SharedError),
+    #[error(transparent)]
+    Shared(#[from] SharedError),
     /// The local copy failed.
+    #[error(
+        "this node's copy of the store cannot be updated: {0}; check its disk, or \
+         remove the node and join it again"
+    )]
     Copy(StoreError),
     /// The shared store has no head.
+    #[error("etcd has no store under this prefix; {START_OVER}")]
     Empty,
     /// Its head was not written by this cluster.
+    #[error("the store under this prefix in etcd belongs to another cluster; {START_OVER}")]
     Foreign,
     /// Its rows are not those that its head describes.
+    #[error(
+        "records in etcd were changed, added or removed by something other than a node; \
+         {START_OVER}"
+    )]
     Altered,
     /// Its head is older than the copy.
+    #[error(
+        "etcd is at index {shared}, older than this node's copy at {copy}, as after \
+         restoring a snapshot; {START_OVER}"
+    )]
     RolledBack {
         /// The index of the shared store.
         shared: u64,
@@ -31,12 +44,26 @@ pub enum Fault {
         copy: u64,
     },
     /// Its history does not contain the copy's last commit.
+    #[error(
+        "the history in etcd differs from this node's copy, as after restoring a \
+         snapshot; {START_OVER}"
+    )]
     Diverged,
     /// The copy is older than every term that the shared store remembers.
+    #[error(
+        "this node cannot verify that etcd continues its copy, because the leader changed \
+         too often while it was offline; remove the node and join it again"
+    )]
     Outdated,
     /// An operator has moved the store elsewhere.
+    #[error(
+        "`strongroom move` has closed this prefix in etcd; if it was interrupted on this \
+         node, repeat it with an unused prefix; if it ran on another, stop this node \
+         and keep its audit log, then join that node with a new data folder"
+    )]
     Moved,
     /// The head has a format that this version cannot read.
+    #[error("a newer version of Strongroom wrote the store in etcd; upgrade this node")]
     Newer,
 }
 
@@ -48,59 +75,6 @@ impl Fault {
             self,
             Self::Shared(Unavailable(_) | Compacted) | Self::Copy(StoreError::Busy)
         )
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Shared(error) => error.fmt(out),
-            Self::Copy(error) => write!(
-                out,
-                "this node's copy of the store cannot be updated: {error}; check its disk, or \
-                 remove the node and join it again"
-            ),
-            Self::Empty => write!(out, "etcd has no store under this prefix; {START_OVER}"),
-            Self::Foreign => write!(
-                out,
-                "the store under this prefix in etcd belongs to another cluster; {START_OVER}"
-            ),
-            Self::Altered => write!(
-                out,
-                "records in etcd were changed, added or removed by something other than a node; \
-                 {START_OVER}"
-            ),
-            Self::RolledBack { shared, copy } => write!(
-                out,
-                "etcd is at index {shared}, older than this node's copy at {copy}, as after \
-                 restoring a snapshot; {START_OVER}"
-            ),
-            Self::Diverged => write!(
-                out,
-                "the history in etcd differs from this node's copy, as after restoring a \
-                 snapshot; {START_OVER}"
-            ),
-            Self::Outdated => out.write_str(
-                "this node cannot verify that etcd continues its copy, because the leader changed \
-                 too often while it was offline; remove the node and join it again",
-            ),
-            Self::Moved => out.write_str(
-                "`strongroom move` has closed this prefix in etcd; if it was interrupted on this \
-                 node, repeat it with an unused prefix; if it ran on another, stop this node \
-                 and keep its audit log, then join that node with a new data folder",
-            ),
-            Self::Newer => out.write_str(
-                "a newer version of Strongroom wrote the store in etcd; upgrade this node",
-            ),
-        }
-    }
-}
-
-impl std::error::Error for Fault {}
-
-impl From<SharedError> for Fault {
-    fn from(error: SharedError) -> Self {
-        Self::Shared(error)
     }
 }
 

@@ -1,7 +1,6 @@
 //! Operator actions on a shared store while the domain is sealed: upload to it, leave it, and use
 //! an invitation. No key is available here, so these checks prevent mistakes, not attacks.
 
-use std::fmt;
 use std::time::Duration;
 
 use strongroom_crypto::digest::sha256;
@@ -21,71 +20,52 @@ const TAKEOVER_TIME: Duration = Duration::from_secs(4);
 const HANDOVER_TIME: Duration = Duration::from_millis(1500);
 
 /// Why a transfer failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransferError {
     /// The shared store failed.
-    Shared(SharedError),
+    #[error(transparent)]
+    Shared(#[from] SharedError),
     /// The local store failed.
+    #[error("the local store cannot be read: {0}")]
     Copy(StoreError),
     /// The prefix already has keys.
+    #[error(
+        "this prefix in etcd is in use; choose another prefix, or add this machine to \
+         that cluster with `strongroom node invite` and `strongroom join`"
+    )]
     InUse,
     /// The prefix holds another history, or none.
+    #[error("this prefix in etcd does not hold this cluster's store; check the etcd address")]
     Foreign,
     /// The shared store did not return the rows that it was given.
+    #[error(
+        "etcd did not return the records that were written to it; make sure that nothing \
+         else writes to this prefix"
+    )]
     Incomplete,
     /// Nodes still use the shared store.
+    #[error("other nodes of this cluster are running; stop them all, and this node last")]
     Running,
     /// The shared store has later commits than the copy.
+    #[error(
+        "etcd has later changes than this node's copy; start and unseal this node, and \
+         stop it after all others"
+    )]
     Behind,
     /// The shared store lacks the copy's last commit.
+    #[error("etcd lacks this node's last commit")]
     Different,
     /// Another node has already moved the store.
+    #[error(
+        "another node has already moved this store; join that node with a new data folder, or if it is lost, use `strongroom backup --allow-stale` and `strongroom restore` here"
+    )]
     Moved,
     /// The invitation is no longer open.
+    #[error(
+        "this invitation was already used or withdrawn; create another with \
+         `strongroom node invite`"
+    )]
     InvitationUsed,
-}
-
-impl fmt::Display for TransferError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Shared(error) => error.fmt(out),
-            Self::Copy(error) => write!(out, "the local store cannot be read: {error}"),
-            Self::InUse => out.write_str(
-                "this prefix in etcd is in use; choose another prefix, or add this machine to \
-                 that cluster with `strongroom node invite` and `strongroom join`",
-            ),
-            Self::Foreign => out.write_str(
-                "this prefix in etcd does not hold this cluster's store; check the etcd address",
-            ),
-            Self::Incomplete => out.write_str(
-                "etcd did not return the records that were written to it; make sure that nothing \
-                 else writes to this prefix",
-            ),
-            Self::Running => out.write_str(
-                "other nodes of this cluster are running; stop them all, and this node last",
-            ),
-            Self::Different => out.write_str("etcd lacks this node's last commit"),
-            Self::Behind => out.write_str(
-                "etcd has later changes than this node's copy; start and unseal this node, and \
-                 stop it after all others",
-            ),
-            Self::Moved => out.write_str(
-                "another node has already moved this store; join that node with a new data folder, or if it is lost, use `strongroom backup --allow-stale` and `strongroom restore` here",
-            ),
-            Self::InvitationUsed => out.write_str(
-                "this invitation was already used or withdrawn; create another with \
-                 `strongroom node invite`",
-            ),
-        }
-    }
-}
-
-impl std::error::Error for TransferError {}
-
-impl From<SharedError> for TransferError {
-    fn from(error: SharedError) -> Self {
-        Self::Shared(error)
-    }
 }
 
 impl From<StoreError> for TransferError {

@@ -42,9 +42,13 @@ const CREATE_KV: &str = "CREATE TABLE kv(key BLOB PRIMARY KEY NOT NULL, version 
 const CREATE_META: &str = "CREATE TABLE meta(id INTEGER PRIMARY KEY, sequence INTEGER NOT NULL, count INTEGER NOT NULL, digest BLOB NOT NULL, statement BLOB) STRICT";
 
 /// Why a store cannot be opened.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Commits that were acknowledged are not in the store.
+    #[error(
+        "the store lost acknowledged commits; restore it from a backup, or delete \
+         {MARK_FILE} to continue without them"
+    )]
     LostCommits {
         /// The last commit the store holds, if there is a store at all.
         held: Option<u64>,
@@ -52,60 +56,23 @@ pub enum OpenError {
         acknowledged: Option<u64>,
     },
     /// The file is not a store, or so damaged that nothing in it can be trusted.
+    #[error("{STORE_FILE} is damaged ({0}); restore it from a backup")]
     Damaged(&'static str),
     /// The file was written by a newer version.
+    #[error(
+        "{STORE_FILE} was written by a newer version of Strongroom (schema {found}; this \
+         version supports {SCHEMA_VERSION}); start that version"
+    )]
     Newer {
         /// The version of the schema the file states.
         found: i64,
     },
     /// The file is damaged, or was written before the first release.
+    #[error("{STORE_FILE} has a schema that no release has written; restore it from a backup")]
     Older,
     /// An I/O operation or SQLite failed.
-    Io(io::Error),
-}
-
-impl std::fmt::Display for OpenError {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::LostCommits { .. } => write!(
-                out,
-                "the store lost acknowledged commits; restore it from a backup, or delete \
-                 {MARK_FILE} to continue without them"
-            ),
-            Self::Damaged(what) => write!(
-                out,
-                "{STORE_FILE} is damaged ({what}); restore it from a backup"
-            ),
-            Self::Newer { found } => write!(
-                out,
-                "{STORE_FILE} was written by a newer version of Strongroom (schema {found}; this \
-                 version supports {SCHEMA_VERSION}); start that version"
-            ),
-            Self::Older => write!(
-                out,
-                "{STORE_FILE} has a schema that no release has written; restore it from a backup"
-            ),
-            Self::Io(error) => write!(
-                out,
-                "{STORE_FILE} cannot be opened ({error}); check its owner and disk"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for OpenError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Io(error) => Some(error),
-            _ => None,
-        }
-    }
-}
-
-impl From<io::Error> for OpenError {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
+    #[error("{STORE_FILE} cannot be opened ({0}); check its owner and disk")]
+    Io(#[from] io::Error),
 }
 
 /// The row of `meta`.

@@ -1,6 +1,5 @@
 //! The XML responses of an S3 store: listings and errors.
 
-use std::error::Error;
 use std::{fmt, io};
 
 use http::StatusCode;
@@ -18,7 +17,7 @@ const TRANSIENT_CODES: [&str; 4] = [
 ];
 
 /// An error response.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(super) struct Refused {
     pub(super) status: StatusCode,
     /// S3's error code; empty unless it is a short word, so that a store cannot write to the log.
@@ -76,5 +75,3 @@ impl fmt::Display for Refused {
         Ok(())
     }
 }
-
-impl Error for Refused {}

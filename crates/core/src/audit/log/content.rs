@@ -2,7 +2,6 @@
 //! evicted to the backup target. The name is the same in each form, and positions always refer to the
 //! plain content, so only this module tells them apart. All functions block.
 
-use std::fmt;
 use std::fs::File;
 use std::io::{self, BufReader, Cursor, ErrorKind, Read};
 use std::ops::Range;
@@ -48,7 +47,8 @@ pub trait SegmentSource: Send + Sync {
 }
 
 /// The error of an evicted segment that cannot be fetched now.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("only the backup target has this segment, and {0}")]
 pub struct Unfetched(pub String);
 
 /// The open file of a segment.
@@ -341,18 +341,6 @@ impl Unfetched {
         error.get_ref()?.downcast_ref()
     }
 }
-
-impl fmt::Display for Unfetched {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            out,
-            "only the backup target has this segment, and {}",
-            self.0
-        )
-    }
-}
-
-impl std::error::Error for Unfetched {}
 
 /// Reads a file without moving its position.
 struct ReadAt<'f> {

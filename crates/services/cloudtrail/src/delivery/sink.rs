@@ -1,7 +1,6 @@
 //! The interface to the destinations of delivered files. A sink never decides what is delivered,
 //! and putting an object is idempotent.
 
-use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 
@@ -37,7 +36,8 @@ pub const CONTENT_TYPE: &str = "application/json";
 pub const CONTENT_ENCODING: &str = "gzip";
 
 /// The reason that a put failed or has an unknown outcome, as the code that GetTrailStatus reports.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{code}")]
 pub struct SinkError {
     /// An S3 error code such as `NoSuchBucket`, or one of ours; at most
     /// [`SinkError::CODE_BYTES_MAX`].
@@ -77,14 +77,6 @@ impl SinkError {
         Self::new("InvalidObjectName")
     }
 }
-
-impl fmt::Display for SinkError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&self.code)
-    }
-}
-
-impl std::error::Error for SinkError {}
 
 /// The future of a put.
 pub type Putting<'a> = Pin<Box<dyn Future<Output = Result<(), SinkError>> + Send + 'a>>;

@@ -1,6 +1,5 @@
 //! The URL of a webhook that is a mail server: `smtp://HOST[:PORT]?from=ADDRESS&to=ADDRESS`.
 
-use std::fmt;
 use std::str::FromStr;
 
 use http::Uri;
@@ -27,15 +26,23 @@ pub struct MailUrl {
 }
 
 /// Why a URL is refused. It can contain a secret, so no error repeats it.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidMailUrl {
     /// It has a path, a fragment, an invalid host or port, or an unknown or missing parameter.
+    #[error(
+        "the URL of a mail server must have the form smtp://HOST[:PORT]?from=ADDRESS&to=ADDRESS[&user=NAME]"
+    )]
     Form,
     /// It has credentials before the host.
+    #[error(
+        "the URL must not contain credentials; add &user=NAME, and put the password in token_file"
+    )]
     Credentials,
     /// It has several recipients.
+    #[error("the URL must have one recipient; use a mailing list, or a [[webhook]] table for each")]
     Recipients,
     /// The value of this parameter is no plain address.
+    #[error("`{0}` in the URL must be a plain ASCII address, such as ops@example.com")]
     Address(&'static str),
 }
 
@@ -123,28 +130,6 @@ fn address(parameter: &'static str, text: String) -> Result<String, InvalidMailU
         .then_some(text)
         .ok_or(InvalidMailUrl::Address(parameter))
 }
-
-impl fmt::Display for InvalidMailUrl {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Form => out.write_str(
-                "the URL of a mail server must have the form smtp://HOST[:PORT]?from=ADDRESS&to=ADDRESS[&user=NAME]",
-            ),
-            Self::Credentials => out.write_str(
-                "the URL must not contain credentials; add &user=NAME, and put the password in token_file",
-            ),
-            Self::Recipients => out.write_str(
-                "the URL must have one recipient; use a mailing list, or a [[webhook]] table for each",
-            ),
-            Self::Address(parameter) => write!(
-                out,
-                "`{parameter}` in the URL must be a plain ASCII address, such as ops@example.com"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for InvalidMailUrl {}
 
 #[cfg(test)]
 mod tests;
