@@ -13,7 +13,7 @@ pub fn in_file(path: &Path) -> Result<Vec<Vec<u8>>, Failed> {
     let keys = pem::contents(text.expose(), pem::Kind::PublicKey)
         .map_err(|error| FileFault::new(path, error.reason()))?;
     if keys.is_empty() {
-        let reason = "not a PEM public key; its BEGIN marker must start a line";
+        let reason = "not a PEM public key";
         return Err(FileFault::new(path, reason).into());
     }
     Ok(keys)
