@@ -304,7 +304,7 @@ def test_the_worker_signs_only_its_list_of_operations(console: Console, account:
 
 
 def operations() -> list[tuple[str, str]]:
-    source = (ROOT / "crates/console/static/api/operations.js").read_text()
+    source = (ROOT / "crates/daemon/console/static/api/operations.js").read_text()
     return re.findall(r'"([\w-]+:\w+)": "(read|change)"', source)
 
 

@@ -100,7 +100,7 @@ def test_denials_are_accessible(reader: Console, example: Example) -> None:
 
 
 def test_the_views_cover_every_route(example: Example) -> None:
-    routes = (ROOT / "crates/console/static/app/routes.js").read_text()
+    routes = (ROOT / "crates/daemon/console/static/app/routes.js").read_text()
     patterns = set(re.findall(r'^  "?([\w*/?-]+)"?: async', routes, re.MULTILINE))
     paths = (re.sub(r"\?(?!create).*", "", view.of(example)) for view in VIEWS.values())
     assert {re.sub(r"^([^/]+)/[^/]+", r"\1/*", path) for path in paths} == patterns

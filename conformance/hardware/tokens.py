@@ -25,7 +25,7 @@ class FaultyToken(SoftToken):
         super().__init__(folder)
         self.module = str(folder / "faulty.so")
         self.environment |= {"FAULTY_INNER": self.library, "FAULTY_FOLDER": str(folder)}
-        source = ROOT / "crates/token/tests/it/faulty_module.c"
+        source = ROOT / "crates/keys/token/tests/it/faulty_module.c"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", self.module, source], check=True)
 
     @property

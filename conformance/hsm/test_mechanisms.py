@@ -36,7 +36,7 @@ from pkcs11 import KeyType, ObjectClass
 from pkcs11 import Mechanism as M
 
 KEK, KEY = bytes(range(32)), bytes(range(32, 64))
-HEADER = (ROOT / "crates/pkcs11/include/cloudhsm_pkcs11_vendor_defs.h").read_text()
+HEADER = (ROOT / "crates/clients/pkcs11/include/cloudhsm_pkcs11_vendor_defs.h").read_text()
 DEFINED = {name: int(value, 0) for name, value in re.findall(r"#define (\w+) (\w+)UL\n", HEADER)}
 PKCS8 = serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
 KEY_WRAP = mechanism(M.AES_KEY_WRAP)

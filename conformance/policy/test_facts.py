@@ -134,7 +134,7 @@ def test_conditions(form, values, context, expected):
 
 
 # Rules that were observed on AWS. The first evaluator reads the same table, with the rows for two spellings of a key.
-OBSERVED = json.loads((pathlib.Path(__file__).parents[2] / "crates/policy/src/clause/observed.json").read_text())
+OBSERVED = json.loads((pathlib.Path(__file__).parents[2] / "crates/libraries/policy/src/clause/observed.json").read_text())
 
 
 @pytest.mark.parametrize("form, values, given, expected", [row for row in OBSERVED if not isinstance(row[2], dict)])

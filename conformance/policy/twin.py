@@ -1,6 +1,6 @@
 """The second evaluator of the policy language, written from docs/design/authorization.md and AWS's documentation.
 
-It exists to disagree with the first one: nothing here may be taken from crates/policy.
+It exists to disagree with the first one: nothing here may be taken from crates/libraries/policy.
 """
 
 import base64

@@ -1,6 +1,6 @@
 """Compares our AWS managed policies with moto's copies of AWS's, for every action that we serve.
 
-To follow AWS, update bench/peers/moto.txt, and edit crates/core/src/identity/aws_managed until this test passes.
+To follow AWS, update bench/peers/moto.txt, and edit crates/daemon/core/src/identity/aws_managed until this test passes.
 """
 
 import json

@@ -28,6 +28,7 @@ EXEMPT = {
     "iam": "it holds the routes",
     "sts": "`World.assumable` calls it",
     "strongroom": "it gives the answers",
+    "governance": "the crate of strongroom",
     "acm-pca": "the world has a CA's key; the report says that it omits who can issue certificates",
     "acm": "the report says that it omits who can issue certificates",
     "certificates": "the crate of acm and acm-pca",

@@ -21,7 +21,7 @@ from pages import ROOT, free_ports
 from production import Production
 from secret_clients import create_user
 
-STATIC = ROOT / "crates/console/static"
+STATIC = ROOT / "crates/daemon/console/static"
 TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
 HEADERS = {
     "Cache-Control": "no-store",

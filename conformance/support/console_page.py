@@ -12,7 +12,7 @@ from pages import ROOT
 from playwright.sync_api import Browser, Locator, Page, ViewportSize, expect, sync_playwright
 
 Json = dict[str, Any]
-AXE = ROOT / "crates/console/node_modules/axe-core/axe.min.js"
+AXE = ROOT / "crates/daemon/console/node_modules/axe-core/axe.min.js"
 TIMEOUT_MILLISECONDS = 60_000
 START_REVIEWS_AT = """(StartTime) => {
   const post = MessagePort.prototype.postMessage;

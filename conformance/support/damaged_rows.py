@@ -5,7 +5,7 @@ import pathlib
 import sqlite3
 from collections.abc import Iterable, Iterator
 
-# The first byte of a row's key, from crates/store/src/sealed.rs.
+# The first byte of a row's key, from crates/daemon/store/src/sealed.rs.
 TABLES = {
     "Keys": 1,
     "Policies": 2,

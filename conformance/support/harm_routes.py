@@ -70,7 +70,7 @@ ROUTES: dict[str, dict[str, Routes]] = {
         "unusable": only("UnlabelParameterVersion", "a moved label is routine"),
         "reachable": BY_IAM,
     },
-    "strongroom": {
+    "governance": {
         "destroyed": none("its commands delete through the other services"),
         "unusable": by("RemoveIdentityProvider", "SetGuardrail"),
         "reachable": by("AddIdentityProvider", "RemoveGuardrail"),

@@ -9,7 +9,7 @@ import { createServer as createTlsServer } from "node:https";
 import { createRequire } from "node:module";
 import { text } from "node:stream/consumers";
 
-const require = createRequire(new URL("../../crates/console/", import.meta.url));
+const require = createRequire(new URL("../../crates/daemon/console/", import.meta.url));
 const { default: Provider } = await import(require.resolve("oidc-provider"));
 
 const [issuer, clientId, people] = [process.argv[2], process.argv[3], JSON.parse(process.argv[4])];

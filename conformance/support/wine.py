@@ -51,7 +51,7 @@ class Wine:
 
     def install_hsm_clients(self) -> None:
         shutil.copy(os.environ["STRONGROOM_DLL"], self.folder)
-        headers = ["-isystem", os.environ["PKCS11_HEADERS"], f"-I{ROOT}/crates/pkcs11/include"]
+        headers = ["-isystem", os.environ["PKCS11_HEADERS"], f"-I{ROOT}/crates/clients/pkcs11/include"]
         self.compile("client.exe", *headers, "client.c", "vendor_kdf.c", "-lncrypt")
         shutil.copy(os.environ["STRONGROOM_CNG_DLL"], self.system)
         self._replace_library("ncrypt")

@@ -427,7 +427,7 @@ def test_the_commands_of_an_operator(site: Site) -> None:
     (site.server.folder / "guardrail.json").write_text(policy(allow("*")))
     site.causes("unusable", "guardrail", lambda: site.server.command(*guardrail, "set", *account, "guardrail.json"))
     site.causes("reachable", "guardrail", lambda: site.server.command(*guardrail, "remove", *account))
-    site.check_routes("strongroom")
+    site.check_routes("governance")
 
 
 def test_kmip_objects(site: Site) -> None:

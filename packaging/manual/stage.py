@@ -116,7 +116,7 @@ def main() -> None:
         shutil.copyfile(HERE / name, book / name)
     (book / "theme/fonts").mkdir(parents=True)
     (book / "theme/fonts/fonts.css").write_text("/* Replaces mdBook's fonts with the system's. */\n")
-    shutil.copyfile(ROOT / "crates/console/static/icon.svg", book / "theme/favicon.svg")
+    shutil.copyfile(ROOT / "crates/daemon/console/static/icon.svg", book / "theme/favicon.svg")
 
 
 if __name__ == "__main__":

@@ -36,11 +36,11 @@ const WITH_TESTS: &[&str] = &[
 ];
 /// Each test program's name in the machine, its crate, and its name in that crate.
 const TESTS: [(&str, &str, &str); 4] = [
-    ("tests/hsm", "hsm", "it"),
-    ("tests/hsm-unit", "hsm", "strongroom_hsm"),
+    ("tests/hsm", "keys/key-process", "it"),
+    ("tests/hsm-unit", "keys/key-process", "strongroom_hsm"),
     (
         "tests/kmip-gateway",
-        "kmip-gateway",
+        "gateways/kmip-gateway",
         "strongroom_kmip_gateway",
     ),
     ("tests/secrecy", "cli", "secrecy"),

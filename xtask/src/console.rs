@@ -26,5 +26,5 @@ pub(crate) fn install_packages() -> Outcome<()> {
 }
 
 fn folder() -> PathBuf {
-    root().join("crates/console")
+    root().join("crates/daemon/console")
 }

@@ -15,7 +15,7 @@ use crate::rust_tests;
 use crate::server::empty;
 use crate::tools;
 
-const CRATES: [&str; 2] = ["crates/crypto", "crates/pkcs11"];
+const CRATES: [&str; 2] = ["crates/libraries/crypto", "crates/clients/pkcs11"];
 /// Tests that generate RSA keys of up to 4096 bits, which takes minutes for each under Valgrind.
 /// Other tests generate smaller keys, and Wycheproof's vectors have the large ones.
 const TOO_SLOW: [&str; 3] = [

@@ -10,7 +10,7 @@ use crate::lanes;
 use crate::parts;
 use crate::run::exists;
 
-/// The niceness of a key process's cryptographic threads (`crates/hsm/src/process.rs`).
+/// The niceness of a key process's cryptographic threads (`crates/keys/key-process/src/process.rs`).
 const KEY_THREAD_NICENESS: &str = "10";
 const NICENESS_MAX: &str = "19";
 /// Further lanes for the client suites, several of which wait for most of their time.

@@ -1,5 +1,5 @@
-//! Runs the simulators of the KMS (`crates/testkit/tests/sim`) and of HSMs
-//! (`crates/cloudhsm/tests/hsm_sim`).
+//! Runs the simulators of the KMS (`crates/testing/testkit/tests/sim`) and of HSMs
+//! (`crates/keys/hsm/tests/hsm_sim`).
 
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

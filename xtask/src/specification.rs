@@ -105,14 +105,13 @@ impl Sources {
     }
 
     fn have_in(&self, krate: &str, test: &str) -> bool {
-        let folder = format!("crates/{krate}/");
         let mut modules: Vec<&str> = test.split("::").collect();
         let name = modules.pop().unwrap_or_default();
         let begins = format!("fn {name}(");
         let module = modules.iter().rev().find(|module| **module != "tests");
         self.0.iter().any(|(path, text)| {
             let is_there = module.is_none_or(|module| path.contains(module));
-            path.starts_with(&folder) && is_there && text.contains(&begins)
+            crate_of(path) == Some(krate) && is_there && text.contains(&begins)
         })
     }
 
@@ -129,6 +128,20 @@ impl Sources {
     fn have_file(&self, end: &str) -> bool {
         self.0.iter().any(|(path, _)| path.ends_with(end))
     }
+}
+
+/// Returns the crate of a file as the page names it: `cli`, `core` or `services/kms`.
+fn crate_of(path: &str) -> Option<&str> {
+    let path = path.strip_prefix("crates/")?;
+    let end = ["/src/", "/tests/"]
+        .iter()
+        .filter_map(|folder| path.find(folder))
+        .min()?;
+    let folder = path.get(..end)?;
+    Some(match folder.split_once('/') {
+        Some(("services", _)) | None => folder,
+        Some((_group, name)) => name,
+    })
 }
 
 fn read(path: PathBuf) -> Option<(String, String)> {
@@ -162,7 +175,10 @@ mod tests {
     #[test]
     fn what_is_named_must_exist() {
         let sources = Sources(vec![
-            ("crates/a/tests/it/b.rs".to_owned(), "fn c() {}".to_owned()),
+            (
+                "crates/group/a/tests/it/b.rs".to_owned(),
+                "fn c() {}".to_owned(),
+            ),
             (
                 "conformance/cli/test_d.py".to_owned(),
                 "def test_e(x)".to_owned(),

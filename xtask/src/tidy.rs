@@ -15,40 +15,40 @@ use crate::specification;
 /// Where `unsafe` may stand; a folder covers its files.
 const UNSAFE_ALLOWED: &[&str] = &[
     // A clock for tests, which no build that is shipped has.
-    "crates/base/src/env/moved_clock.rs",
+    "crates/libraries/base/src/env/moved_clock.rs",
     // One call that reads a clock.
-    "crates/base/src/env/system.rs",
+    "crates/libraries/base/src/env/system.rs",
     // Two calls that keep the C library of a static binary to itself.
-    "crates/cli-client/src/name_lookups.rs",
+    "crates/clients/commands/src/name_lookups.rs",
     // System calls of the client that std lacks: ACLs, the console, jobs and signals.
-    "crates/base/src/durable/windows.rs",
-    "crates/base/src/windows/private.rs",
-    "crates/cli-client/src/platform/",
-    "crates/cli-common/src/terminal/windows.rs",
+    "crates/libraries/base/src/durable/windows.rs",
+    "crates/libraries/base/src/windows/private.rs",
+    "crates/clients/commands/src/platform/",
+    "crates/clients/cli-common/src/terminal/windows.rs",
     // The function table of the key storage provider, and its own test as a caller.
-    "crates/cng/src/ffi",
-    "crates/cng/tests/it/",
+    "crates/clients/cng/src/ffi",
+    "crates/clients/cng/tests/it/",
     // One call that asks the kernel whether it has secret memory.
-    "crates/core/src/key_process/secret_memory.rs",
-    "crates/crypto/src/ffi.rs",
-    "crates/crypto/src/ffi/",
+    "crates/daemon/core/src/key_process/secret_memory.rs",
+    "crates/libraries/crypto/src/ffi.rs",
+    "crates/libraries/crypto/src/ffi/",
     // The heap that the crypto library is given in its own test.
-    "crates/crypto/tests/it/allocator.rs",
+    "crates/libraries/crypto/tests/it/allocator.rs",
     // The heap that counts what a decision allocates.
-    "crates/policy/tests/it/allocations.rs",
+    "crates/libraries/policy/tests/it/allocations.rs",
     // What the jail's and the arena's own tests do to a process.
-    "crates/hsm/examples/jailed.rs",
-    "crates/hsm/tests/it/memory.rs",
-    "crates/hsm/src/arena",
-    "crates/hsm/src/jail",
-    "crates/hsm/src/threads",
+    "crates/keys/key-process/examples/jailed.rs",
+    "crates/keys/key-process/tests/it/memory.rs",
+    "crates/keys/key-process/src/arena",
+    "crates/keys/key-process/src/jail",
+    "crates/keys/key-process/src/threads",
     // What callers of the PKCS#11 library give it, and its own test as such a caller.
-    "crates/pkcs11/src/ffi",
-    "crates/pkcs11/tests/it/",
+    "crates/clients/pkcs11/src/ffi",
+    "crates/clients/pkcs11/tests/it/",
     // The signal mask and the privileges of the program that has loaded the library.
-    "crates/pkcs11/src/host.rs",
+    "crates/clients/pkcs11/src/host.rs",
     // One call that exits without running a module's destructors.
-    "crates/token/src/exit.rs",
+    "crates/keys/token/src/exit.rs",
 ];
 
 /// Folders that hold nothing of the project's own.
@@ -201,10 +201,26 @@ mod tests {
             "//! b\n// unsafe\n#![deny(unsafe_code)] f(\"unsafe\")",
             0,
         );
-        check("crates/crypto/src/ffi.rs", "//! b\nunsafe { y() }", 0);
-        check("crates/crypto/src/ffi/x.rs", "//! b\nunsafe { y() }", 0);
-        check("crates/crypto/src/ffix.rs", "//! b\nunsafe { y() }", 1);
-        check("crates/hsm/src/jail/x.rs", "//! b\nunsafe { y() }", 0);
+        check(
+            "crates/libraries/crypto/src/ffi.rs",
+            "//! b\nunsafe { y() }",
+            0,
+        );
+        check(
+            "crates/libraries/crypto/src/ffi/x.rs",
+            "//! b\nunsafe { y() }",
+            0,
+        );
+        check(
+            "crates/libraries/crypto/src/ffix.rs",
+            "//! b\nunsafe { y() }",
+            1,
+        );
+        check(
+            "crates/keys/key-process/src/jail/x.rs",
+            "//! b\nunsafe { y() }",
+            0,
+        );
         check("Cargo.toml", "debug-assertions = true", 1);
         check(
             ".ci/run",

@@ -20,7 +20,7 @@ use hyper_util::server::conn::auto::Builder;
 use rustix::net::{AddressFamily, SocketType, bind, listen, socket, sockopt};
 use tokio::net::TcpStream;
 
-// The settings of crates/server/src/http.rs.
+// The settings of crates/daemon/server/src/http.rs.
 const HEADERS_MAX: usize = 64;
 const HEADER_BYTES_MAX: usize = 32 << 10;
 const STREAMS_PER_CONNECTION_MAX: u32 = 32;

@@ -1,6 +1,6 @@
 """Ed25519 under imported private keys: known signatures are made and verified, and what a careless verifier takes for
 one is refused. The service takes no public keys, so the vectors of Wycheproof, which name no private ones, are for the
-tests of `crates/crypto`; the signatures here are wrong in the same ways."""
+tests of `crates/libraries/crypto`; the signatures here are wrong in the same ways."""
 
 import hashlib
 from collections.abc import Iterator

@@ -3,7 +3,7 @@
 //! number, a length of two bytes, a body. `@@key@@` and a digit in a body stand for the handle of that key.
 
 #[allow(dead_code, reason = "the tests of the HSM need more of it")]
-#[path = "../../../crates/cloudhsm/tests/it/harness.rs"]
+#[path = "../../../crates/keys/hsm/tests/it/harness.rs"]
 mod harness;
 
 use std::marker::PhantomData;

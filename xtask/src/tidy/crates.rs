@@ -244,7 +244,7 @@ fn check_features(packages: &[String]) -> Outcome<Vec<String>> {
     let mut problems = Vec::new();
     for (name, crates) in &builds {
         problems.extend(crates.difference(&all).map(|built| {
-            format!("{name} builds {built}, but all tests use more features; add them to crates/common-features")
+            format!("{name} builds {built}, but all tests use more features; add them to crates/testing/common-features")
         }));
     }
     Ok(problems)

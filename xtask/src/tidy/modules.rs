@@ -13,17 +13,17 @@ use crate::run::root;
 /// The folders of `crates/` that are checked for import cycles, besides every service, each with
 /// the order of its layers if it has one.
 const CRATES: &[(&str, Option<&[&str]>)] = &[
-    ("admin", None),
     ("cli", None),
-    ("cli-client", None),
-    ("cloudhsm", None),
-    ("cloudhsm-cli", None),
-    ("core", Some(CORE)),
-    ("hsm-api", None),
-    ("hsm-client", None),
-    ("pkcs11", None),
-    ("s3", None),
-    ("server", Some(SERVER)),
+    ("clients/commands", None),
+    ("clients/hsm-cli", None),
+    ("clients/hsm-client", None),
+    ("clients/pkcs11", None),
+    ("daemon/admin", None),
+    ("daemon/core", Some(CORE)),
+    ("daemon/server", Some(SERVER)),
+    ("gateways/s3-gateway", None),
+    ("keys/hsm", None),
+    ("keys/key-protocol", None),
 ];
 
 /// The modules of the core, from the lowest: each may use those before it (ARCHITECTURE.md).

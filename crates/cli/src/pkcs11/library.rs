@@ -15,7 +15,7 @@ const FOLDERS: &[&str] = &[".", "../lib", "../lib/strongroom"];
 /// Where Cargo keeps its builds of the library. Every build of the program updates one, whereas only
 /// some commands update the copy beside the program, and `cargo run` does not.
 const CARGO_BUILDS: &str = "build/strongroom-pkcs11";
-const MANIFEST: &str = "crates/pkcs11/Cargo.toml";
+const MANIFEST: &str = "crates/clients/pkcs11/Cargo.toml";
 /// The record that `cargo install` keeps in its installation root.
 const CARGO_INSTALL_RECORD: &str = ".crates.toml";
 
