@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - run: cargo install --locked --path client --root out --no-track
       - run: out/bin/strongroom --version
-      - run: python3 packaging/notices/generate.py out/share/doc/strongroom-cli aarch64-apple-darwin strongroom-cli strongroom-cli-client
+      - run: python3 packaging/notices/generate.py out/share/doc/strongroom-cli aarch64-apple-darwin strongroom-cli strongroom-commands
       - uses: actions/upload-artifact@v4
         with:
           name: client-macos

@@ -10,7 +10,7 @@ from authorities import policy
 from pages import Shell, block
 
 CLIENT = pathlib.Path(os.environ.get("STRONGROOM_TEST_BUILD", os.environ["STRONGROOM"])).with_name(
-    "strongroom-cli-client"
+    "strongroom-commands"
 )
 SUBJECT = "system:serviceaccount:shop:orders"
 

@@ -227,7 +227,7 @@ def main() -> None:
     parser.add_argument("folder", type=Path, help="where to write")
     parser.add_argument("target", help="the target triple")
     parser.add_argument("name", help="the artifact's name")
-    known = [*BUILT_TOGETHER, "strongroom-cli-client", "ca-bundle", "manual"]
+    known = [*BUILT_TOGETHER, "strongroom-commands", "ca-bundle", "manual"]
     parser.add_argument("parts", nargs="+", choices=known, help="its contents")
     arguments = parser.parse_args()
 

@@ -27,7 +27,7 @@ const NATIVE_ADVICE: &str = "cross-compiling for ARM64 needs an x86-64 machine; 
 
 /// The arguments with which cargo also builds the tests.
 const WITH_TESTS: &[&str] = &[
-    "--package=strongroom-hsm",
+    "--package=strongroom-key-process",
     "--package=strongroom-kmip-gateway",
     "--tests",
     "--example=jailed",
@@ -37,7 +37,11 @@ const WITH_TESTS: &[&str] = &[
 /// Each test program's name in the machine, its crate, and its name in that crate.
 const TESTS: [(&str, &str, &str); 4] = [
     ("tests/hsm", "keys/key-process", "it"),
-    ("tests/hsm-unit", "keys/key-process", "strongroom_hsm"),
+    (
+        "tests/hsm-unit",
+        "keys/key-process",
+        "strongroom_key_process",
+    ),
     (
         "tests/kmip-gateway",
         "gateways/kmip-gateway",

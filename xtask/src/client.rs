@@ -49,7 +49,7 @@ pub(crate) fn prove() -> Outcome<Proof> {
         .env("POWERSHELL", powershell.join("pwsh"));
     run(cross::cargo_for("clippy", windows::TRIPLE)?.args([
         "--package",
-        "strongroom-cli-client",
+        "strongroom-commands",
         "--",
         "--deny",
         "warnings",

@@ -40,10 +40,10 @@ pub(crate) const TOKEN_IMAGE: Artifact = Artifact {
 };
 pub(crate) const CLIENT: Artifact = Artifact {
     name: "strongroom-cli",
-    parts: &["strongroom-cli-client"],
+    parts: &["strongroom-commands"],
 };
 pub(crate) const CLIENT_WITH_LIBRARY: Artifact = Artifact {
-    parts: &["strongroom-cli-client", "strongroom-pkcs11"],
+    parts: &["strongroom-commands", "strongroom-pkcs11"],
     ..CLIENT
 };
 pub(crate) const DLL: Artifact = Artifact {

@@ -18,9 +18,9 @@ use strongroom_aws::kms::{
 };
 use strongroom_aws::shape;
 use strongroom_base::Env;
-use strongroom_client::KmsClient;
 use strongroom_credentials::settings::{PROCESS, Settings};
 use strongroom_credentials::{Options, endpoint_at};
+use strongroom_http_client::KmsClient;
 
 type Outcome<T> = Result<T, Box<dyn Error + Send + Sync>>;
 

@@ -21,8 +21,8 @@ use strongroom_core::storage::records::{
     AliasRecord, KeyRecord, MaterialOwnerRecord, MaterialRecord, PolicyRecord,
 };
 use strongroom_core::storage::repository::{AliasName, Changes, Repository};
-use strongroom_hsm_api::command::{GenerateKey, GetStoreKeys};
-use strongroom_hsm_api::key::Origin;
+use strongroom_key_protocol::command::{GenerateKey, GetStoreKeys};
+use strongroom_key_protocol::key::Origin;
 use strongroom_store::replica::transfer;
 use strongroom_store::{Expect, Folder, Kind, Sqlite, SqliteOptions};
 use strongroom_store_etcd::{Etcd, Location, Options};

@@ -10,10 +10,10 @@ use strongroom_aws::kms::{
 use strongroom_aws::shape;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_hsm_api::command::{Command, Encrypt};
-use strongroom_hsm_api::frame::{RequestFrame, append_request, frames};
-use strongroom_hsm_api::scheme::EncryptionScheme;
-use strongroom_hsm_api::wire::{self, Field};
+use strongroom_key_protocol::command::{Command, Encrypt};
+use strongroom_key_protocol::frame::{RequestFrame, append_request, frames};
+use strongroom_key_protocol::scheme::EncryptionScheme;
+use strongroom_key_protocol::wire::{self, Field};
 
 use super::repeat;
 use crate::Outcome;

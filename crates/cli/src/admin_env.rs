@@ -9,7 +9,7 @@ use std::path::Path;
 use http::Uri;
 use rustix::fs::OFlags;
 use strongroom_base::saved;
-use strongroom_client::certificates;
+use strongroom_http_client::certificates;
 use strongroom_server::server::x509::Parsed;
 
 use crate::config::{self, Config};

@@ -10,8 +10,8 @@ use strongroom_aws::time::typed;
 use strongroom_backup::schedule::{Addressing, BucketTarget, FolderTarget, Schedule, Target};
 use strongroom_base::mounts::MountGuard;
 use strongroom_base::{Env, input};
-use strongroom_client::S3Client;
 use strongroom_core::storage::journal::Journal;
+use strongroom_http_client::S3Client;
 
 use crate::config_paths::place_file;
 use crate::input::fields::Scalar;

@@ -12,7 +12,7 @@ pub(crate) fn report(file: &Path, role: Role) -> Option<Renewal> {
     if !file.is_file() {
         return None;
     }
-    let certificates = strongroom_client::certificates(file).ok()?;
+    let certificates = strongroom_http_client::certificates(file).ok()?;
     let expiry = Expiry::new(file, role, &certificates, EXPIRY_NOTICE);
     Some(Renewal::at_restart(expiry))
 }

@@ -202,7 +202,7 @@ impl S3 {
             trusted: self
                 .ca
                 .as_deref()
-                .map(strongroom_client::roots)
+                .map(strongroom_http_client::roots)
                 .transpose()?,
             clock: Arc::clone(&env.clock),
         })

@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_saphyr::{DefaultMessageFormatter, Error, MessageFormatter};
 use strongroom_base::FileFault;
-use strongroom_cli_client::documents::line_of;
-pub(crate) use strongroom_cli_client::documents::{Lines, from_json, read_text};
+use strongroom_commands::documents::line_of;
+pub(crate) use strongroom_commands::documents::{Lines, from_json, read_text};
 
 /// What `text`, the content of the file at `path`, says in TOML.
 pub(crate) fn from_toml<'t, T: Deserialize<'t>>(

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use strongroom_client::{Exemption, Proxy, set_proxy};
+use strongroom_http_client::{Exemption, Proxy, set_proxy};
 
 use crate::Failed;
 use crate::config_paths::place_file;

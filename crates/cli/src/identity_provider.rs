@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
-use strongroom_client::exchange::secure_origin;
-use strongroom_client::roots;
 use strongroom_core::identity::oidc::discovery::{
     Discovery, Options, REFRESH_INTERVAL, ReadSecret,
 };
+use strongroom_http_client::exchange::secure_origin;
+use strongroom_http_client::roots;
 use strongroom_server::protocol::sign_in::SignIn;
 
 use crate::config_paths::place_file;

@@ -52,14 +52,14 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use mimalloc::MiMalloc;
-use strongroom_cli_client::commands::Command as ClientCommand;
-use strongroom_cli_client::{
+use strongroom_cli_common::{Failed, input, output};
+use strongroom_commands::commands::Command as ClientCommand;
+use strongroom_commands::{
     confirmation, customer, envelope, files, help, json, name_lookups, package, progress,
     settings_file, table, uncopied,
 };
-use strongroom_cli_common::{Failed, input, output};
-use strongroom_cloudhsm_cli as cloudhsm_cli;
-use strongroom_hsm::arena::Heap;
+use strongroom_hsm_cli as cloudhsm_cli;
+use strongroom_key_process::arena::Heap;
 
 use crate::commands::cloudhsm::LocalServer;
 use crate::help::GroupCommands;
@@ -348,7 +348,7 @@ fn main() -> ExitCode {
         Err(error) => return output::unparsed(&error),
     };
     if command.is_api_client() {
-        strongroom_cli_client::apply_proxy_variables();
+        strongroom_commands::apply_proxy_variables();
     }
     let result = match command {
         Command::Client(command) => return command.run(Arguments::command),

@@ -16,7 +16,7 @@ use std::path::{Component, Path};
 
 use strongroom_base::hex;
 use strongroom_crypto::digest::Sha256;
-use strongroom_s3::store::folder::{FREE_BYTES_RESERVE, Snapshot};
+use strongroom_s3_gateway::store::folder::{FREE_BYTES_RESERVE, Snapshot};
 use strongroom_store::folder_of;
 
 use crate::Failed;

@@ -12,9 +12,9 @@ use strongroom_admin::socket::reply::{Answer, Slots};
 use strongroom_admin::socket::request::{self, Question, Request};
 use strongroom_admin::socket::{Refusal, SOCKET_FILE, socket_path};
 use strongroom_base::access;
-use strongroom_client::uncopied;
-use strongroom_hsm_api::slot::SlotStatus;
-use strongroom_hsm_api::wire::List;
+use strongroom_http_client::uncopied;
+use strongroom_key_protocol::slot::SlotStatus;
+use strongroom_key_protocol::wire::List;
 use strongroom_store::{Folder, FolderError, Kind};
 
 use crate::customer::Selected;
@@ -256,7 +256,7 @@ pub(crate) fn command(name: &str, config: &Path) -> String {
 
 /// A path as a shell takes it, whatever it has in it.
 pub(crate) fn quoted(path: &Path) -> String {
-    strongroom_cli_client::shell::quoted(&path.to_string_lossy())
+    strongroom_commands::shell::quoted(&path.to_string_lossy())
 }
 
 fn open(data: &Path) -> io::Result<io::Result<Conversation>> {

@@ -8,10 +8,10 @@ use strongroom_admin::recovery;
 use strongroom_admin::socket::reply::Challenge;
 use strongroom_admin::socket::{Refusal, request};
 use strongroom_base::{FileFault, Secret};
-use strongroom_hsm::proof::{Secrets, Subject};
-use strongroom_hsm_api::slot::{SECRETS_MAX, SlotStatus};
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::List;
+use strongroom_key_process::proof::{Secrets, Subject};
+use strongroom_key_protocol::slot::{SECRETS_MAX, SlotStatus};
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::List;
 
 use crate::commands::dev::KEY_FILE;
 use crate::operator::{Outcome, Server, unexpected};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::Secret;
-use strongroom_client::{Endpoint, roots};
 use strongroom_core::kms::{FunctionOptions, RotationFunctions};
+use strongroom_http_client::{Endpoint, roots};
 
 use crate::Failed;
 use crate::config_paths::place_file;

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use strongroom_base::Secret;
-use strongroom_cli_client::Masking;
-use strongroom_hsm::share::UnsealShare;
+use strongroom_commands::Masking;
+use strongroom_key_process::share::UnsealShare;
 
 use crate::Failed;
 

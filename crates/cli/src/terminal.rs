@@ -8,7 +8,7 @@ use strongroom_cli_common::terminal::{SECRET_BYTES_MAX, ask, decode, is_input_wa
 pub(crate) use strongroom_cli_common::terminal::{
     check_secret_file, is_standard_input, secret, unless_terminal,
 };
-use strongroom_hsm::keys::seal::{PASSPHRASE_LENGTH_MAX, PASSPHRASE_LENGTH_MIN};
+use strongroom_key_process::keys::seal::{PASSPHRASE_LENGTH_MAX, PASSPHRASE_LENGTH_MIN};
 
 use crate::unseal_secret::{self, Kind, shares};
 use crate::{Failed, output};

@@ -7,9 +7,9 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use strongroom_base::{FileFault, Secret, input};
 pub(crate) use strongroom_cli_common::terminal::read;
-use strongroom_hsm::share::UnsealShare;
-use strongroom_hsm_api::slot::SlotStatus;
-use strongroom_hsm_api::status::SealKind;
+use strongroom_key_process::share::UnsealShare;
+use strongroom_key_protocol::slot::SlotStatus;
+use strongroom_key_protocol::status::SealKind;
 
 use crate::Failed;
 

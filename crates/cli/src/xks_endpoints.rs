@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use strongroom_base::input::address;
-use strongroom_client::{Endpoint, certificates, private_key, roots};
 use strongroom_core::kms::XksEndpoints;
+use strongroom_http_client::{Endpoint, certificates, private_key, roots};
 
 use crate::Failed;
 use crate::config_paths::place_file;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer};
 use strongroom_health::EXPIRY_NOTICE;
-use strongroom_hsm_api::application::USER_NAME_LENGTH_MAX;
 use strongroom_hsm_client::Cluster;
+use strongroom_key_protocol::application::USER_NAME_LENGTH_MAX;
 use strongroom_server::http::tls::{Acceptor, Certificate};
 use strongroom_server::http::xks;
 use strongroom_server::server::expiry::Role;

@@ -6,11 +6,11 @@
 
 use std::sync::LazyLock;
 
-use strongroom_hsm::core::Core;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::anchor::{Position, STATEMENT_LENGTH, Statement};
-use strongroom_hsm_api::command::{AcceptAnchor, AdvanceAnchor, CheckAnchor, Fit, Found};
-use strongroom_hsm_api::wire::encode;
+use strongroom_key_process::core::Core;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::anchor::{Position, STATEMENT_LENGTH, Statement};
+use strongroom_key_protocol::command::{AcceptAnchor, AdvanceAnchor, CheckAnchor, Fit, Found};
+use strongroom_key_protocol::wire::encode;
 use strongroom_server::fuzzing::{statement_goes_first, statement_in_slot};
 
 use crate::hsm::{self, KNOWN};

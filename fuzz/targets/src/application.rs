@@ -10,11 +10,11 @@ use std::marker::PhantomData;
 use std::sync::atomic::Ordering;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
-use strongroom_hsm_api::application::{self as api, Command};
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
 use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application::{self as api, Command};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::wire::{Field, Malformed, Reader, encode};
 
 use self::harness::{Harness, Template};
 

@@ -2,14 +2,14 @@
 //! byte chooses the phase; then come commands: a number, a length of two bytes, a body. `@@` and a digit in a body stand for
 //! the field of that token, `##` for the field of the ciphertext, so that commands get past the tokens.
 
-use strongroom_hsm::core::{Core, InLane};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{
+use strongroom_key_process::core::{Core, InLane};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{
     ChangeSlots, Command, GenerateDataKeyPair, GenerateDataKeyPairWithoutPlaintext, GenerateKey,
     GenerateWrappingKey, ImportKey, Initialize, OpenSlot, RecoverKeys, Unseal, VerifyProof,
 };
-use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, ReplyFrame, RequestFrame};
-use strongroom_hsm_api::wire::{Field, decode};
+use strongroom_key_protocol::frame::{FRAME_LENGTH_MAX, ReplyFrame, RequestFrame};
+use strongroom_key_protocol::wire::{Field, decode};
 
 use crate::hsm::{self, KNOWN};
 

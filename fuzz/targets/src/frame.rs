@@ -1,10 +1,10 @@
 //! Frames between the processes, and the body of every command: what is read is written as bytes that read the same, and are
 //! no longer.
 
-use strongroom_hsm_api::command::*;
-use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, frames};
-use strongroom_hsm_api::status::Status;
-use strongroom_hsm_api::wire::{Field, decode, encode};
+use strongroom_key_protocol::command::*;
+use strongroom_key_protocol::frame::{MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, frames};
+use strongroom_key_protocol::status::Status;
+use strongroom_key_protocol::wire::{Field, decode, encode};
 
 /// A value, written and read again: what that writes.
 macro_rules! check {

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use strongroom_base::{Clock, Instant, Random, Secret, UnixMillis};
 use strongroom_crypto::exchange;
-use strongroom_hsm::core::{Core, NoMemory, Setup};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::*;
-use strongroom_hsm_api::frame::{ReplyFrame, RequestFrame};
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State, Usage};
-use strongroom_hsm_api::scheme::EncryptionScheme;
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::{decode, encode};
+use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::*;
+use strongroom_key_protocol::frame::{ReplyFrame, RequestFrame};
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State, Usage};
+use strongroom_key_protocol::scheme::EncryptionScheme;
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::{decode, encode};
 
 /// The key file of the domain.
 pub(crate) const KEY_FILE: [u8; 32] = [9; 32];

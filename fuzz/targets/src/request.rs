@@ -17,7 +17,7 @@ use strongroom_aws::{cbor, cloudwatch, kms, query};
 use strongroom_base::Env;
 use strongroom_core::identity::oidc::Providers;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm::serve::Server;
+use strongroom_key_process::serve::Server;
 use strongroom_server::fuzzing::World;
 use strongroom_server::protocol::{Channel, Peer, Reply, Request};
 use strongroom_store::Memory;

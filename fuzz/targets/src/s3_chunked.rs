@@ -1,7 +1,7 @@
 //! `aws-chunked` bodies. The result must not depend on how the body arrives, any content survives
 //! framing, and a truncated body is never complete.
 
-use strongroom_s3::fuzzing::dechunk;
+use strongroom_s3_gateway::fuzzing::dechunk;
 
 pub(crate) fn run(data: &[u8]) {
     let piece = usize::from(data.last().copied().unwrap_or_default()) + 1;

@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::s3::Request;
 use strongroom_aws::sigv4::s3 as signature;
-use strongroom_s3::fuzzing::{self, Pairs};
+use strongroom_s3_gateway::fuzzing::{self, Pairs};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::s3_request::{NOW, PEER};

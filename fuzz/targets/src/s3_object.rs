@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use strongroom_base::Secret;
-use strongroom_s3::object::{
+use strongroom_s3_gateway::object::{
     ContentKey, Envelope, Footer, Index, Layout, ObjectName, Part, Piece, Step, Wrapped,
     content_bytes, seal_bytes,
 };

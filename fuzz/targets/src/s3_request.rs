@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use strongroom_aws::s3::{Operation, Request};
 use strongroom_aws::sigv4::s3 as signature;
-use strongroom_s3::{Peer, fuzzing};
+use strongroom_s3_gateway::{Peer, fuzzing};
 
 use crate::split;
 

@@ -3,7 +3,7 @@
 
 use strongroom_aws::s3::document::Element;
 use strongroom_aws::s3::tags;
-use strongroom_s3::fuzzing;
+use strongroom_s3_gateway::fuzzing;
 
 use crate::split;
 

@@ -1,7 +1,7 @@
 //! The bytes of `hsm.seal`, and the shares that operators keep. A seal that the key file opens is the one that was made, to the
 //! byte; a share that is read is written as it was.
 
-use strongroom_hsm::share::UnsealShare;
+use strongroom_key_process::share::UnsealShare;
 
 use crate::hsm::{self, KNOWN};
 use crate::split::text;

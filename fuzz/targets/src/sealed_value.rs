@@ -1,8 +1,8 @@
 //! Ciphertexts. The input is a ciphertext: it is decrypted only if it is the one that was made, to the byte, and only under
 //! the context it was made with.
 
-use strongroom_hsm_api::command::{Decrypt, ReEncrypt};
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::command::{Decrypt, ReEncrypt};
+use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use crate::hsm::{self, CONTEXT, KNOWN, PLAINTEXT};
 

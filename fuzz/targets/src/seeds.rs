@@ -15,17 +15,17 @@ use strongroom_crypto::signature::{
 };
 use strongroom_crypto::sm2::Sm2KeyPair;
 use strongroom_envelope::{Context, Draft, EncryptedDataKey, Suite};
-use strongroom_hsm::share::UnsealShare;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
-use strongroom_hsm_api::command::*;
-use strongroom_hsm_api::frame::append_request;
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State, Usage, Wrapping};
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::scheme::{
+use strongroom_key_process::share::UnsealShare;
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet};
+use strongroom_key_protocol::command::*;
+use strongroom_key_protocol::frame::append_request;
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State, Usage, Wrapping};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::scheme::{
     EncryptionScheme, SignatureInput, SignatureScheme, WrappingScheme,
 };
-use strongroom_hsm_api::wire::{Field, encode};
+use strongroom_key_protocol::wire::{Field, encode};
 
 use crate::hsm::{CONTEXT, KNOWN};
 use crate::{anchor, application, envelope, oidc};

@@ -2,8 +2,8 @@
 //! only if it is the seal that was made.
 
 use strongroom_base::Secret;
-use strongroom_hsm::keys::seal::{NoMemory, Seal};
-use strongroom_hsm_api::slot::{SLOTS_MAX, is_valid_name};
+use strongroom_key_process::keys::seal::{NoMemory, Seal};
+use strongroom_key_protocol::slot::{SLOTS_MAX, is_valid_name};
 
 /// The seal of the key process's own test with fixed bytes, and the secret of its TPM slot.
 pub(crate) const GENUINE: &[u8] =

@@ -1,10 +1,10 @@
 //! Exported key tokens. A header that is read is written as it was, but for attributes that may be skipped; a token is opened
 //! only if the domain made it, to the byte.
 
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{Encrypt, Rewrap};
-use strongroom_hsm_api::key::TokenHeader;
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{Encrypt, Rewrap};
+use strongroom_key_protocol::key::TokenHeader;
+use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use crate::hsm::{self, KNOWN};
 

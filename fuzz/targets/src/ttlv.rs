@@ -2,8 +2,8 @@
 //! input gets a well-formed response, without a tag that is newer than the response's version.
 
 use strongroom_base::UnixMillis;
-use strongroom_kmip::ttlv::{DEPTH_MAX, FromItem, Item, Structure, Writer};
-use strongroom_kmip::{Batch, Version, request_length, tag};
+use strongroom_kmip_protocol::ttlv::{DEPTH_MAX, FromItem, Item, Structure, Writer};
+use strongroom_kmip_protocol::{Batch, Version, request_length, tag};
 
 pub(crate) fn run(data: &[u8]) {
     if let Ok(item) = Item::parse(data) {

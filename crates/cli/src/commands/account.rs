@@ -9,7 +9,7 @@ use serde_json::json;
 use strongroom_admin::socket::reply::{Account, AccountAnswer, Accounts};
 use strongroom_admin::socket::{Refusal, request};
 use strongroom_base::input;
-use strongroom_cli_client::Masking;
+use strongroom_commands::Masking;
 use strongroom_server::accounts::parse_user_name;
 
 use crate::operator::Server;

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use strongroom_admin::socket::request;
-use strongroom_cloudhsm_cli::BackupServer;
+use strongroom_hsm_cli::BackupServer;
 
 use super::serve::HSM_FOLDER;
 use crate::operator::Server;

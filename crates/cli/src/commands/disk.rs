@@ -13,7 +13,7 @@ use crate::customer::{Api, Asked, Customer};
 use crate::output::{self, Standard};
 use crate::table::{printable, table};
 use machine::{Machine, text};
-use strongroom_cli_client::commands::alias;
+use strongroom_commands::commands::alias;
 
 /// The longest value of a tag, in characters.
 const NETWORKS_LENGTH_MAX: usize = 256;

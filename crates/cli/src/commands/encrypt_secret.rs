@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use strongroom_admin::trial::Trial;
 use strongroom_base::{FileFault, Secret, hex};
 use strongroom_core::key_process::Program;
-use strongroom_hsm_api::command::UnsealOutcome;
+use strongroom_key_protocol::command::UnsealOutcome;
 
 use crate::secret_source::Source;
 use crate::secret_source::kms::{self, CONTEXT_KEY, Kms};

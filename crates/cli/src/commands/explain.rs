@@ -4,7 +4,7 @@ mod audit_record;
 mod past_call;
 
 use strongroom_admin::socket::request;
-use strongroom_cli_client::commands::explain;
+use strongroom_commands::commands::explain;
 
 use super::audit::source::Source;
 use crate::Failed;

@@ -8,12 +8,12 @@ use std::os::fd::AsFd;
 use std::process::ExitCode;
 use std::sync::OnceLock;
 
-use strongroom_cloudhsm::process::HsmProcess;
-use strongroom_hsm::arena::Heap;
-use strongroom_hsm::channels::Channels;
-use strongroom_hsm::process::{self, Start};
-use strongroom_hsm::serve::Server;
-use strongroom_hsm_api::launch::{REQUIRE_SECRET_MEMORY, SecretMemory};
+use strongroom_hsm::process::HsmProcess;
+use strongroom_key_process::arena::Heap;
+use strongroom_key_process::channels::Channels;
+use strongroom_key_process::process::{self, Start};
+use strongroom_key_process::serve::Server;
+use strongroom_key_protocol::launch::{REQUIRE_SECRET_MEMORY, SecretMemory};
 
 use crate::{output, supervision};
 

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use strongroom_admin::bootstrap::{self, Draft, NotStored};
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret, input};
-use strongroom_cli_client::Masking;
+use strongroom_commands::Masking;
 use strongroom_core::domain::{self, NewSeal};
 use strongroom_core::key_process::Program;
 use strongroom_core::key_process::anchor::ANCHOR_FILE;

@@ -7,7 +7,7 @@ use std::path::Path;
 use strongroom_admin::trial::Trial;
 use strongroom_base::Secret;
 use strongroom_core::key_process::Program;
-use strongroom_hsm_api::command::UnsealOutcome;
+use strongroom_key_protocol::command::UnsealOutcome;
 
 use crate::proof::ask_for_share;
 use crate::unseal_secret::Kind;

@@ -10,10 +10,12 @@ use strongroom_admin::proof::to_hex;
 use strongroom_admin::socket::{Refusal, StatusAnswer, request};
 use strongroom_base::Secret;
 use strongroom_core::kms::standbys;
-use strongroom_hsm::proof::Subject;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::slot::{NAME_LENGTH_MAX, SlotChange, SlotInfo, SlotStatus, is_valid_name};
-use strongroom_hsm_api::status::SealKind;
+use strongroom_key_process::proof::Subject;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::slot::{
+    NAME_LENGTH_MAX, SlotChange, SlotInfo, SlotStatus, is_valid_name,
+};
+use strongroom_key_protocol::status::SealKind;
 
 use super::unseal::{boxed, exchange_key};
 use crate::operator::Server;

@@ -13,7 +13,7 @@ use strongroom_admin::socket::reply::NodeConditions;
 use strongroom_admin::socket::request::{self, Request};
 use strongroom_admin::socket::{AuditAnswer, StatusAnswer};
 use strongroom_core::restriction::Restriction;
-use strongroom_hsm_api::launch::SECRET_MEMORY;
+use strongroom_key_protocol::launch::SECRET_MEMORY;
 
 use crate::Failed;
 use crate::operator::Server;

@@ -11,7 +11,7 @@ use strongroom_admin::socket::{StatusAnswer, request};
 use strongroom_base::{Secret, hex};
 use strongroom_core::restriction::Activity;
 use strongroom_crypto::exchange::seal_to;
-use strongroom_hsm_api::command::PURPOSE_UNSEAL;
+use strongroom_key_protocol::command::PURPOSE_UNSEAL;
 use strongroom_server::server::StartError;
 use strongroom_server::server::notices::ForClients;
 

@@ -11,7 +11,7 @@ use rcgen::KeyPair;
 use strongroom_aws::time::iso8601;
 use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use strongroom_base::{Env, FileFault, UnixMillis, access};
-use strongroom_client::{certificates, private_key};
+use strongroom_http_client::{certificates, private_key};
 use strongroom_server::server::tls_review::{CA_FILE, REMOVED_PREFIX, removed_names};
 use strongroom_server::server::x509::Parsed;
 use strongroom_store::folder_of;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strongroom_aws::time::iso8601;
 use strongroom_backup::schedule::Target;
 use strongroom_backup::schedule::objects::{Archive, CopyKey, CopyName, Verified};
-use strongroom_s3::store::folder::Import;
+use strongroom_s3_gateway::store::folder::Import;
 use strongroom_store::folder_of;
 
 use super::{

@@ -13,7 +13,7 @@ use std::time::Duration;
 use strongroom_backup::schedule::objects::{Archive, CopyKey, Draft, NotCopied, Permit, Plan};
 use strongroom_core::runner::{self, Next, Worker};
 use strongroom_health::{Condition, Finding};
-use strongroom_s3::store::folder::Export;
+use strongroom_s3_gateway::store::folder::Export;
 use strongroom_server::server::Server;
 use strongroom_server::server::gateway_health::{GatewayState, StoreLocation};
 use tokio::time::timeout;

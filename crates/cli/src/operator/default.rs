@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::{LazyLock, Once};
 
 use http::Uri;
-use strongroom_client::certificates;
+use strongroom_http_client::certificates;
 use strongroom_server::server::x509::Parsed;
 use strongroom_store::{Folder, Kind};
 

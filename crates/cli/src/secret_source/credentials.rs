@@ -5,7 +5,7 @@ use std::fs::File;
 use std::path::Path;
 
 use strongroom_base::{FileFault, Secret, input, saved};
-use strongroom_client::Credentials;
+use strongroom_http_client::Credentials;
 
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 /// The section that is read of a file that has any.

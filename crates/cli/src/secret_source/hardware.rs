@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::{Env, Secret};
-use strongroom_hsm_api::slot::{HARDWARE_SECRET_LENGTH, SlotInfo};
-use strongroom_hsm_api::status::SealKind;
+use strongroom_key_protocol::slot::{HARDWARE_SECRET_LENGTH, SlotInfo};
+use strongroom_key_protocol::status::SealKind;
 use strongroom_token_api::seal::{self as token, Wrapped};
 use strongroom_tpm::{self as tpm, Pcrs, Policy, Sealed};
 

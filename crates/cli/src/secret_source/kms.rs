@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use strongroom_aws::kms::{DecryptResponse, EncryptResponse};
 use strongroom_aws::shape::{self, Shape};
 use strongroom_base::{Env, FileFault, Secret};
-use strongroom_client::{Credentials, Endpoint, KmsClient, roots};
+use strongroom_http_client::{Credentials, Endpoint, KmsClient, roots};
 use strongroom_store::replace_file;
 
 use super::credentials;

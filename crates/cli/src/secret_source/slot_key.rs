@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use strongroom_base::{Env, Secret};
-use strongroom_hsm_api::slot::{DESTROYABLE_MAGIC, HARDWARE_SECRET_LENGTH, split_destroyable};
+use strongroom_key_protocol::slot::{DESTROYABLE_MAGIC, HARDWARE_SECRET_LENGTH, split_destroyable};
 use strongroom_server::server::erasure::{erase, slot_key_name};
 use strongroom_store::{read_file, replace_file};
 

@@ -2,7 +2,7 @@
 //! punctuation and labels cannot change its meaning. A damaged share is never skipped.
 
 use strongroom_base::{Secret, hex};
-use strongroom_hsm::share::{TEXT_DIGITS, UnsealShare};
+use strongroom_key_process::share::{TEXT_DIGITS, UnsealShare};
 
 /// The prefix of a share, without punctuation.
 const PREFIX: &str = "srshare1";

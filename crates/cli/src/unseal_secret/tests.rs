@@ -2,7 +2,7 @@ use std::path::Path;
 
 use proptest::prelude::*;
 use strongroom_base::Secret;
-use strongroom_hsm::share::UnsealShare;
+use strongroom_key_process::share::UnsealShare;
 
 use super::{Kind, NOT_A_SHARE, is_fragile, read};
 

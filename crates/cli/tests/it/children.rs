@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use strongroom_hsm_api::application::Role;
 use strongroom_hsm_client::{Configuration, Hsm};
+use strongroom_key_protocol::application::Role;
 use strongroom_testkit::{Credentials, Process, Request, Server, eventually};
 
 use crate::seal::{FIRST_ACCOUNT, Made, PASSPHRASE};

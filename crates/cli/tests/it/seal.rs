@@ -301,7 +301,8 @@ fn a_passphrase_is_what_people_can_type() {
 fn a_forged_share_is_named() {
     let made = Made::new(&["--shares", "3", "--threshold", "2"]);
     let server = made.serve();
-    let mut share = strongroom_hsm::share::UnsealShare::from_text(made.shares()[1]).unwrap();
+    let mut share =
+        strongroom_key_process::share::UnsealShare::from_text(made.shares()[1]).unwrap();
     share.value.expose_mut()[5] ^= 1;
     let forged = share.to_text();
     assert_eq!(

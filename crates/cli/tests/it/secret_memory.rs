@@ -8,11 +8,11 @@ use std::time::Duration;
 use rustix::net::{AddressFamily, SendFlags, SocketAddrUnix, SocketType, connect, send, socket};
 use rustix::process::geteuid;
 use serde_json::{Value, json};
-use strongroom_hsm::arena::{Arena, Kernel, Source};
-use strongroom_hsm_api::application::{CreateObject, DestroyObject};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
-use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_process::arena::{Arena, Kernel, Source};
+use strongroom_key_protocol::application::{CreateObject, DestroyObject};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
+use strongroom_key_protocol::error::ErrorCode;
 use strongroom_testkit::{
     Process, Program, Server, base64, now, skip_without, with_own_secret_memory,
 };

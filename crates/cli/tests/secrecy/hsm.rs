@@ -3,12 +3,12 @@
 
 use strongroom_base::{Secret, hex};
 use strongroom_crypto::rsa;
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{Configuration, Hsm};
+use strongroom_key_protocol::application::{
     CreateObject, CreateUser, Decrypt, Encrypt, GenerateKey, RevealKey, Role, Sign,
 };
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_client::{Configuration, Hsm};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 use strongroom_testkit::with_own_secret_memory;
 
 use crate::memory::{assert_only, assert_searchable};

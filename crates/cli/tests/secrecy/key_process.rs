@@ -10,18 +10,18 @@ use strongroom_crypto::key_wrap;
 use strongroom_crypto::one_time_codes::{OneTimeCodes, STEP_SECONDS};
 use strongroom_crypto::rsa_encryption::{OaepHash, oaep_encrypt};
 use strongroom_crypto::sm2::Sm2PublicKey;
-use strongroom_hsm_api::command::{
+use strongroom_key_protocol::command::{
     AcceptAnchor, CheckAnchor, Confirm, Decapsulate, Decrypt, DeriveSharedSecret, DeriveSigningKey,
     Encapsulate, Encrypt, Fit, Found, GenerateCodeSeed, GenerateDataKey, GenerateDataKeyPair,
     GenerateKey, GenerateMac, GenerateSecret, GenerateWrappingKey, GetPublicKey, GetStatus,
     ImportKey, Initialize, LoadSeal, PURPOSE_UNSEAL, ReEncrypt, Rewrap, RotateDomain, Sign,
     SignCheckpoint, SignDigest, Unseal, UnsealOutcome, Verify, VerifyCode, VerifyMac,
 };
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State, Usage, Wrapping};
-use strongroom_hsm_api::scheme::{
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State, Usage, Wrapping};
+use strongroom_key_protocol::scheme::{
     EncryptionScheme, SignatureInput, SignatureScheme, WrappingScheme,
 };
-use strongroom_hsm_api::status::SealKind;
+use strongroom_key_protocol::status::SealKind;
 use strongroom_testkit::{skip, with_own_secret_memory};
 
 use crate::memory::{assert_only, assert_searchable};

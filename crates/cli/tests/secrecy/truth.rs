@@ -11,14 +11,14 @@ use strongroom_core::key_process::KeyProcess;
 use strongroom_core::kms::{Kms, Settings};
 use strongroom_core::state::AccountRule;
 use strongroom_crypto::exchange::seal_to;
-use strongroom_hsm::core::{Core, Setup};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{
+use strongroom_key_process::core::{Core, Setup};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{
     Command, GetStatus, GetStoreKeys, LoadSeal, PURPOSE_UNSEAL, Unseal, UnsealOutcome,
 };
-use strongroom_hsm_api::frame::{ReplyFrame, RequestFrame};
-use strongroom_hsm_api::key::{Spec, TokenHeader};
-use strongroom_hsm_api::wire::{decode, encode};
+use strongroom_key_protocol::frame::{ReplyFrame, RequestFrame};
+use strongroom_key_protocol::key::{Spec, TokenHeader};
+use strongroom_key_protocol::wire::{decode, encode};
 use strongroom_server::services::CATALOG;
 use strongroom_store::{Folder, Kind, SealedStore, Sqlite, SqliteOptions, StoreKeys};
 use strongroom_testkit::OrdinaryMemory;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use strongroom_base::{FileFault, pem};
-use strongroom_client::read_pem;
+use strongroom_http_client::read_pem;
 
 use crate::Failed;
 

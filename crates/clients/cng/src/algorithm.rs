@@ -2,7 +2,7 @@
 
 use strongroom_crypto::hash;
 use strongroom_crypto::signature::Curve;
-use strongroom_hsm_api::mechanism as ckm;
+use strongroom_key_protocol::mechanism as ckm;
 use windows_sys::Win32::Security::Cryptography::{
     BCRYPT_ECDSA_PUBLIC_P256_MAGIC, BCRYPT_ECDSA_PUBLIC_P384_MAGIC, BCRYPT_ECDSA_PUBLIC_P521_MAGIC,
     BCRYPT_RSAPUBLIC_MAGIC, NCRYPT_ALLOW_DECRYPT_FLAG, NCRYPT_ALLOW_KEY_AGREEMENT_FLAG,

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::ClientError;
+use strongroom_key_protocol::error::ErrorCode;
 use windows_sys::Win32::Foundation::{
     NTE_AUTHENTICATION_IGNORED, NTE_BAD_KEYSET, NTE_DEVICE_NOT_READY, NTE_FAIL,
     NTE_INCORRECT_PASSWORD, NTE_INVALID_PARAMETER, NTE_NOT_SUPPORTED, NTE_PERM,

@@ -2,7 +2,7 @@
 
 use strongroom_crypto::signature::Curve;
 use strongroom_crypto::{Unauthentic, der, ec, rsa};
-use strongroom_hsm_api::attribute::{self as cka, Attributes, key_type};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, key_type};
 use windows_sys::Win32::Foundation::NTE_BAD_SIGNATURE;
 
 use crate::algorithm::{ALGORITHMS, Algorithm, Scheme};

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use strongroom_base::env::{SystemClock, SystemRandom};
 use strongroom_base::{Clock as _, Random as _};
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
 use windows_sys::Win32::Foundation::{NTE_BAD_KEYSET, NTE_DEVICE_NOT_READY};
 
 use crate::error::{Error, Result};

@@ -9,9 +9,9 @@ mod tests;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
-use strongroom_hsm_api::application::{self as api, Command, Role};
-use strongroom_hsm_api::attribute::{AttributeSet, Attributes};
 use strongroom_hsm_client::{ClientError, Cluster, Configuration, Hsm};
+use strongroom_key_protocol::application::{self as api, Command, Role};
+use strongroom_key_protocol::attribute::{AttributeSet, Attributes};
 use windows_sys::Win32::Foundation::{
     NTE_DEVICE_NOT_READY, NTE_INCORRECT_PASSWORD, NTE_PERM, NTE_PROVIDER_DLL_FAIL,
 };

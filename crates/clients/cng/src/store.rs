@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use strongroom_base::Random as _;
 use strongroom_base::env::SystemRandom;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 use windows_sys::Win32::Foundation::{
     NTE_BAD_KEYSET, NTE_EXISTS, NTE_KEYSET_ENTRY_BAD, NTE_NO_MORE_ITEMS,
 };

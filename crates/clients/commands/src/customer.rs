@@ -14,7 +14,7 @@ use http::Uri;
 use serde_json::{Value, json};
 use strongroom_base::id::Region;
 use strongroom_base::{Env, Instant, percent};
-use strongroom_client::{Credentials, Endpoint, KmsClient, NotDone, Service, Unreachable};
+use strongroom_http_client::{Credentials, Endpoint, KmsClient, NotDone, Service, Unreachable};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::{Failed, confirmation, output};
@@ -333,7 +333,7 @@ impl Customer {
             .settings
             .ca
             .as_deref()
-            .map(strongroom_client::certificates)
+            .map(strongroom_http_client::certificates)
             .transpose()?;
         Ok(all.iter().flatten().map(|der| der.to_vec()).collect())
     }

@@ -10,5 +10,5 @@ use zeroizing_alloc::ZeroAlloc;
 static HEAP: ZeroAlloc<System> = ZeroAlloc(System);
 
 fn main() -> ExitCode {
-    strongroom_cli_client::program::run()
+    strongroom_commands::program::run()
 }

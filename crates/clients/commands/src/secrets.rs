@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use strongroom_aws::strongroom::AssetType;
 use strongroom_aws::text::secretsmanager::ALL_VERSIONS_DELETED;
 use strongroom_base::{Env, Secret, hex};
-use strongroom_client::NotDone;
+use strongroom_http_client::NotDone;
 
 use crate::customer::{Asked, Customer, Listing};
 use crate::json::{blob, member, text};

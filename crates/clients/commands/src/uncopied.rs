@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use strongroom_client::uncopied;
+use strongroom_http_client::uncopied;
 
 use crate::output;
 

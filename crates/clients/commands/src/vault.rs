@@ -9,7 +9,7 @@ use http::header::HOST;
 use http::{Method, Request, Response, StatusCode};
 use serde_json::Value;
 use strongroom_base::{Secret, percent};
-use strongroom_client::{Connection, Endpoint, Unreachable, roots};
+use strongroom_http_client::{Connection, Endpoint, Unreachable, roots};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 

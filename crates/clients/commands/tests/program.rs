@@ -14,7 +14,7 @@ fn a_command_of_the_server_is_told_from_a_mistake() {
         ("key status", false),
         ("key key", false),
     ] {
-        let output = Command::new(env!("CARGO_BIN_EXE_strongroom-cli-client"))
+        let output = Command::new(env!("CARGO_BIN_EXE_strongroom-commands"))
             .args(line.split(' '))
             .output()
             .unwrap();

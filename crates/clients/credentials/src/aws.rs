@@ -1,7 +1,7 @@
 //! The endpoints of AWS itself.
 
 use strongroom_base::id::Region;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 /// The domain of the APIs in each partition.
 const DOMAINS: [(&str, &str); 3] = [

@@ -6,7 +6,7 @@ use std::time::Duration;
 use http::StatusCode;
 use serde::Deserialize;
 use strongroom_base::Secret;
-use strongroom_client::exchange::{Exchange, encode};
+use strongroom_http_client::exchange::{Exchange, encode};
 
 use crate::Failed;
 

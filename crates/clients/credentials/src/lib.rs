@@ -20,7 +20,7 @@ pub mod variables;
 use std::path::{Path, PathBuf};
 
 use strongroom_cli_common::{Failed, documents, input, output, shell, table};
-use strongroom_client::{Endpoint, Proxy, Service, roots, set_proxy};
+use strongroom_http_client::{Endpoint, Proxy, Service, roots, set_proxy};
 
 use variables::without_login;
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::{Env, FileFault, Secret, input, saved};
-use strongroom_client::Credentials;
+use strongroom_http_client::Credentials;
 
 use super::role::{Identity, Proof, Role, RoleRequest, role_arn};
 use super::selection::Context;

@@ -1,6 +1,6 @@
 //! A role to assume, as the environment or a profile describes it. Nothing here calls a server.
 
-use strongroom_client::Credentials;
+use strongroom_http_client::Credentials;
 
 use super::token::TokenSource;
 use super::variables::{ROLE_ARN, ROLE_SESSION_NAME, TOKEN_FILE};

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use strongroom_base::{Clock, UnixMillis};
-use strongroom_client::{CredentialSource, Credentials, NotDone, PendingCredentials};
+use strongroom_http_client::{CredentialSource, Credentials, NotDone, PendingCredentials};
 
 use crate::table::printable;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strongroom_base::id::Region;
 use strongroom_base::{Secret, input};
-use strongroom_client::{CredentialSource, Credentials, Service};
+use strongroom_http_client::{CredentialSource, Credentials, Service};
 
 use super::role::Identity;
 use super::selection::{Context, Selection, Source};

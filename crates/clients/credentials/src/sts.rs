@@ -9,8 +9,8 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use strongroom_base::id::Region;
 use strongroom_base::{Env, Secret, UnixMillis, input};
-use strongroom_client::exchange::{Exchange, ExchangeError, encode, secure_origin};
-use strongroom_client::{
+use strongroom_http_client::exchange::{Exchange, ExchangeError, encode, secure_origin};
+use strongroom_http_client::{
     Backoff, CredentialSource, Credentials, Endpoint, KmsClient, NotDone, Trusted, Unreachable,
     is_transient, judge, roots,
 };

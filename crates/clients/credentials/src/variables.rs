@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use strongroom_base::{FileFault, Secret, input, saved};
-use strongroom_client::Credentials;
+use strongroom_http_client::Credentials;
 
 use crate::login::Login;
 use crate::shell::load_command;

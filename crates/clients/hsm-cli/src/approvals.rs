@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::List;
 use strongroom_hsm_client::ClientError;
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::List;
 
 use super::connection::Connection;
 use super::credentials::Role;

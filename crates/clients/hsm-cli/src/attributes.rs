@@ -6,7 +6,7 @@ use strongroom_base::hex;
 use strongroom_crypto::der;
 use strongroom_crypto::legacy_digest::Sha1;
 use strongroom_crypto::signature::Curve;
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,8 @@
 //! Error messages that depend on the command. PKCS#11 has few error codes, so one code has
 //! different causes in different commands. `error_messages.rs` covers all other cases.
 
-use strongroom_hsm_api::application::{self as api, Command};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{self as api, Command};
+use strongroom_key_protocol::error::ErrorCode;
 
 /// The causes of `MechanismInvalid` in a cluster that enforces the FIPS mode.
 pub(super) const FIPS_MECHANISM: &str = "The cluster's FIPS mode or the key's rules refuse this \

@@ -2,9 +2,9 @@
 
 use clap::ValueEnum;
 use serde::Serialize;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::mode::Mode;
 use strongroom_hsm_client::Endpoint;
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::mode::Mode;
 
 use super::arguments::Approval;
 use super::credentials::{self, Password};

@@ -5,14 +5,14 @@ use std::io::{self, IsTerminal};
 
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Secret};
-use strongroom_client::uncopied;
 use strongroom_crypto::certificate::Certificate;
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{ClientError, Cluster, Hsm};
+use strongroom_http_client::uncopied;
+use strongroom_key_protocol::application::{
     self as api, Command, GetAccess, GetMode, Greeting, ListTokens, ListTrustAnchors, Service,
 };
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_client::{ClientError, Cluster, Hsm};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mode::Mode;
 
 use super::causes;
 use super::credentials::{Credentials, Role};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use clap::ValueEnum;
 use strongroom_base::{Secret, input};
-use strongroom_hsm_api::application;
+use strongroom_key_protocol::application;
 
 use super::response::CommandError;
 use crate::terminal;

@@ -5,7 +5,7 @@ pub(super) mod verify;
 
 use clap::ValueEnum;
 use strongroom_crypto::hash;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use super::arguments::Data;
 use super::filter::Condition;

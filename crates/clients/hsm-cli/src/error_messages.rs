@@ -1,7 +1,7 @@
 //! The general message for each HSM error. AWS's wording is used where it is known.
 
-use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::ClientError;
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::response::CommandError;
 

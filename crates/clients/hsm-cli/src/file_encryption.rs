@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use strongroom_base::{Env, Secret};
-use strongroom_hsm_api::application::{self as api, DATA_LENGTH_MAX, Purpose};
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::application::{self as api, DATA_LENGTH_MAX, Purpose};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use super::attributes::{parse_number, reference};
 use super::connection::Connection;

@@ -3,10 +3,10 @@
 
 use std::str::FromStr;
 
-use strongroom_hsm_api::application::{FindObjects, GetObject, Object};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
-use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application::{FindObjects, GetObject, Object};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::attributes::{NAMES, display, parse_number};
 use super::response::CommandError;

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use strongroom_crypto::hash;
-use strongroom_hsm_api::mechanism;
+use strongroom_key_protocol::mechanism;
 
 /// A hash function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

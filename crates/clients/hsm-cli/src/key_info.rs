@@ -1,8 +1,8 @@
 //! Keys as they appear in responses.
 
 use serde::Serialize;
-use strongroom_hsm_api::application::{self as api, Object};
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::application::{self as api, Object};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
 
 use super::attributes::{self, KeyAttributes, reference};
 use super::connection::Connection;

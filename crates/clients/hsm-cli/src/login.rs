@@ -60,7 +60,7 @@ impl Arguments {
 /// Returns the role of the only user with this name.
 fn role_of(
     name: &str,
-    users: &[strongroom_hsm_api::application::User],
+    users: &[strongroom_key_protocol::application::User],
 ) -> Result<Role, CommandError> {
     let mut matching = users
         .iter()

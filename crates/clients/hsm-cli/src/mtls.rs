@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::ValueEnum;
 use serde::Serialize;
 use strongroom_aws::pem;
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use super::arguments::Approval;
 use super::attributes::parse_number;
@@ -82,7 +82,7 @@ impl Command {
     pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         match self {
             Self::RegisterTrustAnchor { path, approval } => {
-                let certificates = strongroom_client::certificates(path);
+                let certificates = strongroom_http_client::certificates(path);
                 let certificates =
                     certificates.map_err(|error| CommandError::new(error.to_string()))?;
                 let [certificate] = certificates.as_slice() else {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use super::arguments::{Approval, find_handle};
 use super::attributes::reference;

@@ -2,7 +2,7 @@
 //! HSM encrypts the replica for the destination, so this process never sees its content.
 
 use serde::Serialize;
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use super::arguments::{Approval, Filter, UserArguments};
 use super::connection::Connection;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::Serialize;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::error::ErrorCode;
 
 /// The result of a command.
 pub(super) type CommandResult = Result<Response, CommandError>;

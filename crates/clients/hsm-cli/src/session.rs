@@ -1,7 +1,7 @@
 //! The configured clusters of a single command or a shell, each connected on first use.
 
-use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{Cluster, Configuration, PATH_VARIABLE};
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::connection::{Connection, mfa_required};
 use super::credentials::Credentials;

@@ -12,12 +12,12 @@ use std::path::{Path, PathBuf, absolute};
 
 use serde::Serialize;
 use strongroom_base::Secret;
-use strongroom_cli_client::customer::Api;
-use strongroom_hsm_api::application::{
+use strongroom_commands::customer::Api;
+use strongroom_hsm_client::{ClientError, Configuration, Endpoint};
+use strongroom_key_protocol::application::{
     self as api, PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN, USER_NAME_LENGTH_MAX,
 };
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_client::{ClientError, Configuration, Endpoint};
+use strongroom_key_protocol::error::ErrorCode;
 
 use self::cluster::{Mode, Server};
 use self::pending::Pending;

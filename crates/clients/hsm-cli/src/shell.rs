@@ -10,7 +10,7 @@ use clap::{Parser, Subcommand};
 use rustyline::error::ReadlineError;
 use rustyline::history::MemHistory;
 use rustyline::{Config, Editor};
-use strongroom_cli_client::uncopied;
+use strongroom_commands::uncopied;
 
 use super::response::{CommandError, Response};
 use super::session::Session;

@@ -4,7 +4,7 @@
 use std::str::FromStr;
 
 use strongroom_base::hex;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, class};
 
 use super::response::CommandError;
 

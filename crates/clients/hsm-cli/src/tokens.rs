@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::file_fault::without_input;
 use strongroom_base::{input, saved};
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use super::attributes::reference;
 use super::credentials::Role;

@@ -4,8 +4,8 @@ mod mfa;
 
 use serde::Serialize;
 use strongroom_base::Secret;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::arguments::{Approval, UserArguments};
 use super::connection::{Connection, mfa_required};

@@ -1,7 +1,7 @@
 //! Users as they appear in responses.
 
 use serde::Serialize;
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use super::connection::User;
 use super::credentials::Role;

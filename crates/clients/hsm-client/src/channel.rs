@@ -15,7 +15,7 @@ use rustls::{
     CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, Error, SignatureScheme,
 };
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
+use strongroom_key_protocol::frame::FRAME_LENGTH_MAX;
 
 use crate::Identity;
 use crate::configuration::Trust;

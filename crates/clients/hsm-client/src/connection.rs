@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustls::ClientConfig;
 use strongroom_base::{Secret, Wipe};
-use strongroom_hsm_api::frame::MESSAGE_LENGTH_MAX;
+use strongroom_key_protocol::frame::MESSAGE_LENGTH_MAX;
 
 use crate::channel::Channel;
 use crate::configuration::{Endpoint, Trust};

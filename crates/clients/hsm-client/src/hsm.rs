@@ -10,11 +10,13 @@ use std::time::Duration;
 use rustls::ClientConfig;
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Instant, Secret};
-use strongroom_hsm_api::application::{self as api, Command, Role, is_key_command, is_retryable};
-use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
-use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, ReplyFrame, append_request};
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::wire::{Field, decode};
+use strongroom_key_protocol::application::{
+    self as api, Command, Role, is_key_command, is_retryable,
+};
+use strongroom_key_protocol::error::{ErrorCode, SUCCESS};
+use strongroom_key_protocol::frame::{FRAME_LENGTH_MAX, ReplyFrame, append_request};
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::wire::{Field, decode};
 
 use crate::certificate;
 use crate::channel::PREFIX_BYTES;

@@ -3,8 +3,8 @@
 //! A restored cluster inherits the label of its original. It yields that label to the original and
 //! to older clones in the same configuration, so that a test copy does not take over their URIs.
 
-use strongroom_hsm_api::application::{GetInheritedLabel, InheritedLabel};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{GetInheritedLabel, InheritedLabel};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::{ClientError, Cluster, Hsm};
 

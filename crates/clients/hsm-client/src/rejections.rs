@@ -6,7 +6,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicU16, Ordering};
 
-use strongroom_hsm_api::application::Login;
+use strongroom_key_protocol::application::Login;
 
 use crate::Cluster;
 

@@ -24,22 +24,24 @@ use rustix::net::{
 };
 use strongroom_base::env::{SystemClock, SystemRandom};
 use strongroom_base::hex;
-use strongroom_cloudhsm::process::HsmProcess;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::{Recipient, seal_to};
-use strongroom_hsm::arena::Heap;
-use strongroom_hsm::channels::Channels;
-use strongroom_hsm::core::{Core, NoMemory, Setup};
-use strongroom_hsm::process::{self, Start};
-use strongroom_hsm_api::application::{Activate, CreateUser, Role};
-use strongroom_hsm_api::command::{self as kms, Command, PURPOSE_UNSEAL, UnsealOutcome};
-use strongroom_hsm_api::control as api;
-use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, append_request};
-use strongroom_hsm_api::launch::SecretMemory;
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::{List, decode, encode};
+use strongroom_hsm::process::HsmProcess;
 use strongroom_hsm_client::{Configuration, Hsm};
+use strongroom_key_process::arena::Heap;
+use strongroom_key_process::channels::Channels;
+use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_process::process::{self, Start};
+use strongroom_key_protocol::application::{Activate, CreateUser, Role};
+use strongroom_key_protocol::command::{self as kms, Command, PURPOSE_UNSEAL, UnsealOutcome};
+use strongroom_key_protocol::control as api;
+use strongroom_key_protocol::frame::{
+    MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, append_request,
+};
+use strongroom_key_protocol::launch::SecretMemory;
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::{List, decode, encode};
 
 /// Becomes the secret arena when this program runs as the HSM.
 #[global_allocator]
@@ -158,7 +160,7 @@ fn create_seal() -> Vec<u8> {
         core.handle(&request, &mut out);
         decode::<ReplyFrame<'_>>(&out).unwrap().body.to_vec()
     };
-    let status: strongroom_hsm_api::status::Status =
+    let status: strongroom_key_protocol::status::Status =
         decode(&execute(kms::GetStatus::NUMBER, &[])).unwrap();
     let secret = seal_to(&status.exchange_key, PURPOSE_UNSEAL, &KEY_FILE).unwrap();
     let initialize = kms::Initialize {
@@ -200,7 +202,7 @@ fn start(program: &Path, path: &Path) -> (Child, OwnedFd, OwnedFd) {
 fn call<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> C::Reply {
     let mut message = Vec::new();
     append_request(&mut message, 1, 0, C::NUMBER, |out| {
-        strongroom_hsm_api::wire::Field::write(command, out);
+        strongroom_key_protocol::wire::Field::write(command, out);
     });
     send(socket, &message, SendFlags::NOSIGNAL).unwrap();
     let mut reply = vec![0; MESSAGE_LENGTH_MAX];

@@ -1,8 +1,8 @@
 //! Error return values (§5.1).
 
 use cryptoki_sys::{CK_RV, CKR_DEVICE_ERROR, CKR_FUNCTION_REJECTED};
-use strongroom_hsm_api::error::{ErrorCode, VENDOR_DEFINED};
 use strongroom_hsm_client::ClientError;
+use strongroom_key_protocol::error::{ErrorCode, VENDOR_DEFINED};
 
 /// A return value other than `CKR_OK`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,8 +17,8 @@ use std::sync::{Arc, Mutex};
 
 use cryptoki_sys::{CKR_ARGUMENTS_BAD, CKR_GENERAL_ERROR, CKR_OK, CKR_SLOT_ID_INVALID};
 use strongroom_base::Secret;
-use strongroom_hsm_api::wire::{Malformed, Reader, encode};
 use strongroom_hsm_client::{Cluster, Configuration};
+use strongroom_key_protocol::wire::{Malformed, Reader, encode};
 
 use self::client::{Client, Function};
 use crate::error::Rv;

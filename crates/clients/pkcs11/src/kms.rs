@@ -23,10 +23,10 @@ use strongroom_aws::transit::versions::{SignRequest, SignResponse, VERSION_IGNOR
 use strongroom_base::env::SystemClock;
 use strongroom_base::id::KeyId;
 use strongroom_base::{Clock as _, Instant, Secret};
-use strongroom_client::Service;
 use strongroom_credentials::variables::variable;
 use strongroom_crypto::ec;
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
+use strongroom_http_client::Service;
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class};
 
 pub(crate) use self::algorithms::{check_parameter, uses};
 use self::api::Api;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use cryptoki_sys::{CKR_MECHANISM_INVALID, CKR_MECHANISM_PARAM_INVALID};
 use strongroom_base::Secret;
 use strongroom_crypto::hash::Hash;
-use strongroom_hsm_api::mechanism::{self, GCM_IV_BYTES, Parameter};
-use strongroom_hsm_api::wire::{decode, encode};
+use strongroom_key_protocol::mechanism::{self, GCM_IV_BYTES, Parameter};
+use strongroom_key_protocol::wire::{decode, encode};
 
 use crate::error::{Result, Rv};
 

@@ -8,8 +8,8 @@ use strongroom_base::Secret;
 use strongroom_crypto::eddsa::Variant;
 use strongroom_crypto::signature::{self, Content, Curve, Input, MlDsaLevel, Scheme};
 use strongroom_crypto::{Unauthentic, der, ec, ed448, rsa};
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::mechanism::{Family, Parameter};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::mechanism::{Family, Parameter};
 
 use crate::error::{Result, Rv};
 use crate::mechanism::{Mechanism, hash};

@@ -8,8 +8,8 @@ use cryptoki_sys::{
     CKF_SIGN_RECOVER, CKF_VERIFY, CKF_VERIFY_RECOVER, CKR_SESSION_READ_ONLY,
 };
 use strongroom_base::Secret;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
 
 use crate::error::{Result, Rv};
 use crate::handles;

@@ -12,10 +12,10 @@ use cryptoki_sys::{
     CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_KEY_HANDLE_INVALID, CKR_OBJECT_HANDLE_INVALID,
     CKR_TOKEN_NOT_PRESENT, CKR_TOKEN_WRITE_PROTECTED,
 };
-use strongroom_hsm_api::application::{self as api, Command, Greeting, TokenState};
-use strongroom_hsm_api::mechanism::Mechanism;
-use strongroom_hsm_api::mode::Mode;
 use strongroom_hsm_client::{ClientError, Cluster, Hsm};
+use strongroom_key_protocol::application::{self as api, Command, Greeting, TokenState};
+use strongroom_key_protocol::mechanism::Mechanism;
+use strongroom_key_protocol::mode::Mode;
 
 use self::login_state::LoginState;
 use self::object_cache::ObjectCache;

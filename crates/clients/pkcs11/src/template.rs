@@ -6,8 +6,8 @@ use cryptoki_sys::{
     CKR_ATTRIBUTE_VALUE_INVALID, CKR_DEVICE_MEMORY, CKR_TEMPLATE_INCONSISTENT,
 };
 use strongroom_base::Secret;
-use strongroom_hsm_api::application::DATA_LENGTH_MAX;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, Kind};
+use strongroom_key_protocol::application::DATA_LENGTH_MAX;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, Kind};
 
 use crate::error::{Result, Rv};
 use crate::output::widen;

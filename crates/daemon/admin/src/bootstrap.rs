@@ -13,9 +13,9 @@ use strongroom_core::key_process::anchor::{AnchorFile, StoreAnchor};
 use strongroom_core::key_process::{CallError, Client, KeyProcess, KeyProcesses, Program};
 use strongroom_core::kms::{Kms, Settings};
 use strongroom_core::state::AccountRule;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{ChangeSlots, GetStoreKeys, NewChallenge};
-use strongroom_hsm_api::slot::Challenge;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{ChangeSlots, GetStoreKeys, NewChallenge};
+use strongroom_key_protocol::slot::Challenge;
 use strongroom_store::{Engine, Folder, Sqlite, SqliteOptions};
 use tokio::task::JoinHandle;
 

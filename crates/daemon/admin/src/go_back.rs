@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use strongroom_backup::Origin;
 use strongroom_core::key_process::anchor::{AnchorError, Mismatch};
-use strongroom_hsm_api::anchor::Position;
-use strongroom_hsm_api::command::Fit;
+use strongroom_key_protocol::anchor::Position;
+use strongroom_key_protocol::command::Fit;
 
 use strongroom_server::server::{Server, StartError};
 

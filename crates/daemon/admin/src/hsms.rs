@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::hex;
-use strongroom_hsm_api::command::{Unseal, UnsealProgress};
-use strongroom_hsm_api::status::{Phase, Status};
+use strongroom_key_protocol::command::{Unseal, UnsealProgress};
+use strongroom_key_protocol::status::{Phase, Status};
 use strongroom_service_cloudhsm::registry::{HsmRegistry, RunState};
 
 use strongroom_server::server::Server;

@@ -19,8 +19,8 @@ use strongroom_core::storage::records::{
     AccessKeyRecord, AuditKeyRecord, KeyRecord, MfaDeviceRecord, Record, ServiceKeyRecord,
 };
 use strongroom_core::storage::repository::Repository;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{GetStoreKeys, Rewrap};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{GetStoreKeys, Rewrap};
 use strongroom_service_cloudhsm::hsm_hosting::verification::{self, Verifier};
 use strongroom_store::{Folder, Sqlite, SqliteOptions, Table};
 

@@ -8,9 +8,9 @@ use strongroom_core::domain::DomainError;
 use strongroom_core::key_process::CallError;
 use strongroom_core::kms::Kms;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{NewChallenge, VerifyProof};
-use strongroom_hsm_api::wire::{self, Field};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{NewChallenge, VerifyProof};
+use strongroom_key_protocol::wire::{self, Field};
 
 use strongroom_server::server::Server;
 

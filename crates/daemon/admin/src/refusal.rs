@@ -5,7 +5,7 @@ use std::fmt;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::CallError;
-use strongroom_hsm_api::Code;
+use strongroom_key_protocol::Code;
 
 /// Why a request did not succeed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

@@ -13,10 +13,10 @@ use strongroom_core::failure::Failure;
 use strongroom_core::key_process::CallError;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, Nodes};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{ChangeSlots, CheckSeal, OpenSlot, SlotsChanged};
-use strongroom_hsm_api::slot::{SECRETS_MAX, SlotChange, is_valid_name};
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{ChangeSlots, CheckSeal, OpenSlot, SlotsChanged};
+use strongroom_key_protocol::slot::{SECRETS_MAX, SlotChange, is_valid_name};
+use strongroom_key_protocol::wire::List;
 use strongroom_service_cloudhsm::hsm_hosting::HostContext;
 use strongroom_store::Folder;
 

@@ -7,8 +7,10 @@ use std::sync::Arc;
 
 use strongroom_core::domain::{self, DomainError, SEAL_BYTES_MAX, SEAL_FILE};
 use strongroom_core::key_process::{Client, KeyProcesses, Program};
-use strongroom_hsm_api::command::{GetStatus, GetStoreKeys, LoadSeal, StoreKeys, UnsealProgress};
-use strongroom_hsm_api::status::Status;
+use strongroom_key_protocol::command::{
+    GetStatus, GetStoreKeys, LoadSeal, StoreKeys, UnsealProgress,
+};
+use strongroom_key_protocol::status::Status;
 use tokio::task::JoinHandle;
 
 use strongroom_server::server::StartError;

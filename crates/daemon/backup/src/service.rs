@@ -17,7 +17,7 @@ use strongroom_core::storage::journal::Journal;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::{domain, runner};
 use strongroom_health::{Condition, Finding};
-use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_key_protocol::command::GetStoreKeys;
 use strongroom_store::{Engine, SealedStore, StoreError};
 
 use crate::identity::{self, Provenance};

@@ -3,7 +3,7 @@ use std::path::Path;
 
 use strongroom_audit::{Begins, Chain, CheckpointKeyId, Note, Verifier};
 use strongroom_base::Env;
-use strongroom_hsm_api::wire::encode;
+use strongroom_key_protocol::wire::encode;
 use strongroom_store::{
     BackupFile, BackupWriter, Folder, FolderDraft, Inventory, Kind, Snapshot, make_store,
 };

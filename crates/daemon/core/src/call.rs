@@ -9,7 +9,7 @@ use strongroom_audit::record::RecordView;
 use strongroom_audit::{Outcome, Record, RecordError, Resource, Tls, Value};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::{AccountId, KeyId, Region, uuid};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 
 use crate::audit::recorded;
 use crate::failure::Failure;

@@ -13,15 +13,15 @@ use std::time::Duration;
 use strongroom_audit::Record;
 use strongroom_base::{Env, Secret};
 use strongroom_crypto::exchange::{Recipient, seal_to};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::StoreKeys as HsmStoreKeys;
-use strongroom_hsm_api::command::{
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::StoreKeys as HsmStoreKeys;
+use strongroom_key_protocol::command::{
     Abandon, Confirm, GetStatus, Initialize, LoadSeal, PURPOSE_SHARE, PURPOSE_UNSEAL,
     PendingChange, RetireEpoch, Rewrap, RotateDomain, Unseal, UnsealOutcome, UnsealProgress,
 };
-use strongroom_hsm_api::key::TokenHeader;
-use strongroom_hsm_api::status::{SealKind, Status};
-use strongroom_hsm_api::wire::Field;
+use strongroom_key_protocol::key::TokenHeader;
+use strongroom_key_protocol::status::{SealKind, Status};
+use strongroom_key_protocol::wire::Field;
 use strongroom_store::{Cursor, Engine, Expect, Folder, SealedStore, StoreKeys, Table};
 use tokio::task::JoinSet;
 

@@ -7,7 +7,7 @@ use std::io;
 use strongroom_audit::RecordError;
 use strongroom_aws::error::{Exception, KmsException, Refusal};
 use strongroom_aws::text;
-use strongroom_hsm_api::Code;
+use strongroom_key_protocol::Code;
 use strongroom_store::StoreError;
 
 use crate::key_process::CallError;

@@ -8,8 +8,8 @@ use arc_swap::ArcSwap;
 use strongroom_attestation::TrustRoots;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, UnixMillis};
-use strongroom_client::Endpoint;
 use strongroom_health::{Board, Condition};
+use strongroom_http_client::Endpoint;
 use strongroom_store::{SealedStore, StoreError};
 
 use crate::audit::data_event::DataEvent;

@@ -13,9 +13,9 @@ use strongroom_core::kms::Kms;
 use strongroom_core::nodes::Message;
 use strongroom_core::storage::records::{AccessKeyRecord, AccountRecord};
 use strongroom_core::storage::repository::Changes;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::GetStatus;
-use strongroom_hsm_api::key::TokenHeader;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::GetStatus;
+use strongroom_key_protocol::key::TokenHeader;
 use strongroom_service_iam::administrator;
 use strongroom_store::Expect;
 

@@ -18,7 +18,7 @@ use strongroom_core::key_process::{Client, KeyProcess};
 use strongroom_core::kms::{Kms, Settings};
 use strongroom_core::state::AccountRule;
 use strongroom_core::storage::records::{self, Reencode};
-use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_key_protocol::command::GetStoreKeys;
 use strongroom_service_certificates::{acm, acm_pca};
 use strongroom_service_cloudhsm as cloudhsm;
 use strongroom_service_cloudtrail as cloudtrail;
@@ -143,6 +143,6 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     strongroom_core::usage::credentials::ALL,
     strongroom_core::dependents::used_keys::ALL,
     strongroom_core::dependents::succession::ALL,
-    strongroom_service_strongroom::records::ALL,
+    strongroom_service_governance::records::ALL,
     strongroom_service_vault::revocation::ALL,
 ];

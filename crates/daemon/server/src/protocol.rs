@@ -588,7 +588,7 @@ async fn answer_open(
     let may_store = answered.is_ok() && kms.records.following().is_none();
     if may_store && call.source.via.is_some() {
         strongroom_service_s3::dependents::remember_key_of(&call).await;
-    } else if may_store && let Some(used) = strongroom_service_strongroom::clients::used_key(&call)
+    } else if may_store && let Some(used) = strongroom_service_governance::clients::used_key(&call)
     {
         used.remember(kms).await;
     }

@@ -10,8 +10,8 @@ pub mod quotas;
 pub mod reference;
 mod tagging;
 
-pub use strongroom_service_strongroom::explain;
-pub use strongroom_service_strongroom::{HealthSource, StatusSource};
+pub use strongroom_service_governance::explain;
+pub use strongroom_service_governance::{HealthSource, StatusSource};
 
 /// Every service, in the order of the reference.
 static SERVICES: &[&Definition] = &[
@@ -28,7 +28,7 @@ static SERVICES: &[&Definition] = &[
     &strongroom_service_certificates::acm_pca::DEFINITION,
     &strongroom_service_certificates::acm::DEFINITION,
     &strongroom_service_kmip::DEFINITION,
-    &strongroom_service_strongroom::DEFINITION,
+    &strongroom_service_governance::DEFINITION,
 ];
 
 /// The index of all services and their operations.

@@ -4,8 +4,8 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use strongroom_base::Secret;
-use strongroom_kmip::ttlv::HEADER_BYTES;
-use strongroom_kmip::{Rejection, request_length};
+use strongroom_kmip_protocol::ttlv::HEADER_BYTES;
+use strongroom_kmip_protocol::{Rejection, request_length};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 

@@ -13,7 +13,7 @@ use http_body_util::Full;
 use serde_json::Value;
 use strongroom_aws::kmip::{Client, READY_PATH, TARGET_PREFIX, result_reason};
 use strongroom_base::Clock;
-use strongroom_kmip::{Call, Failure, Reason, Version};
+use strongroom_kmip_protocol::{Call, Failure, Reason, Version};
 use strongroom_workers::socket_client::{SocketClient, SocketError};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;

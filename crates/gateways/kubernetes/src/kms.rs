@@ -8,7 +8,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
-use strongroom_client::{KmsClient, NotDone};
+use strongroom_http_client::{KmsClient, NotDone};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use strongroom_base::Instant;
-use strongroom_hsm::serve::connections::Standing;
-use strongroom_hsm_api::application::{self as api, Command, Role};
-use strongroom_hsm_api::frame::RequestFrame;
-use strongroom_hsm_api::wire::decode;
+use strongroom_key_process::serve::connections::Standing;
+use strongroom_key_protocol::application::{self as api, Command, Role};
+use strongroom_key_protocol::frame::RequestFrame;
+use strongroom_key_protocol::wire::decode;
 
 /// The time allowed for the TLS handshake and Greet together.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use strongroom_base::{Instant, Random, Secret, UnixMillis};
-use strongroom_hsm_api::application::{self as api, Role, TOKEN_SECONDS};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::application::{self as api, Role, TOKEN_SECONDS};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::List;
 
 use crate::objects::{Object, is_key};
 use crate::operations::Operations;
@@ -177,7 +177,7 @@ impl Application {
         state.login = None;
         state.epoch = Epoch(epoch.0.wrapping_add(1));
         let is_public = |_: &u64, object: &mut Arc<Object>| {
-            !object.flag(strongroom_hsm_api::attribute::PRIVATE)
+            !object.flag(strongroom_key_protocol::attribute::PRIVATE)
         };
         self.objects().retain(is_public);
         self.operations.clear();

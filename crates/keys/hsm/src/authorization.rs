@@ -2,9 +2,9 @@
 //! using only its arguments. Opening a key requires an [`Authorized`], which only that function
 //! creates.
 
-use strongroom_hsm_api::application::{Role, Service};
-use strongroom_hsm_api::attribute::{self as cka, class};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{Role, Service};
+use strongroom_key_protocol::attribute::{self as cka, class};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::objects::{Object, is_key};
 

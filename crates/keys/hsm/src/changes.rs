@@ -11,10 +11,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock};
 
 use strongroom_base::{Clock, Random};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::control as api;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::Malformed;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::control as api;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::Malformed;
 
 use crate::cluster::ClusterKeys;
 use crate::objects::Object;

@@ -15,7 +15,7 @@ use rustls::version::TLS13;
 use rustls::{ServerConfig, ServerConnection};
 use strongroom_base::{Clock, Secret};
 use strongroom_crypto::signature::EcKeyPair;
-use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
+use strongroom_key_protocol::frame::FRAME_LENGTH_MAX;
 
 use crate::records::Records;
 use crate::trust_anchors::TrustAnchors;

@@ -6,9 +6,9 @@ use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::signature::{Curve, EcKeyPair};
 use strongroom_crypto::{Unauthentic, ec, kdf};
-use strongroom_hsm::keys::domain::Domain;
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_process::keys::domain::Domain;
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use crate::sealing::SealingKey;
 

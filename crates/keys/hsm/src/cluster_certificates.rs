@@ -9,8 +9,8 @@ use strongroom_crypto::ec;
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf;
 use strongroom_crypto::signature::{Curve, EcKeyPair, Hash, Input};
-use strongroom_hsm::keys::domain::Domain;
-use strongroom_hsm_api::control::ClusterCertificates;
+use strongroom_key_process::keys::domain::Domain;
+use strongroom_key_protocol::control::ClusterCertificates;
 
 use crate::cluster::ClusterKeys;
 

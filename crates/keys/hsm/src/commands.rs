@@ -19,13 +19,13 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use strongroom_base::{Instant, Secret};
-use strongroom_hsm::keys::rsa_pool::RsaPairs;
-use strongroom_hsm_api::application::{self as api, Command, Role};
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::frame::RequestFrame;
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::wire::{self, Malformed};
+use strongroom_key_process::keys::rsa_pool::RsaPairs;
+use strongroom_key_protocol::application::{self as api, Command, Role};
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::frame::RequestFrame;
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::wire::{self, Malformed};
 
 use crate::applications::{Application, Epoch, Login, LoginState};
 use crate::authorization::Caller;

@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use strongroom_base::{Instant, Secret};
-use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
-use strongroom_hsm_api::frame::append_reply_with_status;
-use strongroom_hsm_api::wire::Field;
+use strongroom_key_protocol::error::{ErrorCode, SUCCESS};
+use strongroom_key_protocol::frame::append_reply_with_status;
+use strongroom_key_protocol::wire::Field;
 
 use crate::admission::Activity;
 use crate::applications::Application;

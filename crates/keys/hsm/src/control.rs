@@ -5,16 +5,16 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use strongroom_crypto::Unauthentic;
-use strongroom_hsm::arena::with_root_keys;
-use strongroom_hsm::keys::seal::Seal;
-use strongroom_hsm::serve::{Answers, InLane};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::application::Role;
-use strongroom_hsm_api::command::{PURPOSE_UNSEAL, UnsealProgress};
-use strongroom_hsm_api::control::{self as api, Command};
-use strongroom_hsm_api::frame::{RequestFrame, append_reply};
-use strongroom_hsm_api::status::{Phase, Status};
-use strongroom_hsm_api::wire::{self, Field, List, Malformed};
+use strongroom_key_process::arena::with_root_keys;
+use strongroom_key_process::keys::seal::Seal;
+use strongroom_key_process::serve::{Answers, InLane};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::application::Role;
+use strongroom_key_protocol::command::{PURPOSE_UNSEAL, UnsealProgress};
+use strongroom_key_protocol::control::{self as api, Command};
+use strongroom_key_protocol::frame::{RequestFrame, append_reply};
+use strongroom_key_protocol::status::{Phase, Status};
+use strongroom_key_protocol::wire::{self, Field, List, Malformed};
 
 use crate::applications::Applications;
 use crate::attempts::Attempts;

@@ -3,9 +3,9 @@
 
 pub(crate) mod intermediate;
 
-use strongroom_hsm_api::attribute::{self as cka, class};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
+use strongroom_key_protocol::attribute::{self as cka, class};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Family, Mechanism, Parameter};
 
 use crate::authorization::{Action, Caller};
 use crate::objects::{Object, locks};

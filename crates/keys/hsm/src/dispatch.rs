@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strongroom_base::Secret;
-use strongroom_hsm::serve::connections::Standing;
-use strongroom_hsm_api::application::{Activate, Command};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::frame::RequestFrame;
-use strongroom_hsm_api::wire::decode;
+use strongroom_key_process::serve::connections::Standing;
+use strongroom_key_protocol::application::{Activate, Command};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::frame::RequestFrame;
+use strongroom_key_protocol::wire::decode;
 
 use crate::admission::{Stage, is_for_repair};
 use crate::authorization::Caller;

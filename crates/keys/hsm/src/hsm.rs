@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockRea
 use rustls::ServerConfig;
 use strongroom_base::{Clock, Random};
 use strongroom_crypto::exchange;
-use strongroom_hsm::core::{ProtectionReport, Setup};
-use strongroom_hsm::keys::domain::Domain;
-use strongroom_hsm::keys::rsa_pool::RsaPool;
-use strongroom_hsm::keys::seal::{Seal, ShareCollector, WorkingMemory};
-use strongroom_hsm::serve::queue::Queue;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_process::core::{ProtectionReport, Setup};
+use strongroom_key_process::keys::domain::Domain;
+use strongroom_key_process::keys::rsa_pool::RsaPool;
+use strongroom_key_process::keys::seal::{Seal, ShareCollector, WorkingMemory};
+use strongroom_key_process::serve::queue::Queue;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::applications::{Application, Applications, LoginState};
 use crate::attempts::{Attempt, Attempts};

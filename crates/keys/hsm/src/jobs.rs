@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use strongroom_base::Secret;
-use strongroom_hsm::serve::queue::Bytes;
-use strongroom_hsm_api::application::{self as api, Command};
-use strongroom_hsm_api::attribute::{self as cka, key_type};
-use strongroom_hsm_api::frame::RequestFrame;
-use strongroom_hsm_api::mechanism::{self as ckm, Family};
-use strongroom_hsm_api::wire::{self, Reader};
+use strongroom_key_process::serve::queue::Bytes;
+use strongroom_key_protocol::application::{self as api, Command};
+use strongroom_key_protocol::attribute::{self as cka, key_type};
+use strongroom_key_protocol::frame::RequestFrame;
+use strongroom_key_protocol::mechanism::{self as ckm, Family};
+use strongroom_key_protocol::wire::{self, Reader};
 
 use crate::attempts::Attempt;
 use crate::connection::Connection;

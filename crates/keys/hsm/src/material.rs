@@ -10,9 +10,9 @@ use strongroom_crypto::ml_kem::MlKemKeyPair;
 use strongroom_crypto::signature::{EcKeyPair, Ed25519KeyPair, KeyRejected, MlDsaKeyPair};
 use strongroom_crypto::x25519::X25519KeyPair;
 use strongroom_crypto::{ec, rsa};
-use strongroom_hsm::keys::cache::{PLACE_BYTES, Weigh};
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_process::keys::cache::{PLACE_BYTES, Weigh};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::objects::template::ObjectType;
 use parameters::{ml_dsa_number, ml_kem_number, parameter_set};

@@ -9,9 +9,9 @@ pub(crate) mod signature;
 pub(crate) mod wrapping;
 
 use strongroom_crypto::hash::Hash;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Mechanism};
-use strongroom_hsm_api::mode::Mode;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Mechanism};
+use strongroom_key_protocol::mode::Mode;
 
 /// Looks up a mechanism that supports one of the [`ckm::uses`] flags in `uses` in this mode.
 ///

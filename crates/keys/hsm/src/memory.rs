@@ -1,8 +1,8 @@
 //! The memory budget for the secret arena and for ordinary memory. A failed allocation aborts the
 //! process, so requests that retain memory are rejected while a reserve is still free.
 
-use strongroom_hsm::arena::Heap;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_process::arena::Heap;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::authorization::Caller;
 
@@ -189,7 +189,7 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use strongroom_hsm_api::application::Role;
+    use strongroom_key_protocol::application::Role;
 
     use super::*;
 

@@ -8,10 +8,10 @@ pub(crate) mod template;
 
 use strongroom_crypto::der;
 use strongroom_crypto::hash::Hash;
-use strongroom_hsm_api::application::{self, Service};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_protocol::application::{self, Service};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use attributes::is_secret;
 

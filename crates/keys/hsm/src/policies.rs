@@ -1,10 +1,10 @@
 //! Cluster policies: the admins' quorums, the lifetimes of quorum tokens and the lockout policy.
 
-use strongroom_hsm_api::application::{
+use strongroom_key_protocol::application::{
     self as api, LockoutPolicy, Role, Service, TOKEN_SECONDS, TOKEN_SECONDS_MAX,
 };
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 const FORMAT: u8 = 1;
 /// The fewest admins who may override the quorum of a key, whatever the policies say.

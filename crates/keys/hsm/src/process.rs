@@ -5,12 +5,12 @@ use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use strongroom_base::Instant;
-use strongroom_hsm::arena::Heap;
-use strongroom_hsm::core::Setup;
-use strongroom_hsm::jail::Contacts;
-use strongroom_hsm::process::Role;
-use strongroom_hsm::serve::connections::{Connections, Host, HungUp, Line, Standing};
-use strongroom_hsm::serve::{Ended, Server};
+use strongroom_key_process::arena::Heap;
+use strongroom_key_process::core::Setup;
+use strongroom_key_process::jail::Contacts;
+use strongroom_key_process::process::Role;
+use strongroom_key_process::serve::connections::{Connections, Host, HungUp, Line, Standing};
+use strongroom_key_process::serve::{Ended, Server};
 
 use crate::connection::{Connection, Transport};
 use crate::hsm::Hsm;

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use strongroom_base::{Instant, Random, UnixMillis};
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::application::{Service, TOKEN_LENGTH};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::Field;
+use strongroom_key_protocol::application::{Service, TOKEN_LENGTH};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::Field;
 
 use crate::policies::Lifetimes;
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use strongroom_base::Random;
 use strongroom_crypto::Unauthentic;
 use strongroom_crypto::hmac::HmacSha256;
-use strongroom_hsm::arena::Heap;
-use strongroom_hsm_api::application::{Role, Service};
-use strongroom_hsm_api::attribute::Attributes;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_process::arena::Heap;
+use strongroom_key_protocol::application::{Role, Service};
+use strongroom_key_protocol::attribute::Attributes;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::memory::has_room_for_objects;
 use crate::objects::index::Index;

@@ -4,7 +4,7 @@
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::{Unauthentic, aead, kdf};
-use strongroom_hsm_api::key::SALT_LENGTH;
+use strongroom_key_protocol::key::SALT_LENGTH;
 
 /// The format that this version writes and reads.
 const FORMAT: u8 = 1;

@@ -2,8 +2,8 @@
 
 use strongroom_base::{Random, UnixMillis};
 use strongroom_crypto::Unauthentic;
-use strongroom_hsm_api::application::Role;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_protocol::application::Role;
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use crate::sealing::SealingKey;
 use crate::users::User;

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use strongroom_base::Instant;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::changes::{AuditEvent, Change, CommitQueue};
 

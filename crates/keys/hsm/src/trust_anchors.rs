@@ -3,9 +3,11 @@
 
 use strongroom_base::UnixMillis;
 use strongroom_crypto::certificate::Certificate;
-use strongroom_hsm_api::application::{self as api, TRUST_ANCHOR_LENGTH_MAX, TRUST_ANCHORS_MAX};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
+use strongroom_key_protocol::application::{
+    self as api, TRUST_ANCHOR_LENGTH_MAX, TRUST_ANCHORS_MAX,
+};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::{Field, List, Malformed, Reader};
 
 const FORMAT: u8 = 1;
 

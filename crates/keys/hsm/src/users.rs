@@ -5,13 +5,13 @@ mod mfa;
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::kdf::{self, Argon2Costs};
-use strongroom_hsm::keys::seal::WorkingMemory;
-use strongroom_hsm_api::application::{
+use strongroom_key_process::keys::seal::WorkingMemory;
+use strongroom_key_protocol::application::{
     ATTEMPTS_MAX, PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN, PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
     Role, USER_NAME_LENGTH_MAX,
 };
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::{Field, List, Malformed, Reader};
 
 pub(crate) use mfa::MfaKey;
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use strongroom_base::Random;
 use strongroom_crypto::Unauthentic;
-use strongroom_hsm::keys::cache::KeyCache;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_process::keys::cache::KeyCache;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::authorization::Authorized;
 use crate::memory::MemoryBudget;

@@ -14,9 +14,9 @@ use std::hint::black_box;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use strongroom_base::env::{Clock, SystemClock};
-use strongroom_hsm::arena::{Arena, Heap, Scratch, Source};
-use strongroom_hsm::jail::{self, Confined, Contacts};
-use strongroom_hsm::threads;
+use strongroom_key_process::arena::{Arena, Heap, Scratch, Source};
+use strongroom_key_process::jail::{self, Confined, Contacts};
+use strongroom_key_process::threads;
 
 #[global_allocator]
 static HEAP: Heap = Heap::new();

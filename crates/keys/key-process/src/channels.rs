@@ -6,7 +6,7 @@ use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
-use strongroom_hsm_api::frame::CHANNELS_MAX;
+use strongroom_key_protocol::frame::CHANNELS_MAX;
 
 /// The most sockets that can be received in addition to the first.
 const MORE_MAX: usize = CHANNELS_MAX - 1;

@@ -18,9 +18,9 @@ use strongroom_base::{Clock, Random, affinity};
 use strongroom_crypto::kdf::Argon2Block;
 use strongroom_crypto::random::BackendRandom;
 use strongroom_crypto::self_test;
-use strongroom_hsm_api::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
-use strongroom_hsm_api::launch::SecretMemory;
-use strongroom_hsm_api::status::Protection;
+use strongroom_key_protocol::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
+use strongroom_key_protocol::launch::SecretMemory;
+use strongroom_key_protocol::status::Protection;
 
 use crate::arena::{self, Arena, Heap, Scratch, Source, kernel_page_bytes};
 use crate::channels::Channels;

@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::{InvalidPublicKey, Recipient, seal_to};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::BackupKeys;
-use strongroom_hsm_api::slot::{Challenge, Proof, SlotChange};
-use strongroom_hsm_api::wire::{List, decode, encode};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::BackupKeys;
+use strongroom_key_protocol::slot::{Challenge, Proof, SlotChange};
+use strongroom_key_protocol::wire::{List, decode, encode};
 
 /// How many unused challenges stay valid: more than the admin socket has connections.
 const CHALLENGES_MAX: usize = 32;
@@ -26,7 +26,7 @@ pub enum Subject<'s> {
     Backup(&'s BackupKeys),
 }
 
-strongroom_hsm_api::message! {
+strongroom_key_protocol::message! {
     /// The plaintext of a proof.
     Secrets {
         /// Shares, or the spellings of a passphrase to try.

@@ -15,10 +15,10 @@ use std::sync::Arc;
 
 use rustix::net::{RecvFlags, SendFlags};
 use strongroom_base::Wipe;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::CONTEXT_LENGTH_MAX;
-use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
-use strongroom_hsm_api::wire::{Field, decode};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::CONTEXT_LENGTH_MAX;
+use strongroom_key_protocol::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
+use strongroom_key_protocol::wire::{Field, decode};
 
 use crate::core::Core;
 use queue::{Bytes, Queue};

@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use strongroom_base::env::{SystemClock, SystemRandom};
 use strongroom_crypto::exchange::{Recipient, seal_to};
-use strongroom_hsm::arena::{self, Arena, Heap, Source};
-use strongroom_hsm::core::{Core, NoMemory, Setup};
-use strongroom_hsm_api::command::{
+use strongroom_key_process::arena::{self, Arena, Heap, Source};
+use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_protocol::command::{
     Command, Confirm, Encapsulate, Encrypt, GenerateKey, GenerateMac, GetStatus, Initialize,
     PURPOSE_UNSEAL, Rewrap, Sign,
 };
-use strongroom_hsm_api::frame::{ReplyFrame, RequestFrame};
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State, Usage};
-use strongroom_hsm_api::scheme::{EncryptionScheme, SignatureInput, SignatureScheme};
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::{decode, encode};
+use strongroom_key_protocol::frame::{ReplyFrame, RequestFrame};
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State, Usage};
+use strongroom_key_protocol::scheme::{EncryptionScheme, SignatureInput, SignatureScheme};
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::{decode, encode};
 
 #[global_allocator]
 static HEAP: Heap = Heap::new();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rustix::net::{self, AddressFamily, SendFlags, SocketAddrUnix, SocketFlags, SocketType};
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Instant, Secret};
-use strongroom_hsm_api::wire::{Field, Malformed};
+use strongroom_key_protocol::wire::{Field, Malformed};
 
 use crate::protocol::{
     Command, FRAME_BYTES_MAX, Inbox, PIN_BYTES_MAX, VERSION, append_request, decode_reply,

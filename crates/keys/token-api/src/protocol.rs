@@ -8,11 +8,11 @@
 use std::fmt;
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::key::Spec;
-use strongroom_hsm_api::scheme::SignatureScheme;
-pub use strongroom_hsm_api::table::Command;
-use strongroom_hsm_api::wire::{Field, List, Malformed, Reader, decode};
-use strongroom_hsm_api::{message, numbers};
+use strongroom_key_protocol::key::Spec;
+use strongroom_key_protocol::scheme::SignatureScheme;
+pub use strongroom_key_protocol::table::Command;
+use strongroom_key_protocol::wire::{Field, List, Malformed, Reader, decode};
+use strongroom_key_protocol::{message, numbers};
 
 use crate::refusal::Refusal;
 

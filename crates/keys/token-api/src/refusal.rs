@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use strongroom_hsm_api::{message, numbers};
+use strongroom_key_protocol::{message, numbers};
 
 /// The most characters of a detail.
 const DETAIL_CHARS_MAX: usize = 1024;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use crate::client::Connection;
 pub use crate::client::Error;

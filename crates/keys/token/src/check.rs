@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Env};
-use strongroom_hsm_api::key::Spec;
+use strongroom_key_protocol::key::Spec;
 use strongroom_token_api::client::{Connection, Error};
 use strongroom_token_api::protocol::{
     AdoptKey, Command, Describe, DestroyKey, Encrypt, GenerateKey, GenerateRandom, KeyName, Sign,

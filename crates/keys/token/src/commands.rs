@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use strongroom_hsm_api::wire::{List, decode};
+use strongroom_key_protocol::wire::{List, decode};
 use strongroom_token_api::protocol::{
     AdoptKey, Check, Command, DataKey, Decrypt, Describe, Description, DestroyKey, Encrypt,
     GenerateDataKey, GenerateKey, GenerateRandom, HasKey, IsOffered, KeyName, Resume, Sealed, Sign,

@@ -5,7 +5,7 @@ use cryptoki::mechanism::{Mechanism, MechanismType};
 use cryptoki::object::{Attribute, AttributeType, ObjectHandle};
 use strongroom_crypto::signature::{self, Curve, Hash, Input, RsaPadding, Scheme};
 use strongroom_crypto::{der, ec};
-use strongroom_hsm_api::scheme::SignatureScheme;
+use strongroom_key_protocol::scheme::SignatureScheme;
 use strongroom_token_api::refusal::Code;
 
 use crate::fault::{Fault, Result, first_accepted};

@@ -1,7 +1,7 @@
 //! The kinds of KMS key that a token can hold.
 
 use strongroom_crypto::signature::Curve;
-use strongroom_hsm_api::key::Spec;
+use strongroom_key_protocol::key::Spec;
 
 use crate::generation::Kind;
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::SecretText;
-use strongroom_hsm_api::application::Command;
-use strongroom_hsm_api::wire::{Field, decode};
+use strongroom_key_protocol::application::Command;
+use strongroom_key_protocol::wire::{Field, decode};
 use strongroom_workers::BoxFuture;
 
 use super::queries::ResourceName;

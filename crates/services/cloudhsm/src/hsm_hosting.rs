@@ -34,7 +34,7 @@ use std::pin::Pin;
 use strongroom_base::Secret;
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::{CallError, Launched};
-use strongroom_hsm_api::status::Status;
+use strongroom_key_protocol::status::Status;
 
 pub use reconciler::start;
 pub(crate) use retention::review_held_work;

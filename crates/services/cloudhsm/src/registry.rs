@@ -10,8 +10,8 @@ use strongroom_base::UnixMillis;
 use strongroom_core::key_process::failures::Failures;
 use strongroom_core::key_process::{CallError, Client};
 use strongroom_core::kms::Kms;
-use strongroom_hsm_api::command::UnsealProgress;
-use strongroom_hsm_api::status::Status;
+use strongroom_key_protocol::command::UnsealProgress;
+use strongroom_key_protocol::status::Status;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 /// The state of an HSM's process.

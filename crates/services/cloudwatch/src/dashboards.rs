@@ -11,13 +11,13 @@ use strongroom_aws::cloudwatch::{
 };
 use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::shape;
-use strongroom_cloudwatch::dashboard;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
+use strongroom_metric_math::dashboard;
 use strongroom_store::{Cursor, Table};
 
 use super::page_tokens::SortedPage;

@@ -153,17 +153,17 @@ const LIMITS: &[Limit] = &[
     ),
     Limit(
         "values that a metric math expression reads and computes",
-        Most::Count(&strongroom_cloudwatch::math::VALUES_MAX),
+        Most::Count(&strongroom_metric_math::math::VALUES_MAX),
         "ValidationError",
     ),
     Limit(
         "periods of an expression",
-        Most::Count(&strongroom_cloudwatch::math::PERIODS_MAX),
+        Most::Count(&strongroom_metric_math::math::PERIODS_MAX),
         "ValidationError",
     ),
     Limit(
         "time series in the result of an expression",
-        Most::Count(&strongroom_cloudwatch::math::MEMBERS_MAX),
+        Most::Count(&strongroom_metric_math::math::MEMBERS_MAX),
         "ValidationError",
     ),
     Limit(

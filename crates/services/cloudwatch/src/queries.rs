@@ -6,13 +6,13 @@ use strongroom_aws::cloudwatch::{MetricDataQuery, MetricStat, Period, ReturnData
 use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
-use strongroom_cloudwatch::Statistic;
-use strongroom_cloudwatch::math::{self, Grid, Program};
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Sample;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::usage::series::Detail;
+use strongroom_metric_math::Statistic;
+use strongroom_metric_math::math::{self, Grid, Program};
 
 use super::catalog::{self, Home, require_unique};
 use super::window::{Window, is_period};

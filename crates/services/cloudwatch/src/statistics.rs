@@ -8,13 +8,13 @@ use strongroom_aws::cloudwatch::{
     Timestamp,
 };
 use strongroom_aws::error::{QueryException, Refusal};
-use strongroom_cloudwatch::Statistic;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::Sample;
 use strongroom_core::storage::repository::Series;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::usage::series::Detail;
+use strongroom_metric_math::Statistic;
 
 use super::catalog::{self, NAMESPACE_KEY, require_unique};
 use super::window::{Window, is_period};

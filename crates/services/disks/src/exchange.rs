@@ -11,7 +11,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::request::json;
 use strongroom_core::storage::key::USABLE;
-use strongroom_hsm_api::command as hsm;
+use strongroom_key_protocol::command as hsm;
 
 use crate::Document;
 use crate::calls::{Request, audited};

@@ -11,7 +11,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::repository::AliasName;
-use strongroom_hsm_api::command as hsm;
+use strongroom_key_protocol::command as hsm;
 
 use crate::jwk::Point;
 use crate::route::Route;

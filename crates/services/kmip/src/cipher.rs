@@ -10,7 +10,7 @@ use strongroom_aws::kmip::{
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
-use strongroom_hsm_api::command::{AesMessage, AesMode};
+use strongroom_key_protocol::command::{AesMessage, AesMode};
 
 use crate::authorization::{object_target, read};
 use crate::lifecycle::wrong_state;

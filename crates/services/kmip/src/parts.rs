@@ -4,7 +4,7 @@
 //! The record's own authentication protects their order. This form needs stored version 3.
 
 use strongroom_core::failure::Cause;
-use strongroom_hsm_api::wire::{Field, Reader};
+use strongroom_key_protocol::wire::{Field, Reader};
 
 /// Ends with the version of the format. No ciphertext of KMS begins like this.
 const MAGIC: &[u8] = b"\0KMIP parts\x01";

@@ -4,7 +4,7 @@ use strongroom_core::access::authorize::{Authorized, Operation};
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, USABLE};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 
 use super::cryptography::material_in_use;
 use super::key_stores::{self, StoreKey};

@@ -13,11 +13,11 @@ use strongroom_core::failure::{Cause, Failure, refuse, refuse_with};
 use strongroom_core::key_process::{Answer, CallError};
 use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
-use strongroom_hsm_api::command::CONTEXT_LENGTH_MAX;
-use strongroom_hsm_api::context::canonical;
-use strongroom_hsm_api::key::MaterialId;
-use strongroom_hsm_api::wire::Field;
-use strongroom_hsm_api::{Code, ciphertext};
+use strongroom_key_protocol::command::CONTEXT_LENGTH_MAX;
+use strongroom_key_protocol::context::canonical;
+use strongroom_key_protocol::key::MaterialId;
+use strongroom_key_protocol::wire::Field;
+use strongroom_key_protocol::{Code, ciphertext};
 
 use crate::versions;
 use crate::versions::retirement::require_unretired;

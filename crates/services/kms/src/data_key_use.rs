@@ -6,8 +6,8 @@ use strongroom_aws::{blob, boolean, structure};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::key_process::CallError;
-use strongroom_hsm_api::wire::Reader;
-use strongroom_hsm_api::{Code, command as hsm};
+use strongroom_key_protocol::wire::Reader;
+use strongroom_key_protocol::{Code, command as hsm};
 
 use crate::cipher::{Cipher, require_usable};
 use crate::cryptography::{canonical_context, encryption_keys, refusal};

@@ -13,8 +13,8 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
-use strongroom_hsm_api::command as hsm;
-use strongroom_hsm_api::key::{MaterialId, Spec};
+use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::key::{MaterialId, Spec};
 
 use super::cipher::{Cipher, cipher_in_use, require_usable};
 use super::cryptography::{

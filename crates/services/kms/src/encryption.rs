@@ -18,10 +18,10 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::spec::encryption_scheme;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as hsm;
-use strongroom_hsm_api::key::MaterialId;
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::key::MaterialId;
+use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use super::cipher::{Cipher, cipher_in_use, require_usable};
 use super::cryptography::{

@@ -22,12 +22,12 @@ use strongroom_core::keys::material::{self, attributes};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{CHANGEABLE, Key};
 use strongroom_core::storage::records::{KeyOrigin, KeySpec, Millis};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{GenerateWrappingKey, ImportKey, NewKey};
-use strongroom_hsm_api::key::{
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{GenerateWrappingKey, ImportKey, NewKey};
+use strongroom_key_protocol::key::{
     Attributes, MaterialId, Origin, Spec, State, TokenHeader, Usage, Wrapping,
 };
-use strongroom_hsm_api::scheme::WrappingScheme;
+use strongroom_key_protocol::scheme::WrappingScheme;
 use strongroom_store::StoreVersion;
 
 use crate::turns;

@@ -8,7 +8,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyUsage;
-use strongroom_hsm_api::command as hsm;
+use strongroom_key_protocol::command as hsm;
 
 use super::cryptography::{
     await_reply, key_arn, material_in_use, usable_key, would_have_succeeded,

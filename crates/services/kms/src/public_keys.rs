@@ -9,7 +9,7 @@ use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyState;
 use strongroom_core::storage::spec::Family;
-use strongroom_hsm_api::command as hsm;
+use strongroom_key_protocol::command as hsm;
 
 use super::cryptography::{await_reply, key_arn, material_in_use};
 use super::key_stores::token_public_key;

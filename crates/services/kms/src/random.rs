@@ -5,7 +5,7 @@ use strongroom_aws::kms::{GenerateRandomRequest, GenerateRandomResponse, NumberO
 use strongroom_aws::text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_hsm_api::command as hsm;
+use strongroom_key_protocol::command as hsm;
 
 use super::cryptography::await_reply;
 use super::key_stores;

@@ -11,8 +11,8 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyUsage;
 use strongroom_core::storage::spec::signature_scheme;
-use strongroom_hsm_api::command as hsm;
-use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
+use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
 use super::cryptography::{
     await_reply, key_arn, material_in_use, usable_key, would_have_succeeded,

@@ -15,7 +15,7 @@ use strongroom_core::operation::Input;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, MaterialRecord, MaterialRole};
 use strongroom_core::storage::repository::Repository;
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 
 /// The input member with which Strongroom's own clients select a version of a key that is not
 /// symmetric. 0 selects the current one. AWS has no such member.

@@ -15,11 +15,11 @@ use strongroom_core::nodes::Message;
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::storage::records::ServiceKeyRecord;
 use strongroom_core::storage::repository::Changes;
-use strongroom_hsm_api::Code as HsmCode;
-use strongroom_hsm_api::command::{Decrypt, GenerateDataKey, GenerateKey};
-use strongroom_hsm_api::context::canonical;
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage};
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::Code as HsmCode;
+use strongroom_key_protocol::command::{Decrypt, GenerateDataKey, GenerateKey};
+use strongroom_key_protocol::context::canonical;
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State as TokenState, Usage};
+use strongroom_key_protocol::scheme::EncryptionScheme;
 use strongroom_store::Expect;
 
 /// The identity of the service's key in the key process.

@@ -51,9 +51,9 @@ use strongroom_core::request;
 use strongroom_core::state::AccountRule;
 use strongroom_core::storage::records::{ClockRecord, Millis};
 use strongroom_core::timers;
-use strongroom_hsm::core::{Core, NoMemory, Setup};
-use strongroom_hsm::serve::Server;
-use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_process::serve::Server;
+use strongroom_key_protocol::command::GetStoreKeys;
 use strongroom_store::{
     Anchor, Commit, Engine, Entry, Folder, Health, Kind, Measured, Memory, Page, Pending,
     Statement, StoreError,

@@ -6,9 +6,9 @@ use strongroom_admin::recovery::{Action, Reply, Request, parse_reason};
 use strongroom_admin::socket::request;
 use strongroom_audit::cloudtrail::without_controls;
 use strongroom_base::input;
-use strongroom_cli_client::Masking;
+use strongroom_commands::Masking;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm::proof::Subject;
+use strongroom_key_process::proof::Subject;
 
 use super::{account_id, show_credentials};
 use crate::operator::{Server, unexpected};

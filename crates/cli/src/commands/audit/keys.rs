@@ -8,9 +8,9 @@ use strongroom_audit::CheckpointKeyId;
 use strongroom_audit::log::checkpoint_key_id;
 use strongroom_base::pem;
 use strongroom_cli_common::public_keys;
-use strongroom_client::read_pem;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
+use strongroom_http_client::read_pem;
 
 use crate::operator::Server;
 use crate::{Failed, json, output};

@@ -3,8 +3,8 @@
 use std::io::Write;
 
 use strongroom_base::input;
-use strongroom_cli_client::commands::audit::list::{self, Format};
-use strongroom_cli_client::commands::audit::source::Coverage;
+use strongroom_commands::commands::audit::list::{self, Format};
+use strongroom_commands::commands::audit::source::Coverage;
 
 use super::local_search::{self, OtherNodes};
 use super::source::Source;

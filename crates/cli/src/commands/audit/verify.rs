@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::{Begins, Checkpoint, CheckpointKeyId, Fault, Note, Report, Stop, Verifier};
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Env, UnixMillis, hex};
-use strongroom_cli_client::progress::Meter;
+use strongroom_commands::progress::Meter;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_service_cloudtrail::copies::registry::Log;
 

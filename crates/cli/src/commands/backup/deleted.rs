@@ -18,7 +18,7 @@ use strongroom_backup::schedule::Target;
 use strongroom_backup::{Summary, read_domain};
 use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_core::key_process::Program;
-use strongroom_hsm_api::command::UnsealOutcome;
+use strongroom_key_protocol::command::UnsealOutcome;
 use strongroom_store::SealedStore;
 
 use super::keys::{self, EARLIER_SECRET};

@@ -10,9 +10,9 @@ use strongroom_admin::socket::request;
 use strongroom_aws::time::iso8601;
 use strongroom_backup::Summary;
 use strongroom_base::{Env, Secret, input};
-use strongroom_hsm::proof::Subject;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::wire::{List, encode};
+use strongroom_key_process::proof::Subject;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::wire::{List, encode};
 
 use super::deleted::Search;
 use super::keys;

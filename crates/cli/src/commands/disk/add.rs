@@ -1,14 +1,14 @@
 //! `strongroom disk add`. It never replaces a machine's key, which would lock its disks.
 
 use serde_json::{Value, json};
-use strongroom_client::{NotDone, Service};
+use strongroom_http_client::{NotDone, Service};
 use strongroom_service_disks::{ALIAS_PREFIX, NAME_TAG, NETWORKS_TAG, PRINCIPAL, SIGNING_ALIAS};
 
 use super::machine::{describe, tag, tags, text};
 use crate::customer::{Asked, Customer};
 use crate::table::printable;
 use crate::{Failed, output};
-use strongroom_cli_client::commands::alias;
+use strongroom_commands::commands::alias;
 
 const SPEC: &str = "ECC_NIST_P521";
 const USAGE: &str = "KEY_AGREEMENT";

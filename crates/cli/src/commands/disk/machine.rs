@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::TARGET_PREFIX;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 use strongroom_service_disks::{ALIAS_PREFIX, NAME_TAG, NETWORKS_TAG, Point, SIGNING_ALIAS};
 
 use crate::Failed;

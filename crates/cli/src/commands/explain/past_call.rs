@@ -6,7 +6,7 @@ use strongroom_admin::socket::request;
 use strongroom_audit::cloudtrail::DECISION;
 use strongroom_audit::{Outcome, Record, Value};
 use strongroom_aws::time::iso8601;
-use strongroom_cli_client::commands::explain::past_call::{Decision, DeniedCall, Statement};
+use strongroom_commands::commands::explain::past_call::{Decision, DeniedCall, Statement};
 use strongroom_core::storage::records::decisions::{DecisionRecord, StatementRecord};
 use strongroom_server::services::explain::{ExplainQuestion, Explanation, MatchedStatement};
 

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use http::Method;
 use strongroom_base::Secret;
-use strongroom_client::exchange::{Exchange, TIMEOUT};
-use strongroom_client::roots;
+use strongroom_http_client::exchange::{Exchange, TIMEOUT};
+use strongroom_http_client::roots;
 
 use crate::delivery::read_secret;
 use crate::{Failed, output};

@@ -10,8 +10,8 @@ use std::time::Duration;
 use rcgen::{ExtendedKeyUsagePurpose, IsCa, KeyPair, PKCS_RSA_SHA256};
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Env, Secret, UnixMillis, access};
-use strongroom_client::certificates;
 use strongroom_crypto::certificate::Certificate;
+use strongroom_http_client::certificates;
 use strongroom_store::make_folder;
 
 use crate::Failed;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use strongroom_aws::kmip::{DEFAULT_KEY, Flag, KEY_TAG, SPACE_TAG, Text};
 use strongroom_base::Env;
-use strongroom_kmip::Operation;
+use strongroom_kmip_protocol::Operation;
 
 use super::client_files::{ClientFiles, FileOptions};
 use super::space::{Space, is_exception, key_arn, key_statement, parse_name};

@@ -7,7 +7,7 @@ use strongroom_aws::kmip::{
     DescribeSpaceResponse, KMS_OPERATIONS, SIGNING_NAME, TARGET_PREFIX, Text,
 };
 use strongroom_aws::shape::{self, Shape};
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use crate::customer::{Asked, Customer};
 use crate::table::printable;

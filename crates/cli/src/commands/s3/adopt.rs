@@ -8,7 +8,7 @@ use serde_json::json;
 use strongroom_admin::socket::reply::BucketId;
 use strongroom_admin::socket::{Adoption, request};
 use strongroom_base::{Env, input};
-use strongroom_s3::store::{Binding, folder};
+use strongroom_s3_gateway::store::{Binding, folder};
 
 use super::location::{Backend, Location};
 use crate::operator::{Server, unexpected};

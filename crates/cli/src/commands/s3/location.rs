@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use http::Uri;
 use strongroom_base::Env;
-use strongroom_client::Credentials;
-use strongroom_s3::store::remote::{Remote, RemoteOptions};
+use strongroom_http_client::Credentials;
+use strongroom_s3_gateway::store::remote::{Remote, RemoteOptions};
 
 use crate::forward_proxy::ProxyArguments;
 use crate::secret_source::credentials;
@@ -67,7 +67,7 @@ impl Location {
                     endpoint: endpoint.clone(),
                     region: self.store_region.trim().to_owned(),
                     credentials: read_credentials(file)?,
-                    trusted: ca.map(strongroom_client::roots).transpose()?,
+                    trusted: ca.map(strongroom_http_client::roots).transpose()?,
                 };
                 let remote =
                     Remote::new(options, env).map_err(|error| format!("--store: {error}"))?;

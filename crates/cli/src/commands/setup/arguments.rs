@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::value_parser;
 use strongroom_base::id::AccountId;
-use strongroom_cli_client::Masking;
+use strongroom_commands::Masking;
 use strongroom_tpm::Pcrs;
 
 use crate::input;

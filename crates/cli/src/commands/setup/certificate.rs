@@ -6,7 +6,7 @@ use std::path::Path;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::{CertificateError, Error as TlsError};
 use strongroom_base::{Env, Secret, UnixMillis};
-use strongroom_client::{Trusted, certificates, read_pem, roots};
+use strongroom_http_client::{Trusted, certificates, read_pem, roots};
 use strongroom_server::http::root_of;
 use strongroom_server::http::tls::Certificate;
 use strongroom_server::server::tls_review::CA_FILE;

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use clap::ArgGroup;
 use strongroom_admin::socket::StatusAnswer;
 use strongroom_base::{Env, Secret, hex};
-use strongroom_cli_client::Masking;
+use strongroom_commands::Masking;
 use strongroom_crypto::exchange::Recipient;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::PURPOSE_SHARE;
-use strongroom_hsm_api::slot::{SLOTS_MAX, SlotChange, SlotInfo};
-use strongroom_hsm_api::status::SealKind;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::PURPOSE_SHARE;
+use strongroom_key_protocol::slot::{SLOTS_MAX, SlotChange, SlotInfo};
+use strongroom_key_protocol::status::SealKind;
 use strongroom_store::StoreVersion;
 use strongroom_tpm::Pcrs;
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use serde::Serialize;
-use strongroom_hsm_api::slot::SlotStatus;
-use strongroom_hsm_api::status::SealKind;
+use strongroom_key_protocol::slot::SlotStatus;
+use strongroom_key_protocol::status::SealKind;
 
 use crate::operator::Server;
 use crate::secret_source::hardware::Stored;

@@ -17,13 +17,13 @@ use strongroom_core::audit::log::segments;
 use strongroom_core::domain::SEAL_FILE;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::seal_to;
-use strongroom_hsm::core::{Core, Setup};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{
+use strongroom_key_process::core::{Core, Setup};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{
     Command, GetStatus, GetStoreKeys, LoadSeal, PURPOSE_UNSEAL, Unseal, UnsealOutcome,
 };
-use strongroom_hsm_api::frame::{ReplyFrame, RequestFrame};
-use strongroom_hsm_api::wire::{decode, encode};
+use strongroom_key_protocol::frame::{ReplyFrame, RequestFrame};
+use strongroom_key_protocol::wire::{decode, encode};
 use strongroom_store::{
     Commit, Engine, Folder, Health, Kind, Outcome, SCAN_ENTRIES_MAX, SealedStore, Sqlite,
     SqliteOptions, StoreKeys, Table,

@@ -1,8 +1,8 @@
 //! Names, properties, signatures and deletion.
 
 use strongroom_crypto::signature::Curve;
-use strongroom_hsm_api::application::{self as api, Role};
-use strongroom_hsm_api::attribute as cka;
+use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::attribute as cka;
 use windows_sys::Win32::Foundation::*;
 use windows_sys::Win32::Security::Cryptography::{
     NCRYPT_PAD_PKCS1_FLAG as PKCS1, NCRYPT_PAD_PSS_FLAG as PSS,

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use strongroom_hsm_api::application::{self as api, Role};
+use strongroom_key_protocol::application::{self as api, Role};
 use windows_sys::Win32::Foundation::*;
 
 use crate::caller::{DIGEST, NONE, Provider};

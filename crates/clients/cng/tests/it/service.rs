@@ -7,10 +7,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use strongroom_crypto::signature::Curve;
-use strongroom_hsm_api::application::{self as api, Role};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::{Configuration, Hsm};
+use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 pub(crate) struct Service {
     child: Child,

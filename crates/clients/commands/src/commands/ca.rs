@@ -9,7 +9,7 @@ use std::io::Write;
 
 use serde_json::{Value, json};
 use strongroom_aws::acm_pca;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer};

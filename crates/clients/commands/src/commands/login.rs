@@ -6,9 +6,9 @@ use std::process::Stdio;
 
 use strongroom_aws::strongroom::sign_in::{Offer, PATH, Settings};
 use strongroom_base::Secret;
-use strongroom_client::exchange::encode;
 use strongroom_credentials::login::Login;
 use strongroom_credentials::profile::Profile;
+use strongroom_http_client::exchange::encode;
 
 use crate::customer::{
     Api, Destination, credentials_of_environment, element, redirecting_variable, variable,

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use strongroom_audit::cloudtrail::without_controls;
 use strongroom_aws::strongroom::{AssetType, ReEncryptParameterRequest, ReEncryptResponse};
-use strongroom_client::{NotDone, Service};
+use strongroom_http_client::{NotDone, Service};
 
 use super::key::shown;
 use super::team;

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use strongroom_base::Secret;
 use strongroom_base::durable::Draft;
-use strongroom_client::roots;
 use strongroom_credentials::profile::{self, CONFIG_FILE, Profile};
+use strongroom_http_client::roots;
 
 use crate::confirmation::{self, Confirmation};
 use crate::customer::{variable, without_login};
@@ -259,7 +259,7 @@ impl Ca {
                 if path == named {
                     return Ok(Some(Self { path, pem: None }));
                 }
-                let certificates = strongroom_client::certificates(&path)?;
+                let certificates = strongroom_http_client::certificates(&path)?;
                 let encode = |der| strongroom_aws::pem::encode("CERTIFICATE", der);
                 certificates
                     .iter()

@@ -8,8 +8,8 @@ use std::thread;
 
 use serde_json::Value;
 use strongroom_base::{Env, durable};
-use strongroom_client::Service;
 use strongroom_envelope::{Draft, Message};
+use strongroom_http_client::Service;
 
 use super::decrypt::check_context;
 use crate::customer::{Api, Customer};

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::json;
 use strongroom_aws::strongroom::ReportFormat;
 use strongroom_base::Env;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use crate::customer::{Api, Asked};
 use crate::export::Destination;

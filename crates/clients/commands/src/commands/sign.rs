@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::transit::versions::{VERSION_IGNORED, Version};
 use strongroom_base::{Env, FileFault};
-use strongroom_client::NotDone;
+use strongroom_http_client::NotDone;
 
 use crate::customer::{Api, Asked, Customer};
 use crate::files::{self, Files, Input, Readers};

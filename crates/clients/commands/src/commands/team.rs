@@ -13,7 +13,7 @@ mod uses;
 use serde_json::Value;
 use strongroom_aws::shape::{self, Shape};
 use strongroom_aws::strongroom::{Text, TextList};
-use strongroom_client::NotDone;
+use strongroom_http_client::NotDone;
 
 use crate::customer::{Asked, Customer, unexpected};
 use crate::table::printable;

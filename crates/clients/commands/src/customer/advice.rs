@@ -3,12 +3,12 @@
 use std::io::ErrorKind;
 
 use strongroom_base::id::Region;
-use strongroom_client::{KmsClient, NotDone, TlsFault, Unreachable};
 use strongroom_credentials::remedies::{
     CHECK_CLOCKS, CHECK_PORT, explain_request, is_about_time, is_client_only,
 };
 use strongroom_credentials::settings::Settings;
 use strongroom_credentials::variables::without_login;
+use strongroom_http_client::{KmsClient, NotDone, TlsFault, Unreachable};
 
 use super::region_of;
 use crate::shell::quoted;

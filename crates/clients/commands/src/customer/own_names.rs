@@ -8,7 +8,7 @@ use strongroom_aws::strongroom::{
     AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, ListOwnNamesRequest,
     ListOwnNamesResponse,
 };
-use strongroom_client::{NotDone, Service};
+use strongroom_http_client::{NotDone, Service};
 
 use super::{Asked, Customer, unexpected};
 use crate::{Failed, output};

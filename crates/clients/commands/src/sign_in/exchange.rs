@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::Response;
-use strongroom_client::exchange::{Exchange, secure_origin};
-use strongroom_client::{roots, roots_with_system};
+use strongroom_http_client::exchange::{Exchange, secure_origin};
+use strongroom_http_client::{roots, roots_with_system};
 
 use crate::Failed;
 

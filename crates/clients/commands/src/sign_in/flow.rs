@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use strongroom_aws::strongroom::sign_in::{Offer, ProviderResponse, Redirect, Reply, Step};
-use strongroom_client::exchange::{encode, secure_origin};
+use strongroom_http_client::exchange::{encode, secure_origin};
 use tokio::net::TcpListener;
 
 use super::callback;

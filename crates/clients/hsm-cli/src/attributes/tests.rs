@@ -1,5 +1,5 @@
 use strongroom_crypto::signature::{Curve, EcKeyPair};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 
 use super::{NAMES, Value, display, parse_number};
 

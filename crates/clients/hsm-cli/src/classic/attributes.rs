@@ -1,8 +1,8 @@
 //! Key attributes by number. The numbers are those of PKCS#11, except for the two defined here.
 
 use strongroom_base::hex;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, Kind};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, Kind};
 
 use super::context::{self, Context, call_as_owner};
 use super::options::Options;

@@ -4,10 +4,10 @@ use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::application::{self as api, Command};
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
-use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::Endpoint;
+use strongroom_key_protocol::application::{self as api, Command};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class};
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::status::{Failure, Status};
 use crate::connection::Connection;

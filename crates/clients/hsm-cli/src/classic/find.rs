@@ -1,7 +1,7 @@
 //! Finds keys, and reports their users.
 
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
 
 use super::context::{self, Context, per_server};
 use super::options::Options;

@@ -2,9 +2,9 @@
 //! have every usage that suits their type.
 
 use strongroom_crypto::signature::Curve;
-use strongroom_hsm_api::application::{self as api, QUORUM_MAX};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::application::{self as api, QUORUM_MAX};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use super::context::Context;
 use super::options::Options;

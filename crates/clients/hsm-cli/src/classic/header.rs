@@ -2,8 +2,8 @@
 //! attributes. AWS does not document its own, so this one differs: [`MAGIC`], a length of two bytes
 //! and an attribute list. It is not authenticated.
 
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
-use strongroom_hsm_api::wire::{Field, Reader};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::wire::{Field, Reader};
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,6 @@
 //! The commands of `key_mgmt_util`. Their options have one dash, and come in any order.
 
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use super::context::{self, Context, call_as_owner};
 use super::options::Options;

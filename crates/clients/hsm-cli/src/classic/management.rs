@@ -1,6 +1,6 @@
 //! The commands of `cloudhsm_mgmt_util`. Their arguments are positional.
 
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use super::context::{self, Context, call_as_owner, confirm, per_server};
 use super::options::Options;

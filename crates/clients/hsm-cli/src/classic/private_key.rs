@@ -4,7 +4,7 @@ use strongroom_aws::pem;
 use strongroom_base::pem::{Error as PemError, Kind, private_keys};
 use strongroom_base::{Secret, saved};
 use strongroom_crypto::der::{self, NotDer};
-use strongroom_hsm_api::attribute::key_type;
+use strongroom_key_protocol::attribute::key_type;
 
 /// The contents of the OIDs rsaEncryption and id-ecPublicKey (RFC 3279 §2.3).
 const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01];

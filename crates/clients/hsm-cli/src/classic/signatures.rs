@@ -2,10 +2,10 @@
 
 use strongroom_crypto::signature::Curve;
 use strongroom_crypto::{der, ec, hash};
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::Parameter;
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::Parameter;
 
 use super::context::{self, Context};
 use super::options::Options;

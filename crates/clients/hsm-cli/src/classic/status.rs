@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::response::CommandError;
 

@@ -6,10 +6,10 @@ use std::path::Path;
 use strongroom_aws::pem;
 use strongroom_base::Secret;
 use strongroom_crypto::padding::{pad_to, unpad_from};
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use super::context::{self, Context, call_as_owner};
 use super::options::Options;

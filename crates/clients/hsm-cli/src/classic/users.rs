@@ -2,8 +2,8 @@
 //! is not activated PRECO.
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::context::{Context, confirm, per_server};
 use super::options::Options;

@@ -1,9 +1,9 @@
 //! `wrapKey` and `unWrapKey`.
 
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES, Hash, Oaep, Parameter};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, GCM_IV_BYTES, Hash, Oaep, Parameter};
 
 use super::context::{self, Context, call_as_owner};
 use super::options::Options;

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use super::{KeyFilter, SignatureRequest};
 use crate::arguments::Approval;

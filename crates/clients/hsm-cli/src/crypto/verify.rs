@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use strongroom_crypto::signature::{self, Curve, Input, MlDsaLevel, Scheme};
 use strongroom_crypto::{Unauthentic, der, ec, hash, rsa};
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Family, Hash, Parameter};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Family, Hash, Parameter};
 
 use super::{KeyFilter, SignatureRequest};
 use crate::response::{CommandError, CommandResult, Response};

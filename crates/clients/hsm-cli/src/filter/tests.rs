@@ -1,4 +1,4 @@
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 
 use super::{Condition, is_match};
 

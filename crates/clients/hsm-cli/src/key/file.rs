@@ -8,8 +8,8 @@ use clap::ValueEnum;
 use strongroom_aws::pem;
 use strongroom_base::percent;
 use strongroom_crypto::der;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
 use strongroom_hsm_client::Hsm;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
 
 use crate::arguments::Filter;
 use crate::connection::Connection;

@@ -3,9 +3,9 @@
 use clap::ValueEnum;
 use clap::builder::PossibleValuesParser;
 use serde::Serialize;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use super::ids;
 use super::sharing::{self, PrivateKeySharing, Sharing};

@@ -7,8 +7,8 @@ use std::io::{IsTerminal as _, stderr};
 use serde::Serialize;
 use strongroom_base::{Env, hex};
 use strongroom_crypto::certificate::Certificate;
-use strongroom_hsm_api::application::{self as api, Object};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
+use strongroom_key_protocol::application::{self as api, Object};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
 
 use crate::attributes::reference;
 use crate::connection::Connection;

@@ -1,7 +1,7 @@
 //! `key list`.
 
 use serde::Serialize;
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use crate::connection::Connection;
 use crate::filter::{self, Condition};

@@ -2,8 +2,8 @@
 
 use std::io::{IsTerminal as _, stderr};
 
-use strongroom_hsm_api::application::{self as api, QUORUM_MAX};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
+use strongroom_key_protocol::application::{self as api, QUORUM_MAX};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet};
 
 use crate::arguments::{Approval, Filter, UserArguments};
 use crate::connection::Connection;

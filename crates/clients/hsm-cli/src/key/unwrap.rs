@@ -1,10 +1,10 @@
 //! `key unwrap`.
 
 use clap::ValueEnum;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, GCM_IV_BYTES};
 
 use super::sharing::{self, Sharing};
 use super::wrap_algorithm::{Algorithm, Bytes, WrapMechanism, hexadecimal};

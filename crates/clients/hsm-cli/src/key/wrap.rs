@@ -6,8 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use strongroom_base::hex;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::mechanism::{self as ckm, GCM_IV_BYTES};
 
 use super::wrap_algorithm::{Algorithm, WrapMechanism};
 use crate::attributes::reference;

@@ -1,10 +1,10 @@
 //! The algorithms of `key wrap` and `key unwrap`, and their PKCS#11 mechanisms.
 
 use strongroom_base::hex;
-use strongroom_hsm_api::application::Object;
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Oaep, Parameter};
+use strongroom_key_protocol::application::Object;
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Oaep, Parameter};
 
 use crate::hashes::{Hash, Mgf};
 use crate::response::CommandError;

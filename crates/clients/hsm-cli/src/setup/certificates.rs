@@ -10,7 +10,7 @@ use strongroom_base::{hex, pem};
 use strongroom_crypto::certificate::Certificate;
 use strongroom_crypto::der;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::application::ACTIVATION_MARK;
+use strongroom_key_protocol::application::ACTIVATION_MARK;
 
 use crate::Failed;
 

@@ -12,9 +12,9 @@ use strongroom_aws::cloudhsm::{
 use strongroom_aws::shape::{self, Shape};
 use strongroom_base::Clock as _;
 use strongroom_base::env::SystemClock;
-use strongroom_cli_client::customer::{Api, Asked, Customer, unexpected};
 use strongroom_cli_common::table::printable;
-use strongroom_client::Service;
+use strongroom_commands::customer::{Api, Asked, Customer, unexpected};
+use strongroom_http_client::Service;
 
 use super::certificates;
 use super::pending::Pending;

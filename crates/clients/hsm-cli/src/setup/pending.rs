@@ -10,7 +10,7 @@ use strongroom_base::durable::{PRIVATE_MODE, folder_of};
 use strongroom_base::{Env, Secret, hex, saved};
 use strongroom_credentials::platform::is_private;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::application::PASSWORD_LENGTH_MAX;
+use strongroom_key_protocol::application::PASSWORD_LENGTH_MAX;
 
 use crate::files::io_error;
 use crate::response::CommandError;

@@ -1,4 +1,4 @@
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class};
 
 use super::{Setting, change, new_key};
 

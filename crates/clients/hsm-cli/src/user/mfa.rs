@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use strongroom_hsm_api::application as api;
+use strongroom_key_protocol::application as api;
 
 use crate::arguments::{Approval, UserArguments};
 use crate::connection::Connection;
@@ -140,7 +140,7 @@ impl ChangeQuorum {
         }) = self;
         let connection = session.logged_in()?;
         let current = connection.user.as_ref();
-        let current = current.ok_or(strongroom_hsm_api::error::ErrorCode::UserNotLoggedIn)?;
+        let current = current.ok_or(strongroom_key_protocol::error::ErrorCode::UserNotLoggedIn)?;
         let target = UserArguments {
             username: current.name.clone(),
             role: current.role,

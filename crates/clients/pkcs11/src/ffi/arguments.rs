@@ -9,7 +9,7 @@ use cryptoki_sys::{
     CKR_ATTRIBUTE_VALUE_INVALID, CKR_BUFFER_TOO_SMALL,
 };
 use strongroom_base::Secret;
-use strongroom_hsm_api::attribute::{self as cka, Kind};
+use strongroom_key_protocol::attribute::{self as cka, Kind};
 
 use crate::error::{Result, Rv};
 use crate::output::{ListOutput, Output, Unaligned, ulong};

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 
 use cryptoki_sys::{CK_GCM_PARAMS, CK_MECHANISM, CKM_AES_GCM, CKR_MECHANISM_PARAM_INVALID};
-use strongroom_hsm_api::mechanism::GCM_IV_BYTES;
+use strongroom_key_protocol::mechanism::GCM_IV_BYTES;
 
 use super::parameters::read;
 use crate::error::{Result, Rv};

@@ -16,8 +16,8 @@ use cryptoki_sys::{
     CKR_ARGUMENTS_BAD, CKR_MECHANISM_INVALID, CKR_MECHANISM_PARAM_INVALID, CKZ_DATA_SPECIFIED,
 };
 use strongroom_base::Secret;
-use strongroom_hsm_api::mechanism::{self, Family, Hash, Oaep, Parameter};
-use strongroom_hsm_api::wire::encode;
+use strongroom_key_protocol::mechanism::{self, Family, Hash, Oaep, Parameter};
+use strongroom_key_protocol::wire::encode;
 
 use crate::error::{Result, Rv};
 use crate::ffi::arguments;

@@ -5,8 +5,8 @@
 use cryptoki_sys::{
     CKR_OBJECT_HANDLE_INVALID, CKR_OPERATION_NOT_INITIALIZED, CKR_USER_NOT_LOGGED_IN,
 };
-use strongroom_hsm_api::application::{Command, Reauthenticate};
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::application::{Command, Reauthenticate};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
 
 use crate::error::{Result, Rv};
 use crate::session::Session;

@@ -2,7 +2,7 @@
 
 use cryptoki_sys::{CKR_MECHANISM_INVALID, CKR_OPERATION_ACTIVE, CKR_OPERATION_NOT_INITIALIZED};
 use strongroom_crypto::resumable_hash::ResumableHasher;
-use strongroom_hsm_api::mechanism::Family;
+use strongroom_key_protocol::mechanism::Family;
 
 use crate::error::{Result, Rv};
 use crate::functions::objects;

@@ -4,8 +4,8 @@
 //! active, and `CKR_BUFFER_TOO_SMALL` if its output does not fit.
 
 use cryptoki_sys::CKR_OPERATION_ACTIVE;
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::mechanism::uses;
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::mechanism::uses;
 
 use crate::error::{Result, Rv};
 use crate::mechanism::{Iv, Mechanism};

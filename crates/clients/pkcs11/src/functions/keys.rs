@@ -11,9 +11,9 @@ use cryptoki_sys::{
 };
 use strongroom_base::Secret;
 use strongroom_crypto::cipher::BLOCK_BYTES;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::mechanism::{Family, Hash, Parameter, uses};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::mechanism::{Family, Hash, Parameter, uses};
 
 use crate::error::{Result, Rv};
 use crate::functions::context_login;

@@ -7,8 +7,8 @@ use cryptoki_sys::{
     CKR_SESSION_READ_ONLY_EXISTS, CKR_USER_ALREADY_LOGGED_IN, CKR_USER_ANOTHER_ALREADY_LOGGED_IN,
     CKR_USER_NOT_LOGGED_IN, CKR_USER_TYPE_INVALID, CKU_CONTEXT_SPECIFIC, CKU_SO, CKU_USER,
 };
-use strongroom_hsm_api::application::{self as api, Role, USER_NAME_LENGTH_MAX};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{self as api, Role, USER_NAME_LENGTH_MAX};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::error::{Result, Rv};
 use crate::functions::context_login;

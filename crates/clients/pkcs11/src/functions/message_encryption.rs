@@ -9,8 +9,8 @@ use cryptoki_sys::{
     CKR_AEAD_DECRYPT_FAILED, CKR_ENCRYPTED_DATA_INVALID, CKR_MECHANISM_PARAM_INVALID,
     CKR_OPERATION_ACTIVE, CKR_OPERATION_NOT_INITIALIZED,
 };
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::mechanism::uses;
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::mechanism::uses;
 
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;

@@ -8,8 +8,8 @@ use cryptoki_sys::{
 use strongroom_base::Secret;
 use strongroom_crypto::der;
 use strongroom_crypto::hash::Hash;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class};
 
 use crate::error::{Result, Rv};
 use crate::handles;

@@ -3,7 +3,7 @@
 use cryptoki_sys::CKR_RANDOM_NO_RNG;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::kdf::x963;
-use strongroom_hsm_api::application::{self as api, RANDOM_LENGTH_MAX};
+use strongroom_key_protocol::application::{self as api, RANDOM_LENGTH_MAX};
 
 use crate::error::{Result, Rv};
 use crate::session::Session;

@@ -3,8 +3,8 @@
 use cryptoki_sys::{
     CKR_MECHANISM_INVALID, CKR_OPERATION_ACTIVE, CKR_SIGNATURE_INVALID, CKR_SIGNATURE_LEN_RANGE,
 };
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::mechanism::Family;
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::mechanism::Family;
 
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;

@@ -8,7 +8,7 @@ use cryptoki_sys::{
     CKR_SESSION_PARALLEL_NOT_SUPPORTED, CKR_SESSION_READ_WRITE_SO_EXISTS, CKS_RO_PUBLIC_SESSION,
     CKS_RO_USER_FUNCTIONS, CKS_RW_PUBLIC_SESSION, CKS_RW_SO_FUNCTIONS, CKS_RW_USER_FUNCTIONS,
 };
-use strongroom_hsm_api::application::Role;
+use strongroom_key_protocol::application::Role;
 
 use crate::error::{Result, Rv};
 use crate::library::Library;

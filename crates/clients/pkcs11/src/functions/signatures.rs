@@ -4,9 +4,9 @@
 //! active.
 
 use cryptoki_sys::{CKR_MECHANISM_PARAM_INVALID, CKR_OPERATION_ACTIVE};
-use strongroom_hsm_api::application::Purpose;
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::mechanism::{Family, Parameter, uses};
+use strongroom_key_protocol::application::Purpose;
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::mechanism::{Family, Parameter, uses};
 
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;

@@ -7,11 +7,11 @@ use cryptoki_sys::{
     CKF_TOKEN_PRESENT, CKF_USER_PIN_COUNT_LOW, CKF_USER_PIN_FINAL_TRY, CKF_USER_PIN_INITIALIZED,
     CKF_USER_PIN_LOCKED, CKF_WRITE_PROTECTED, CKR_MECHANISM_INVALID,
 };
-use strongroom_hsm_api::application::{
+use strongroom_key_protocol::application::{
     ATTEMPTS_MAX, PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN, PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
     TokenState, USER_NAME_LENGTH_MAX,
 };
-use strongroom_hsm_api::mechanism;
+use strongroom_key_protocol::mechanism;
 
 use crate::error::{Result, Rv};
 use crate::library::{Library, SESSIONS_MAX};

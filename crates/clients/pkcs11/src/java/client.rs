@@ -8,11 +8,11 @@ use cryptoki_sys::{
     CKR_USER_NOT_LOGGED_IN, CKR_WRAPPING_KEY_HANDLE_INVALID, CKU_USER,
 };
 use strongroom_base::Secret;
-use strongroom_hsm_api::application::{self as api, Command, DATA_LENGTH_MAX};
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::mechanism::{self, Parameter, uses};
-use strongroom_hsm_api::wire::{Reader, encode};
 use strongroom_hsm_client::Cluster;
+use strongroom_key_protocol::application::{self as api, Command, DATA_LENGTH_MAX};
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::mechanism::{self, Parameter, uses};
+use strongroom_key_protocol::wire::{Reader, encode};
 
 use crate::error::{Result, Rv};
 use crate::functions::login;
@@ -25,7 +25,7 @@ use crate::operation::signature::{SignMode, SignatureOperation};
 use crate::session::Session;
 use crate::slot::Slot;
 
-strongroom_hsm_api::numbers! {
+strongroom_key_protocol::numbers! {
     /// What a request asks for. A mechanism is its number (u32) and its parameter.
     Function: u8 {
         /// Version (u8), configuration and cluster name. Returns the client.

@@ -1,5 +1,5 @@
 use cryptoki_sys::{CK_RV, CKR_ARGUMENTS_BAD, CKR_GENERAL_ERROR, CKR_OK, CKR_SLOT_ID_INVALID};
-use strongroom_hsm_api::wire::Field as _;
+use strongroom_key_protocol::wire::Field as _;
 
 use super::{Function, VERSION, respond};
 

@@ -10,7 +10,7 @@ use strongroom_aws::kms::{
     EncryptionAlgorithmSpec, MessageType, SigningAlgorithmSpec as Algorithm,
 };
 use strongroom_crypto::signature::Curve;
-use strongroom_hsm_api::mechanism::{self, Family, Hash, Oaep, Parameter, uses as flags};
+use strongroom_key_protocol::mechanism::{self, Family, Hash, Oaep, Parameter, uses as flags};
 
 use super::key::Kind;
 use crate::error::{Result, Rv};

@@ -14,12 +14,12 @@ use cryptoki_sys::{
 use strongroom_aws::shape::{self, Shape};
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Instant};
-use strongroom_client::{Endpoint, KmsClient, NotDone, Service, TlsFault, Unreachable};
 use strongroom_credentials::remedies::{CHECK_CLOCKS, explain_request, is_about_time};
 use strongroom_credentials::selection::{Context, Selection, Source};
 use strongroom_credentials::settings::{PROCESS, Settings};
 use strongroom_credentials::variables::without_login;
 use strongroom_credentials::{Options, apply_proxy_variables, endpoint_at};
+use strongroom_http_client::{Endpoint, KmsClient, NotDone, Service, TlsFault, Unreachable};
 use tokio::runtime::{Builder, Runtime};
 use zeroize::Zeroize as _;
 

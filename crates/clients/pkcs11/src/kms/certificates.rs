@@ -10,7 +10,7 @@ use strongroom_base::{Clock as _, hex};
 use strongroom_crypto::certificate::Certificate as Signed;
 use strongroom_crypto::der::{self, NotDer, Reader};
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, class};
 
 use super::CERTIFICATES_VARIABLE;
 use super::key::{Key, Object};
@@ -45,7 +45,7 @@ impl Certificates {
     /// # Errors
     /// `CKR_DEVICE_ERROR` if the file is unreadable or invalid.
     pub(super) fn read(path: &Path) -> Result<Self> {
-        let all = strongroom_client::certificates(path).map_err(unusable)?;
+        let all = strongroom_http_client::certificates(path).map_err(unusable)?;
         let all = all.iter().map(|value| Certificate::parse(value));
         let mut all = all.collect::<Result<Vec<_>, _>>().map_err(|NotDer| {
             unusable(format_args!(

@@ -6,12 +6,12 @@ use cryptoki_sys::CKR_DEVICE_ERROR;
 use strongroom_aws::kms::{KeySpec, KeyUsageType};
 use strongroom_aws::transit::versions::{GetPublicKeyRequest, GetPublicKeyResponse, Version};
 use strongroom_base::id::KeyId;
-use strongroom_client::Service;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::signature::Curve;
 use strongroom_crypto::{der, rsa};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::mechanism::{self, uses};
+use strongroom_http_client::Service;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::mechanism::{self, uses};
 
 use super::algorithms;
 use super::api::Api;

@@ -13,7 +13,7 @@ use strongroom_aws::strongroom::{
     SearchKeysResponse,
 };
 use strongroom_base::id::KeyId;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use super::KEYS_VARIABLE;
 use super::api::Api;

@@ -8,9 +8,9 @@ use cryptoki_sys::{
 use strongroom_base::env::SystemRandom;
 use strongroom_base::{Random as _, Secret};
 use strongroom_crypto::padding::{NotPadded, pad, unpad};
-use strongroom_hsm_api::application::{self as api, DATA_LENGTH_MAX, Purpose};
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::mechanism::{Family, GCM_IV_BYTES, Parameter};
+use strongroom_key_protocol::application::{self as api, DATA_LENGTH_MAX, Purpose};
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::mechanism::{Family, GCM_IV_BYTES, Parameter};
 
 use crate::error::{Result, Rv};
 use crate::mechanism::{Iv, Mechanism};

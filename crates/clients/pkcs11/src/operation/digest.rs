@@ -2,8 +2,8 @@
 
 use strongroom_base::Secret;
 use strongroom_crypto::resumable_hash::ResumableHasher;
-use strongroom_hsm_api::mechanism;
-use strongroom_hsm_api::wire::Reader;
+use strongroom_key_protocol::mechanism;
+use strongroom_key_protocol::wire::Reader;
 
 use crate::mechanism::hash;
 

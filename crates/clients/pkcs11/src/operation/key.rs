@@ -7,10 +7,10 @@ use cryptoki_sys::{
     CKR_DEVICE_MEMORY, CKR_KEY_FUNCTION_NOT_PERMITTED, CKR_KEY_HANDLE_INVALID,
     CKR_MECHANISM_INVALID, CKR_OPERATION_ACTIVE, CKR_USER_NOT_LOGGED_IN,
 };
-use strongroom_hsm_api::application::{self as api, Purpose};
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
-use strongroom_hsm_api::mechanism::{self, uses};
-use strongroom_hsm_api::mode::Mode;
+use strongroom_key_protocol::application::{self as api, Purpose};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class};
+use strongroom_key_protocol::mechanism::{self, uses};
+use strongroom_key_protocol::mode::Mode;
 
 use crate::error::{Result, Rv};
 use crate::kms;

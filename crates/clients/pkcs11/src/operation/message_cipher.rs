@@ -3,7 +3,7 @@
 use cryptoki_sys::CKR_MECHANISM_PARAM_INVALID;
 use strongroom_base::Random as _;
 use strongroom_base::env::SystemRandom;
-use strongroom_hsm_api::mechanism::GCM_IV_BYTES;
+use strongroom_key_protocol::mechanism::GCM_IV_BYTES;
 
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;

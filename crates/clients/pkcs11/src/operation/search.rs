@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::Attributes;
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::Attributes;
 
 use crate::error::Result;
 use crate::slot::{Slot, profiles};

@@ -7,8 +7,8 @@ use cryptoki_sys::{
 };
 use strongroom_base::Secret;
 use strongroom_crypto::hash::Hasher;
-use strongroom_hsm_api::application::{self as api, DATA_LENGTH_MAX, Purpose};
-use strongroom_hsm_api::mechanism::Family;
+use strongroom_key_protocol::application::{self as api, DATA_LENGTH_MAX, Purpose};
+use strongroom_key_protocol::mechanism::Family;
 
 use crate::error::{Result, Rv};
 use crate::mechanism::{Mechanism, hash};

@@ -3,9 +3,9 @@
 
 use std::sync::atomic::Ordering;
 
-use strongroom_hsm_api::application::{GetTokenState, Role, TokenState};
-use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application::{GetTokenState, Role, TokenState};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::error::Result;
 use crate::slot::Slot;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Instant};
-use strongroom_hsm_api::application::Object;
+use strongroom_key_protocol::application::Object;
 
 use crate::sync::lock;
 

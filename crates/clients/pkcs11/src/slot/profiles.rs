@@ -2,7 +2,7 @@
 //! in the library, and only a search for `CKO_PROFILE` finds them: programs that list all objects
 //! expect keys and certificates.
 
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
 
 /// `CKP_BASELINE_PROVIDER` and `CKP_EXTENDED_PROVIDER`.
 const PROFILES: [u64; 2] = [1, 2];

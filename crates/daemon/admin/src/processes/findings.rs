@@ -2,8 +2,8 @@
 
 use strongroom_core::key_process::secret_memory::advice;
 use strongroom_health::{Condition, Finding};
-use strongroom_hsm_api::launch::SECRET_MEMORY;
-use strongroom_hsm_api::status::{Phase, Status};
+use strongroom_key_protocol::launch::SECRET_MEMORY;
+use strongroom_key_protocol::status::{Phase, Status};
 use strongroom_service_cloudhsm::queries::HsmQueries;
 use strongroom_store::Table;
 

@@ -13,9 +13,9 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::KeyRecord;
 use strongroom_core::storage::repository::Changes;
-use strongroom_hsm_api::command::{GetStatus, RecoverKeys};
-use strongroom_hsm_api::key::TokenHeader;
-use strongroom_hsm_api::{Code, ciphertext};
+use strongroom_key_protocol::command::{GetStatus, RecoverKeys};
+use strongroom_key_protocol::key::TokenHeader;
+use strongroom_key_protocol::{Code, ciphertext};
 use strongroom_service_ssm::encryption::kms_ciphertext;
 
 use super::extract::{Extract, Item};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use strongroom_base::UnixMillis;
-use strongroom_hsm_api::anchor::Position;
+use strongroom_key_protocol::anchor::Position;
 
 use super::pace::{Pace, Paced};
 use crate::journal::archive::Archive;

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use http::Method;
 use serde::Deserialize;
 use strongroom_base::percent::encode;
-use strongroom_client::S3Client;
+use strongroom_http_client::S3Client;
 
 use super::name::{Name, Series};
 use super::source::Source;

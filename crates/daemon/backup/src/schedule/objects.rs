@@ -19,7 +19,7 @@ use std::time::Duration;
 use strongroom_base::{Env, hex};
 use strongroom_core::failure::Failure;
 use strongroom_core::restriction::{Activity, Restriction};
-use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_key_protocol::command::GetStoreKeys;
 
 pub use format::CopyName;
 pub use key::CopyKey;

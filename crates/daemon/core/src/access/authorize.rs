@@ -22,7 +22,7 @@ use strongroom_aws::shape::{Model, Shape};
 use strongroom_aws::text::{self, Where};
 use strongroom_base::id::Region;
 use strongroom_base::{Env, UnixMillis};
-use strongroom_hsm_api::ciphertext;
+use strongroom_key_protocol::ciphertext;
 
 use crate::access::grants;
 use crate::access::guardrails::PERMISSIONS_LOCK;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::text;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_hsm_api::ciphertext;
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::ciphertext;
+use strongroom_key_protocol::key::MaterialId;
 use strongroom_policy::{Arn, ArnParts};
 
 use crate::failure::{Cause, Failure, refuse};

@@ -11,7 +11,7 @@ use arc_swap::ArcSwap;
 use strongroom_audit::CheckpointKeyId;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_crypto::rsa_public_key::{fingerprint, pkcs1_of_spki};
-use strongroom_hsm_api::command::{SignCheckpoint, SignDigest};
+use strongroom_key_protocol::command::{SignCheckpoint, SignDigest};
 
 use crate::audit::log::Signature;
 use crate::failure::{Failure, Unreadable};
@@ -133,7 +133,7 @@ impl AuditKeys {
     /// command is sent immediately, even if the future is awaited later.
     ///
     /// # Errors
-    /// [`Unsigned`], with [`CheckpointRefused`](strongroom_hsm_api::Code::CheckpointRefused) if the
+    /// [`Unsigned`], with [`CheckpointRefused`](strongroom_key_protocol::Code::CheckpointRefused) if the
     /// key process has already signed this sequence number or a later one.
     pub fn sign_checkpoint(
         &self,

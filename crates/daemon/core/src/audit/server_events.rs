@@ -4,7 +4,7 @@
 use strongroom_audit::{Identity, Outcome, Record, Resource, Value};
 use strongroom_base::Env;
 use strongroom_base::id::{AccountId, Region, uuid};
-use strongroom_hsm_api::anchor::Position;
+use strongroom_key_protocol::anchor::Position;
 
 use crate::audit::operator;
 use crate::failure::{Cause, Failure};

@@ -11,7 +11,7 @@ use minicbor::{Decode, Encode};
 use strongroom_audit::Record;
 use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::command::{Abandon, AdoptSeal, GetStatus, PendingChange};
+use strongroom_key_protocol::command::{Abandon, AdoptSeal, GetStatus, PendingChange};
 use strongroom_store::Folder;
 
 use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, append_audit_record};

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use strongroom_hsm_api::command::Rewrap;
+use strongroom_key_protocol::command::Rewrap;
 use strongroom_store::{Expect, Table};
 
 use super::{DomainError, PAGE, Rotation, epoch_of, together};

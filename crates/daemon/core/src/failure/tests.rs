@@ -1,4 +1,4 @@
-use strongroom_hsm_api::Code;
+use strongroom_key_protocol::Code;
 use strongroom_store::StoreError;
 
 use super::{Cause, Failure};

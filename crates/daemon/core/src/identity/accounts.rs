@@ -17,9 +17,9 @@ use strongroom_base::memory;
 use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::verify_sha1;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{DeriveSigningKey, GenerateSecret, VerifyLink};
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{DeriveSigningKey, GenerateSecret, VerifyLink};
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State as TokenState, Usage};
 
 use crate::failure::{Cause, Failure};
 use crate::identity::{Caller, Session};

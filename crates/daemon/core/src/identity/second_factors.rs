@@ -8,11 +8,11 @@ use std::time::Duration;
 use strongroom_aws::error::QueryException;
 use strongroom_aws::text::iam::mfa_devices as text;
 use strongroom_base::UnixMillis;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{
     CountedCode, GenerateCodeSeed, NewSecret, SynchronizeCodes, VerifyCode,
 };
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage};
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State as TokenState, Usage};
 use strongroom_store::Expect;
 
 use super::{Caller, Identity, iam_arn};

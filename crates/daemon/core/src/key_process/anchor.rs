@@ -11,10 +11,12 @@ use std::sync::Arc;
 
 use strongroom_base::access::READ_ONLY_REMEDY;
 use strongroom_base::{Clock, Secret};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::anchor::{Position, STATEMENT_LENGTH, Statement as Stated};
-use strongroom_hsm_api::command::{AcceptAnchor, CheckAnchor, Fit, Found, GetStoreKeys, StoreKeys};
-use strongroom_hsm_api::wire::decode;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::anchor::{Position, STATEMENT_LENGTH, Statement as Stated};
+use strongroom_key_protocol::command::{
+    AcceptAnchor, CheckAnchor, Fit, Found, GetStoreKeys, StoreKeys,
+};
+use strongroom_key_protocol::wire::decode;
 use strongroom_store::{Engine, Measured, Statement, StoreError};
 
 pub use file::AnchorFile;

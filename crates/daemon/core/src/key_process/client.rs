@@ -11,12 +11,12 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use strongroom_base::Wipe;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::Command;
-use strongroom_hsm_api::frame::{
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::Command;
+use strongroom_key_protocol::frame::{
     FRAME_LENGTH_MAX, MESSAGE_LENGTH_MAX, ReplyFrame, append_request, frames,
 };
-use strongroom_hsm_api::wire::{self, Field};
+use strongroom_key_protocol::wire::{self, Field};
 use tokio::net::UnixDatagram;
 use tokio::sync::Notify;
 use tokio::time::Instant;

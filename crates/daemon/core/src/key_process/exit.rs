@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use rustix::process::Signal;
-use strongroom_hsm_api::launch::{EXIT_NO_LOCKED_MEMORY, EXIT_NO_SECRET_MEMORY, RAISE_LOCK_LIMIT};
+use strongroom_key_protocol::launch::{
+    EXIT_NO_LOCKED_MEMORY, EXIT_NO_SECRET_MEMORY, RAISE_LOCK_LIMIT,
+};
 use tokio::process::Child;
 
 /// A process closes its sockets shortly before its exit status is available.

@@ -5,7 +5,7 @@ use std::io;
 use std::os::fd::{FromRawFd, OwnedFd, RawFd};
 
 use rustix::process::{Resource, getrlimit};
-use strongroom_hsm_api::launch::RAISE_LOCK_LIMIT;
+use strongroom_key_protocol::launch::RAISE_LOCK_LIMIT;
 
 /// memfd_secret(2): the first version that has the call, and the first that enables it by default.
 const LINUX_SUPPORTED: (u32, u32) = (5, 14);

@@ -15,10 +15,10 @@ use rustix::net::{
     SocketType, recv, sendmsg, socketpair,
 };
 use strongroom_base::{affinity, service_manager};
-use strongroom_hsm_api::command::Command as HsmCommand;
-use strongroom_hsm_api::frame::CHANNELS_MAX;
-use strongroom_hsm_api::launch::{REQUIRE_SECRET_MEMORY, SECRET_MEMORY, SecretMemory};
-use strongroom_hsm_api::status::Status;
+use strongroom_key_protocol::command::Command as HsmCommand;
+use strongroom_key_protocol::frame::CHANNELS_MAX;
+use strongroom_key_protocol::launch::{REQUIRE_SECRET_MEMORY, SECRET_MEMORY, SecretMemory};
+use strongroom_key_protocol::status::Status;
 use tokio::process::{Child, Command};
 
 use super::client::{Answer, Client};

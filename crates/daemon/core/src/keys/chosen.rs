@@ -18,9 +18,9 @@ use strongroom_aws::json::Json;
 use strongroom_aws::text;
 use strongroom_base::id::KeyId;
 use strongroom_base::{Secret, UnixMillis};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::NewKey;
-use strongroom_hsm_api::key::Attributes;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::NewKey;
+use strongroom_key_protocol::key::Attributes;
 
 use crate::failure::{Failure, refuse_with};
 use crate::key_process::CallError;

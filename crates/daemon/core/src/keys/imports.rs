@@ -9,7 +9,7 @@ use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::ImportType;
 use strongroom_aws::text;
 use strongroom_base::{UnixMillis, hex};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 
 use crate::failure::Failure;
 use crate::keys::material;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strongroom_hsm_api::key::State as TokenState;
+use strongroom_key_protocol::key::State as TokenState;
 use strongroom_store::Expect;
 
 use crate::state::State;

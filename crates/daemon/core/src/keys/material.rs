@@ -3,10 +3,14 @@
 use std::time::Duration;
 
 use strongroom_crypto::sm2::Sm2PublicKey;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{GenerateKey, GenerateWrappingKey, ImportKey, NewKey, SetState};
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage, Wrapping};
-use strongroom_hsm_api::scheme::WrappingScheme;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{
+    GenerateKey, GenerateWrappingKey, ImportKey, NewKey, SetState,
+};
+use strongroom_key_protocol::key::{
+    Attributes, Origin, Spec, State as TokenState, Usage, Wrapping,
+};
+use strongroom_key_protocol::scheme::WrappingScheme;
 
 use crate::failure::Failure;
 use crate::key_process::CallError;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strongroom_base::id::Region;
-use strongroom_hsm_api::command::Replicate;
+use strongroom_key_protocol::command::Replicate;
 
 use crate::failure::{Cause, Failure};
 use crate::keys::life_cycle::token_state;

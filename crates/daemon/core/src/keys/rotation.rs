@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use strongroom_audit::Value;
 use strongroom_base::{UnixMillis, hex};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 
 use crate::audit::server_events;
 use crate::audit::server_events::encoded;

@@ -11,7 +11,7 @@ use http_body_util::Full;
 use serde_json::Value;
 use strongroom_base::Secret;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_client::Endpoint;
+use strongroom_http_client::Endpoint;
 
 /// The maximum number of functions.
 const FUNCTIONS_MAX: usize = 256;

@@ -17,7 +17,7 @@ use http::{HeaderValue, Request, StatusCode};
 use http_body_util::{BodyExt, Full};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, Secret, UnixMillis};
-use strongroom_client::{Endpoint, Flowing};
+use strongroom_http_client::{Endpoint, Flowing};
 
 use super::rotation_functions::bearer;
 use crate::catalog::Task;

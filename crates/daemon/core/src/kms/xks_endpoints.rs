@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::Full;
-use strongroom_client::{Connection, Endpoint, Unreachable};
+use strongroom_http_client::{Connection, Endpoint, Unreachable};
 use strongroom_workers::PerWorker;
 use strongroom_xks::BODY_BYTES_MAX;
 use tokio::sync::{Semaphore, oneshot};

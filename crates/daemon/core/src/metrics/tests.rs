@@ -2,7 +2,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_aws::error::{KmsException, QueryException};
-use strongroom_hsm_api::Code;
+use strongroom_key_protocol::Code;
 use strongroom_store::StoreError;
 
 use super::durations::{Durations, Spread};

@@ -8,7 +8,7 @@ use strongroom_aws::kms as wire;
 use strongroom_aws::{text, transit};
 use strongroom_base::id::{AccountId, KeyId, Region};
 use strongroom_base::{UnixMillis, hex};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 use strongroom_store::Table;
 
 use crate::failure::{Cause, Failure, refuse_with};

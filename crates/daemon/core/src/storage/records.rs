@@ -29,7 +29,7 @@ mod trails;
 use minicbor::{Decode, Encode};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::{AccountId, KeyId, Region};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 
 use crate::failure::Unreadable;
 

@@ -36,7 +36,7 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::memory;
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 use strongroom_policy::{CompiledPolicy, Grammar, default_key_policy};
 use strongroom_store::{
     Cursor, Expect, Health, Name, Outcome, Pending, SealedStore, StoreError, Table, Transaction,

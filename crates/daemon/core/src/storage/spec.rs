@@ -6,9 +6,9 @@ use strongroom_base::id::Region;
 use strongroom_crypto::ml_kem::MlKemSize;
 use strongroom_crypto::rsa_encryption::{OaepHash, oaep_plaintext_bytes_max};
 use strongroom_crypto::signature::RsaKeySize;
-use strongroom_hsm_api::command::PLAINTEXT_LENGTH_MAX;
-use strongroom_hsm_api::key::{Spec, Usage};
-use strongroom_hsm_api::scheme::{EncryptionScheme, SignatureScheme};
+use strongroom_key_protocol::command::PLAINTEXT_LENGTH_MAX;
+use strongroom_key_protocol::key::{Spec, Usage};
+use strongroom_key_protocol::scheme::{EncryptionScheme, SignatureScheme};
 
 use crate::storage::records::{KeyOrigin, KeySpec, KeyUsage};
 

@@ -3,7 +3,7 @@
 use std::io;
 
 use strongroom_base::affinity;
-use strongroom_hsm_api::frame::CHANNELS_MAX;
+use strongroom_key_protocol::frame::CHANNELS_MAX;
 use strongroom_workers::{Thread, processors};
 
 use super::aside;

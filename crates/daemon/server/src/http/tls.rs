@@ -16,7 +16,7 @@ use rustls::sign::{CertifiedKey, SigningKey};
 use rustls::{Error, InconsistentKeys, ProtocolVersion, ServerConfig};
 use strongroom_audit::Tls;
 use strongroom_base::{Env, FileFault};
-use strongroom_client::{certificates, private_key};
+use strongroom_http_client::{certificates, private_key};
 use tokio_rustls::server::TlsStream;
 
 use crate::server::expiry::{Expiry, Role};

@@ -15,12 +15,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_aws::query;
 use strongroom_base::Env;
-use strongroom_client::exchange::{encode, secure_origin};
 use strongroom_core::identity::oidc::discovery::{Metadata, ReadSecret};
 use strongroom_core::identity::oidc::{GOOGLE, Registration, Unverified};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::EntityName;
 use strongroom_crypto::digest::sha256;
+use strongroom_http_client::exchange::{encode, secure_origin};
 
 use claims::Claims;
 use health::{Fault, Health};

@@ -5,7 +5,7 @@ use std::os::fd::BorrowedFd;
 
 use strongroom_core::domain::{SEAL_BYTES_MAX, SEAL_FILE, sealed_to_key_process};
 use strongroom_core::key_process::Launched;
-use strongroom_hsm_api::status::Status;
+use strongroom_key_protocol::status::Status;
 use strongroom_service_cloudhsm::certificates;
 use strongroom_service_cloudhsm::hsm_hosting::{FetchSecrets, HostContext, roster};
 

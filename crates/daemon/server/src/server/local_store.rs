@@ -13,7 +13,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::runner::{self, Next, Routine};
 use strongroom_core::usage::last_use::load_deferred;
 use strongroom_core::usage::series::sharing::share_next;
-use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_key_protocol::command::GetStoreKeys;
 use strongroom_store::{
     Cursor, Engine, Folder, Kind, Sqlite, SqliteOptions, StoreError, remove_file, replace_file,
 };

@@ -17,7 +17,7 @@ use strongroom_core::key_process::anchor::AnchorError;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes, files};
 use strongroom_core::state::hold::MARKER_FILE;
-use strongroom_hsm_api::command::{Fit, GetStoreKeys};
+use strongroom_key_protocol::command::{Fit, GetStoreKeys};
 use strongroom_service_cloudtrail::copies;
 use strongroom_service_cloudtrail::delivery;
 use strongroom_store::{Engine, SealedStore, StoreKeys, Table};

@@ -16,7 +16,7 @@ use strongroom_core::key_process::anchor::AnchorError;
 use strongroom_core::kms::{Kms, standbys};
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::state::hold;
-use strongroom_hsm_api::command::Fit;
+use strongroom_key_protocol::command::Fit;
 use strongroom_service_cloudtrail::delivery;
 use strongroom_store::remove_file;
 use tokio::sync::MutexGuard;

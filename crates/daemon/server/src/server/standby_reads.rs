@@ -8,7 +8,7 @@ use strongroom_core::audit::{self, audit_folder};
 use strongroom_core::kms::{Kms, Settings, added_providers, provider_keys};
 use strongroom_core::storage::following::{Following, Overlay};
 use strongroom_core::{domain, timers};
-use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_key_protocol::command::GetStoreKeys;
 
 use super::{Server, StartError, key_process_failed};
 use crate::services::CATALOG;

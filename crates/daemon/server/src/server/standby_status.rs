@@ -12,8 +12,8 @@ use strongroom_aws::strongroom::{
     CertificateFileList, HealthCondition, HealthConditionList, JournalSummary, NodeDescription,
     NodeReport, StatusCount,
 };
-use strongroom_client::{Endpoint, Unreachable};
 use strongroom_health::{Condition, Severity};
+use strongroom_http_client::{Endpoint, Unreachable};
 use tokio::time::timeout;
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);

@@ -17,7 +17,7 @@ use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::key_process::ExitWatch;
 use strongroom_core::kms::Kms;
 use strongroom_health::{Condition, Finding};
-use strongroom_hsm_api::slot::{SlotInfo, split_destroyable};
+use strongroom_key_protocol::slot::{SlotInfo, split_destroyable};
 use strongroom_store::{Folder, Kind};
 use tokio::runtime::Handle;
 

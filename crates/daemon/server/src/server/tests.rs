@@ -13,7 +13,7 @@ use strongroom_base::Secret;
 use strongroom_core::domain::NewSeal;
 use strongroom_core::key_process::StartError as LaunchError;
 use strongroom_core::state::AccountRule;
-use strongroom_hsm_api::command::Fit;
+use strongroom_key_protocol::command::Fit;
 use strongroom_store::{
     Anchor, Commit, Entry, Health, Kind, Measured, Memory, Outcome, Page, Pending, Statement,
     StoreError,

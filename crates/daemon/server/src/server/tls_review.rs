@@ -7,8 +7,8 @@ use rustls::pki_types::CertificateDer;
 use serde::{Deserialize, Serialize};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-use strongroom_client::{certificates, read_pem};
 use strongroom_health::{Condition, Finding};
+use strongroom_http_client::{certificates, read_pem};
 
 use super::x509::Parsed;
 

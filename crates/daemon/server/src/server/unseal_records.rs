@@ -9,7 +9,7 @@ use strongroom_base::Instant;
 use strongroom_core::audit::log::Durability;
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
-use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
+use strongroom_key_protocol::command::{UnsealOutcome, UnsealProgress};
 
 use super::{Server, StartError};
 

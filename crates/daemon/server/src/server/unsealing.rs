@@ -15,9 +15,9 @@ use strongroom_core::domain::DomainError;
 use strongroom_core::key_process::CallError;
 use strongroom_core::key_process::anchor::AnchorError;
 use strongroom_core::runner::Backoff;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{Unseal, UnsealOutcome, UnsealProgress};
-use strongroom_hsm_api::status::{Phase, Status};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{Unseal, UnsealOutcome, UnsealProgress};
+use strongroom_key_protocol::status::{Phase, Status};
 use strongroom_service_cloudtrail::copies;
 use tokio::sync::Notify;
 

@@ -12,8 +12,8 @@ use strongroom_core::storage::records::{AuditKeyRecord, AuditKeyUse, Millis, Sto
 use strongroom_core::storage::repository::{AUDIT_KEYS_MAX, Changes};
 use strongroom_crypto::rsa_public_key::pkcs1_of_spki;
 use strongroom_crypto::signature::{Hash, Input, RsaPadding, Scheme, verify};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::checkpoint::Checkpoint;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::checkpoint::Checkpoint;
 use strongroom_store::Expect;
 use strongroom_workbench::DAY;
 

@@ -1,9 +1,9 @@
 use strongroom_core::key_process::client::CallError;
 use strongroom_core::key_process::waiting::CALLS_WAITING_MAX;
-use strongroom_hsm_api::command::{Decrypt, Encrypt, GenerateKey};
-use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State, Usage};
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::command::{Decrypt, Encrypt, GenerateKey};
+use strongroom_key_protocol::frame::FRAME_LENGTH_MAX;
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State, Usage};
+use strongroom_key_protocol::scheme::EncryptionScheme;
 use tokio::task::JoinSet;
 
 use crate::workbench::Bench;

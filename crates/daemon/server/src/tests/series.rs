@@ -19,7 +19,7 @@ use strongroom_core::usage::series::{
     tick,
 };
 use strongroom_core::usage::turns::FLUSH_ENTRIES_MIN;
-use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_key_protocol::command::GetStoreKeys;
 use strongroom_store::{Expect, Memory, Name, Table};
 use strongroom_workbench::{DAY, unreadable_record};
 

@@ -4,7 +4,7 @@
 use strongroom_aws::sigv4::AuthFailure;
 use strongroom_core::failure::Failure;
 use strongroom_core::metrics::CallResult;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::error::ErrorCode;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_xks::{ErrorName, ErrorResponse};
 

@@ -9,7 +9,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::sharded::locked;
 use strongroom_health::Condition;
-use strongroom_hsm_api::application::Command;
+use strongroom_key_protocol::application::Command;
 use strongroom_service_cloudhsm::crypto_user::{CryptoUser, UserError};
 use strongroom_service_cloudhsm::queries::HsmQueries;
 use strongroom_service_cloudhsm::queries::ResourceName;

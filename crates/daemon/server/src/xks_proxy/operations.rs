@@ -4,9 +4,9 @@
 use strongroom_base::Secret;
 use strongroom_core::failure::Cause;
 use strongroom_core::kms::Kms;
-use strongroom_hsm_api::application::{self as api, Object};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::mechanism::GCM_IV_BYTES;
+use strongroom_key_protocol::application::{self as api, Object};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::mechanism::GCM_IV_BYTES;
 use strongroom_service_cloudhsm::crypto_user::aes;
 use strongroom_xks::{
     AES_256, Action, Ciphertext, Decrypted, Encrypted, ErrorName, ErrorResponse, Health,

@@ -6,7 +6,9 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use strongroom_base::{FileFault, Secret, input, saved};
-use strongroom_hsm_api::application::{PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN_IN_DEVELOPMENT};
+use strongroom_key_protocol::application::{
+    PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
+};
 use strongroom_xks::{is_access_key_id, is_secret_access_key};
 
 const FILE_BYTES_MAX: u64 = 4096;

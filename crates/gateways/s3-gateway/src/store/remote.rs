@@ -34,7 +34,7 @@ use quick_cache::sync::Cache;
 use strongroom_aws::s3::admission::{Bucket, StoreFault, Versioning};
 use strongroom_base::memory;
 use strongroom_base::{Clock, Env, UnixMillis};
-use strongroom_client::{Credentials, Endpoint, Trusted};
+use strongroom_http_client::{Credentials, Endpoint, Trusted};
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 

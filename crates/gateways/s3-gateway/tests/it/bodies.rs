@@ -8,7 +8,7 @@ use http_body_util::BodyExt;
 use strongroom_base::env::{Clock, SystemClock};
 use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
-use strongroom_s3::checksum::{Algorithm, Hasher};
+use strongroom_s3_gateway::checksum::{Algorithm, Hasher};
 
 use crate::gateway::TestGateway;
 use crate::service::sign;

@@ -10,10 +10,10 @@ use http_body_util::{BodyExt, Full};
 use hyper_util::rt::TokioIo;
 use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::Env;
-use strongroom_s3::http::{Listener, serve};
-use strongroom_s3::store::Store;
-use strongroom_s3::store::folder::Folder;
-use strongroom_s3::{Gateway, Options};
+use strongroom_s3_gateway::http::{Listener, serve};
+use strongroom_s3_gateway::store::Store;
+use strongroom_s3_gateway::store::folder::Folder;
+use strongroom_s3_gateway::{Gateway, Options};
 use strongroom_workers::Workers;
 use tempfile::TempDir;
 use tokio::net::{UnixListener, UnixStream};
@@ -53,7 +53,10 @@ impl TestGateway {
     async fn with(folder: TempDir, service: Service, store: Arc<dyn Store>) -> Self {
         let env = Env::system();
         let gateway = Gateway::new(Options {
-            service: strongroom_s3::Service::new(service.socket.clone(), Arc::clone(&env.clock)),
+            service: strongroom_s3_gateway::Service::new(
+                service.socket.clone(),
+                Arc::clone(&env.clock),
+            ),
             env,
             store,
             domains: vec!["s3.example.com".to_owned()],

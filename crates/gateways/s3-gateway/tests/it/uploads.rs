@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use strongroom_aws::s3::admission::Versioning;
-use strongroom_s3::checksum::{Algorithm, Hasher};
+use strongroom_s3_gateway::checksum::{Algorithm, Hasher};
 
 use crate::gateway::{Reply, TestGateway};
 use crate::service::Rule;

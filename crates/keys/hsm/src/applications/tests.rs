@@ -1,7 +1,7 @@
 //! Interleavings of threads within one command, which the simulator cannot produce.
 
 use strongroom_base::env::SystemRandom;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet};
 
 use super::*;
 

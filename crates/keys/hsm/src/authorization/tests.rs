@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use strongroom_hsm_api::attribute::{AttributeSet, class, key_type};
+use strongroom_key_protocol::attribute::{AttributeSet, class, key_type};
 
 use super::*;
 

@@ -3,8 +3,8 @@
 use std::collections::{HashSet, VecDeque};
 
 use strongroom_base::{Clock, Random};
-use strongroom_hsm_api::control::{self as api, RECORDS_LENGTH_MAX};
-use strongroom_hsm_api::wire::{LIST_MAX, List};
+use strongroom_key_protocol::control::{self as api, RECORDS_LENGTH_MAX};
+use strongroom_key_protocol::wire::{LIST_MAX, List};
 
 use crate::cluster::ClusterKeys;
 use crate::records::{OBJECTS_MAX, Records, identity};

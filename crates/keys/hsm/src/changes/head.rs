@@ -1,7 +1,7 @@
 //! The head: an authenticated summary of all records, stored with every transaction.
 
 use strongroom_crypto::hmac::HmacSha256;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use crate::records::Root;
 

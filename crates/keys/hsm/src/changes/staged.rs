@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use strongroom_hsm::arena::Heap;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::control as api;
+use strongroom_key_process::arena::Heap;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::control as api;
 
 use crate::cluster::ClusterKeys;
 use crate::records::{Identity, Record, Records, Root, identity, in_ordinary};

@@ -2,11 +2,11 @@
 
 use strongroom_base::Secret;
 use strongroom_base::env::{SystemClock, SystemRandom};
-use strongroom_hsm::arena::{Arena, Heap};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
-use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, append_reply_with_status};
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::wire::Field;
+use strongroom_key_process::arena::{Arena, Heap};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet};
+use strongroom_key_protocol::frame::{FRAME_LENGTH_MAX, append_reply_with_status};
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::wire::Field;
 
 use super::*;
 use crate::records::OBJECTS_MAX;

@@ -1,7 +1,7 @@
 //! The accounting of buffered input.
 
 use strongroom_base::env::SystemClock;
-use strongroom_hsm_api::mode::Mode;
+use strongroom_key_protocol::mode::Mode;
 
 use super::*;
 use crate::cluster::ClusterKeys;

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use strongroom_hsm_api::application::{REPORT_UNCOPIED, UNCOPIED};
-use strongroom_hsm_api::control::{RECORDS_LENGTH_MAX, creates_object};
-use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
-use strongroom_hsm_api::frame::RequestFrame;
-use strongroom_hsm_api::wire::{Field, decode};
+use strongroom_key_protocol::application::{REPORT_UNCOPIED, UNCOPIED};
+use strongroom_key_protocol::control::{RECORDS_LENGTH_MAX, creates_object};
+use strongroom_key_protocol::error::{ErrorCode, SUCCESS};
+use strongroom_key_protocol::frame::RequestFrame;
+use strongroom_key_protocol::wire::{Field, decode};
 
 use super::RequestContext;
 use crate::changes::{AuditEvent, Change, CommitError, Edit};

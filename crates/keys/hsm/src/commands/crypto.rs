@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::application::{self as api, Purpose};
-use strongroom_hsm_api::attribute::class;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{Mechanism, Parameter, uses};
+use strongroom_key_protocol::application::{self as api, Purpose};
+use strongroom_key_protocol::attribute::class;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{Mechanism, Parameter, uses};
 
 use super::RequestContext;
 use crate::authorization::{Action, authorize, check_mechanism, check_wrapping};

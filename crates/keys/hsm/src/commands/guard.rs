@@ -1,8 +1,8 @@
 //! Guarded logins, for services that log in unattended. Other applications keep their login when
 //! their user is locked out.
 
-use strongroom_hsm_api::application::{self as api, ATTEMPTS_MAX, Command};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{self as api, ATTEMPTS_MAX, Command};
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::RequestContext;
 use crate::connection::Connection;

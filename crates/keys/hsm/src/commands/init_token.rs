@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use strongroom_hsm_api::application::{self as api, Role};
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::RequestContext;
 use super::users::require_admin;

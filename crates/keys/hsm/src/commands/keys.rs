@@ -5,10 +5,10 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_crypto::cipher::BLOCK_BYTES;
 use strongroom_crypto::ml_kem;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Family, Parameter, uses};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Family, Parameter, uses};
 
 use super::RequestContext;
 use crate::authorization::{Action, authorize, check_mechanism};

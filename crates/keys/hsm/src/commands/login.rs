@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::applications::{Application, Login, check_login};
 use crate::attempts::{Attempt, AttemptPurpose, LOGIN};

@@ -1,8 +1,8 @@
 //! The later parts of multi-part operations. Each part is authorized again, so an operation never
 //! outlives its login, its key or the permission to use the key.
 
-use strongroom_hsm_api::application::{self as api, Service};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{self as api, Service};
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::RequestContext;
 use crate::authorization::{Action, Caller, Requester, authorize, check_mechanism};

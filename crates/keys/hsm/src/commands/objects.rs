@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::wire::{LIST_MAX, List};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, class};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::wire::{LIST_MAX, List};
 
 use super::{RequestContext, sharing};
 use crate::authorization::{Action, authorize, is_visible};

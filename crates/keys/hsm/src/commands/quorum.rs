@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use strongroom_hsm_api::application::{self as api, QUORUM_MAX, Role, Service};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{LIST_MAX, List};
+use strongroom_key_protocol::application::{self as api, QUORUM_MAX, Role, Service};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::{LIST_MAX, List};
 
 use super::RequestContext;
 use super::users::{require_admin, user_event};

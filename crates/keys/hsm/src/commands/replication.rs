@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use strongroom_base::UnixMillis;
 use strongroom_crypto::Unauthentic;
-use strongroom_hsm_api::application::{self as api, Role, Service, TOKEN_SECONDS};
-use strongroom_hsm_api::attribute::AttributeSet;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{Malformed, Reader};
+use strongroom_key_protocol::application::{self as api, Role, Service, TOKEN_SECONDS};
+use strongroom_key_protocol::attribute::AttributeSet;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::{Malformed, Reader};
 
 use super::RequestContext;
 use super::sharing::set_sharers;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use strongroom_hsm_api::application::{self as api, Service};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::Field;
+use strongroom_key_protocol::application::{self as api, Service};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::Field;
 
 use super::RequestContext;
 use super::users::{FIRST_ADMIN, require_admin};

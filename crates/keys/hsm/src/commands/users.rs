@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::application::{self as api, Role};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::List;
 
 use super::RequestContext;
 use super::login::ZEROIZE;

@@ -1,9 +1,9 @@
 //! Guards for two-step mechanisms whose first step is also available alone. Its result is protected
 //! like any new key, and must also be unable to perform the second step without the template.
 
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Family, Mechanism, Parameter};
 
 use super::chose_mechanisms;
 use crate::authorization::{Caller, check_mechanism};

@@ -7,8 +7,8 @@ use strongroom_crypto::ml_kem;
 use strongroom_crypto::signature::KeyRejected;
 use strongroom_crypto::x25519;
 use strongroom_crypto::{der, ec, rsa};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, key_type};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, key_type};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::objects::template::ObjectType;
 

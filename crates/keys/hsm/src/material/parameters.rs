@@ -5,8 +5,8 @@ use strongroom_crypto::ed448;
 use strongroom_crypto::ml_kem::MlKemSize;
 use strongroom_crypto::signature::{Curve, MlDsaLevel};
 use strongroom_crypto::x25519;
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
 
 /// The names of Ed25519: a PrintableString and an OBJECT IDENTIFIER (RFC 8410 §3).
 pub(super) const EDWARDS25519: [&[u8]; 2] = [b"\x13\x0cedwards25519", &[6, 3, 0x2b, 0x65, 0x70]];

@@ -5,9 +5,9 @@ use strongroom_crypto::cipher::{Cipher, Direction, Mode, WrongLength};
 use strongroom_crypto::ec;
 use strongroom_crypto::kdf::{self, Prf};
 use strongroom_crypto::mac::Unsuitable;
-use strongroom_hsm_api::attribute::{self as cka, Attributes, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Family, KdfInput, Mechanism, Parameter};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Family, KdfInput, Mechanism, Parameter};
 
 use super::hash;
 use crate::material::{self, Material, SECRET_BYTES_MAX};

@@ -3,8 +3,8 @@
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::cipher::{Cipher, Direction, Mode, WrongLength};
 use strongroom_crypto::{Unauthentic, cipher, rsa};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{Family, GCM_IV_BYTES, Mechanism, Oaep, Parameter};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{Family, GCM_IV_BYTES, Mechanism, Oaep, Parameter};
 
 use super::hash;
 use crate::material::Material;

@@ -6,10 +6,10 @@ use strongroom_crypto::ml_kem::MlKemKeyPair;
 use strongroom_crypto::rsa;
 use strongroom_crypto::signature::{EcKeyPair, Ed25519KeyPair, MlDsaKeyPair, RsaKeySize};
 use strongroom_crypto::x25519::X25519KeyPair;
-use strongroom_hsm::keys::rsa_pool::RsaPairs;
-use strongroom_hsm_api::attribute::{self as cka, Attributes, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism};
+use strongroom_key_process::keys::rsa_pool::RsaPairs;
+use strongroom_key_protocol::attribute::{self as cka, Attributes, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Family, Mechanism};
 
 use crate::material::{self, Material, SECRET_BYTES_MAX};
 

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{Mechanism, Parameter};
-use strongroom_hsm_api::wire::{self, Malformed};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{Mechanism, Parameter};
+use strongroom_key_protocol::wire::{self, Malformed};
 
 use super::signature;
 use crate::material::Material;

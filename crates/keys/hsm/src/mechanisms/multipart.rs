@@ -6,9 +6,9 @@ use strongroom_base::{Random, Secret};
 use strongroom_crypto::Unauthentic;
 use strongroom_crypto::cipher::{Cipher, Direction, WrongLength};
 use strongroom_crypto::mac::Mac;
-use strongroom_hsm_api::application::Purpose;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{Family, Mechanism, Parameter};
+use strongroom_key_protocol::application::Purpose;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{Family, Mechanism, Parameter};
 
 use super::long_message::LongMessage;
 use super::{encryption, signature};

@@ -6,8 +6,8 @@ use strongroom_crypto::eddsa::Variant;
 use strongroom_crypto::mac::{Mac, Unsuitable};
 use strongroom_crypto::signature::{Content, InputRejected, MlDsaKeyPair, NotSigned};
 use strongroom_crypto::{Unauthentic, ec, rsa};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{Family, Mechanism, Parameter};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{Family, Mechanism, Parameter};
 
 use super::hash;
 use crate::material::Material;

@@ -5,9 +5,9 @@ use strongroom_base::{Random, Secret};
 use strongroom_crypto::cipher::{self, WrongLength};
 use strongroom_crypto::padding::{NotPadded, pad, pad_to, unpad, unpad_from};
 use strongroom_crypto::{Unauthentic, der, rsa};
-use strongroom_hsm_api::attribute::{self as cka, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
+use strongroom_key_protocol::attribute::{self as cka, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Family, Mechanism, Parameter};
 
 use super::encryption;
 use crate::material::Material;

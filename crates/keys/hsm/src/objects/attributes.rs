@@ -1,7 +1,7 @@
 //! The attribute table (PKCS#11 3.1 §4): the objects that have each attribute, when it may be set,
 //! and how it may change.
 
-use strongroom_hsm_api::attribute::{self as cka, class, key_type};
+use strongroom_key_protocol::attribute::{self as cka, class, key_type};
 
 /// Object classes, as bits of a set.
 const DATA: u8 = 1;

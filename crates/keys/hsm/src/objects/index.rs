@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Bound;
 
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
 
 use super::Object;
 

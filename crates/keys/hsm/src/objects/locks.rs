@@ -1,7 +1,7 @@
 //! Restrictions that a key's owner cannot lift, because an admin or another key's template imposed
 //! them. Copies inherit them.
 
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
 
 /// The attributes that permit a use of secret key material.
 pub(super) const USAGES: [u32; 9] = [

@@ -1,8 +1,8 @@
 //! Computes the attributes of a new or modified object from a template (PKCS#11 3.1 §4.1). This
 //! module never reads key material.
 
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::attributes::{Modifiable, Settable, TABLE, find, has_key_material, is_secret};
 use super::{Object, is_key, locks};

@@ -1,7 +1,7 @@
 //! The stored format of records, and the detection of tampering.
 
 use strongroom_base::{Secret, hex};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, class};
 
 use super::*;
 

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, UnixMillis};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::error::ErrorCode;
 
 use self::skip::skip_without;
 use super::TrustAnchors;

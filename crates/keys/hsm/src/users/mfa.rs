@@ -2,8 +2,8 @@
 
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa::{PublicKey, Signature, public_numbers};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 /// The only supported key size.
 const BITS: usize = 2048;

@@ -8,12 +8,12 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, Error, SignatureScheme};
-use strongroom_cloudhsm::{Connection, Hsm, Transport};
-use strongroom_hsm::serve::connections::Standing;
-use strongroom_hsm_api::application::{Command, Greet, Greeting, VERSION};
-use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
-use strongroom_hsm_api::frame::{ReplyFrame, append_request};
-use strongroom_hsm_api::wire::decode;
+use strongroom_hsm::{Connection, Hsm, Transport};
+use strongroom_key_process::serve::connections::Standing;
+use strongroom_key_protocol::application::{Command, Greet, Greeting, VERSION};
+use strongroom_key_protocol::error::{ErrorCode, SUCCESS};
+use strongroom_key_protocol::frame::{ReplyFrame, append_request};
+use strongroom_key_protocol::wire::decode;
 
 /// The body of a reply, or its error code.
 pub(crate) type Reply = Result<Vec<u8>, ErrorCode>;

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strongroom_cloudhsm::{Hsm, MemoryBudget};
 use strongroom_crypto::exchange::seal_to;
-use strongroom_hsm::core::Setup;
-use strongroom_hsm::serve::Answers;
-use strongroom_hsm_api::command::PURPOSE_UNSEAL;
-use strongroom_hsm_api::control::{self as api, Command};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::frame::ReplyFrame;
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::wire::{List, decode};
+use strongroom_hsm::{Hsm, MemoryBudget};
+use strongroom_key_process::core::Setup;
+use strongroom_key_process::serve::Answers;
+use strongroom_key_protocol::command::PURPOSE_UNSEAL;
+use strongroom_key_protocol::control::{self as api, Command};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::frame::ReplyFrame;
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::wire::{List, decode};
 
 use crate::client::{Client, Reply, frame};
 use crate::env::{ManualClock, Seeded};

@@ -1,9 +1,9 @@
 //! One client cannot tie up the HSM: timeouts, and authorization before work.
 
-use strongroom_hsm::serve::connections::Standing::{Active, Evictable, TimedOut};
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_process::serve::connections::Standing::{Active, Evictable, TimedOut};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::client::{Client, frame};
 use crate::cluster::Cluster;

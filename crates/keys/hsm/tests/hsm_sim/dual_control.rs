@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use strongroom_hsm_api::application::{self as api, Command, Role, Service};
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::application::{self as api, Command, Role, Service};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::wire::List;
 
 use crate::client::{Client, frame};
 use crate::cluster::{Cluster, Disk, HSMS};

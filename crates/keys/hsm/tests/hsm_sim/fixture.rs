@@ -6,11 +6,11 @@ use rcgen::{CertificateParams, KeyPair};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa::{PrivateKey, Signature};
-use strongroom_hsm_api::application::{self as api, Role, Service};
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::wire::{List, decode};
+use strongroom_key_protocol::application::{self as api, Role, Service};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::wire::{List, decode};
 
 use crate::client::{Client, Identity, frame};
 use crate::cluster::{Cluster, Disk, HSMS};

@@ -1,9 +1,9 @@
 //! Quorums and mTLS protect their own settings, and fail closed.
 
 use rcgen::{CertificateParams, Issuer, KeyPair, date_time_ymd};
-use strongroom_hsm_api::application::{self as api, Service};
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{self as api, Service};
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::client::{Client, frame};
 use crate::cluster::{Cluster, Disk};

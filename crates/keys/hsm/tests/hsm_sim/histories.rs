@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strongroom_hsm_api::application::{self as api, Role};
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::decode;
+use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::decode;
 
 use crate::client::{Client, Reply, frame};
 use crate::cluster::{Cluster, Fault, HSMS};

@@ -1,9 +1,9 @@
 //! State that must end with its login, key or permission, and state that must not.
 
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use crate::client::{Client, frame};
 use crate::cluster::{Cluster, Disk, Fault};

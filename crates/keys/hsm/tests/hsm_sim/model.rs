@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strongroom_hsm_api::application::{ATTEMPTS_MAX, Role};
+use strongroom_key_protocol::application::{ATTEMPTS_MAX, Role};
 
 use crate::fixture::role;
 

@@ -1,8 +1,8 @@
 //! Commands that conflict, each under many schedules.
 
-use strongroom_hsm_api::application::{self as api, Service};
-use strongroom_hsm_api::attribute::Attributes;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{self as api, Service};
+use strongroom_key_protocol::attribute::Attributes;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::client::{Client, frame};
 use crate::cluster::{Cluster, Fault, HSMS};

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::application::{
     ATTEMPTS_MAX, CreateUser, FindObjects, LockoutPolicy, Role, SetLockoutPolicy, Zeroize,
 };
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::control::{Apply, GetUsage};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::List;
-use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::control::{Apply, GetUsage};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::List;
 
 use crate::harness::{Harness, PASSWORD, Template, error_code, generate_aes};
 

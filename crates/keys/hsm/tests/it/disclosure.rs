@@ -1,13 +1,13 @@
 //! The HSM itself enforces the guards of docs/design/key-protection.md, whatever a client checks.
 
-use strongroom_hsm_api::application::{
+use strongroom_key_protocol::application::{
     CreateObject, DestroyObject, Encrypt, ExportKeyReplica, ExposesWrappedKeys, GenerateKey,
     GenerateKeyPair, ImportKeyReplica, InitOperation, Purpose, Reauthenticate, Role, SetAttributes,
     SetTrusted, Sign, UpdateOperation, WrapKey,
 };
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use crate::harness::{Harness, PASSWORD, Template, error_code, generate_aes};
 

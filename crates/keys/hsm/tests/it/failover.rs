@@ -9,10 +9,10 @@ use rustix::net::{
     AddressFamily, RecvFlags, SendFlags, Shutdown, SocketAddrUnix, SocketFlags, SocketType, accept,
     bind, connect, listen, recv, send, shutdown, socket_with,
 };
-use strongroom_hsm_api::application::{Encrypt, Role};
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::{ClientError, Endpoint, Hsm};
+use strongroom_key_protocol::application::{Encrypt, Role};
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use crate::harness::{Harness, PASSWORD, Template, generate_aes};
 

@@ -15,23 +15,25 @@ use rustix::net::{
     listen, recv, send, socket_with, socketpair,
 };
 use strongroom_base::env::{SystemClock, SystemRandom};
-use strongroom_cloudhsm::process::HsmProcess;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::{Recipient, seal_to};
 use strongroom_crypto::kdf::Argon2Block;
-use strongroom_hsm::arena::Heap;
-use strongroom_hsm::core::{Core, NoMemory, Setup, WorkingMemory};
-use strongroom_hsm::process::Role as _;
-use strongroom_hsm_api::application::{self, Role};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
-use strongroom_hsm_api::command::{self as kms, Command, PURPOSE_UNSEAL};
-use strongroom_hsm_api::control as api;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, append_request};
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::{List, decode, encode};
+use strongroom_hsm::process::HsmProcess;
 use strongroom_hsm_client::{ClientError, Cluster, Endpoint, Hsm, Identity, Trust};
+use strongroom_key_process::arena::Heap;
+use strongroom_key_process::core::{Core, NoMemory, Setup, WorkingMemory};
+use strongroom_key_process::process::Role as _;
+use strongroom_key_protocol::application::{self, Role};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::command::{self as kms, Command, PURPOSE_UNSEAL};
+use strongroom_key_protocol::control as api;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::frame::{
+    MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, append_request,
+};
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::{List, decode, encode};
 
 pub(crate) const SECRET: [u8; 32] = [9; 32];
 pub(crate) const PASSWORD: &[u8] = b"correct horse";
@@ -277,7 +279,7 @@ pub(crate) fn create_seal() -> Vec<u8> {
         core.handle(&request, &mut out);
         decode::<ReplyFrame<'_>>(&out).unwrap().body.to_vec()
     };
-    let status: strongroom_hsm_api::status::Status =
+    let status: strongroom_key_protocol::status::Status =
         decode(&send_control(kms::GetStatus::NUMBER, &[])).unwrap();
     let secret = seal_to(&status.exchange_key, PURPOSE_UNSEAL, &SECRET).unwrap();
     let initialize = kms::Initialize {
@@ -429,8 +431,8 @@ impl Template {
 pub(crate) fn generate_aes(hsm: &Hsm, template: Template) -> application::Object {
     let template = template.number(cka::VALUE_LEN, 32).encode();
     hsm.call(&application::GenerateKey {
-        mechanism: strongroom_hsm_api::mechanism::AES_KEY_GEN,
-        parameter: strongroom_hsm_api::mechanism::Parameter::None,
+        mechanism: strongroom_key_protocol::mechanism::AES_KEY_GEN,
+        parameter: strongroom_key_protocol::mechanism::Parameter::None,
         template: Attributes::from_encoded(&template),
     })
     .unwrap()

@@ -1,14 +1,14 @@
 //! Generation and use of every key type.
 
 use strongroom_crypto::signature::Curve;
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application::{
     DecapsulateKey, Decrypt, DeriveKey, EncapsulateKey, Encrypt, FinishOperation, GenerateKeyPair,
     InitOperation, KeyPair, Purpose, RevealKey, Sign, UnwrapKey, UpdateOperation, Verify, WrapKey,
 };
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Hash, Oaep, Parameter};
-use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Hash, Oaep, Parameter};
 
 use crate::harness::{Harness, Template, error_code, fails_with, generate_aes};
 

@@ -2,14 +2,14 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::table::Command;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
 use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::frame::FRAME_LENGTH_MAX;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::table::Command;
+use strongroom_key_protocol::wire::{Field, Malformed, Reader, encode};
 
 use crate::harness::{Harness, Template, error_code, generate_aes};
 

@@ -1,10 +1,10 @@
 //! The restrictions of the FIPS mode.
 
-use strongroom_hsm_api::application::{self as api, Purpose};
-use strongroom_hsm_api::attribute::Attributes;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::mode::Mode;
+use strongroom_key_protocol::application::{self as api, Purpose};
+use strongroom_key_protocol::attribute::Attributes;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::mode::Mode;
 
 use crate::harness::{Disk, Harness, error_code, start};
 

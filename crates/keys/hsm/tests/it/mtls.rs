@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::process::Command;
 
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{ClientError, Hsm, Identity};
+use strongroom_key_protocol::application::{
     AddTrustAnchor, ListTrustAnchors, RemoveTrustAnchor, Role, SetMtlsEnforcement,
 };
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_client::{ClientError, Hsm, Identity};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::harness::{Harness, PASSWORD, fails_with};
 use crate::skip::skip_without;

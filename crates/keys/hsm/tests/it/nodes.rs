@@ -2,13 +2,13 @@
 
 use std::sync::mpsc::{TryRecvError, channel};
 
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::application::{DeleteUser, DestroyObject, FindObjects, Role};
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::control::{CatchUp, Lease, Release, Stage, StoredRecord};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{List, decode};
 use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::application::{DeleteUser, DestroyObject, FindObjects, Role};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::control::{CatchUp, Lease, Release, Stage, StoredRecord};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::wire::{List, decode};
 
 use crate::harness::{Disk, Harness, PASSWORD, Template, error_code, generate_aes, start};
 

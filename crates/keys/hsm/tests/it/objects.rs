@@ -1,13 +1,13 @@
 //! The visibility, modification and lifetime of objects, with several users.
 
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::Hsm;
+use strongroom_key_protocol::application::{
     CopyObject, CreateObject, DestroyObject, Encrypt, FindObjects, GetObject, Object, RevealKey,
     SetAttributes,
 };
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_client::Hsm;
+use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use crate::harness::{Harness, Template, error_code, generate_aes};
 
@@ -87,7 +87,7 @@ fn session_objects_end_with_their_application() {
     alice.log_out().unwrap();
     alice
         .log_in(
-            strongroom_hsm_api::application::Role::CryptoUser,
+            strongroom_key_protocol::application::Role::CryptoUser,
             "alice",
             crate::harness::PASSWORD,
         )

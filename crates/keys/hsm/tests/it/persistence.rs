@@ -2,15 +2,15 @@
 
 use std::sync::atomic::Ordering;
 
-use strongroom_hsm::arena::{Arena, Heap};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::Hsm;
+use strongroom_key_process::arena::{Arena, Heap};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::application::{
     CopyObject, DestroyObject, Encrypt, FindObjects, SetAttributes,
 };
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_client::Hsm;
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use crate::harness::{Harness, Template, error_code, generate_aes, start};
 

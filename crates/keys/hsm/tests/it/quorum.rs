@@ -3,16 +3,16 @@
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa::{PrivateKey, Signature};
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application::{
     Approval, ApproveToken, ChangePassword, CopyObject, CreateUser, DeleteTokens, DeleteUser,
     GetAccess, ListTokens, ListUsers, Login, NewChallenge, NewToken, Role, Service, SetMfaKey,
     SetQuorumValue, Sign, UnlockUser, VerifyMfa,
 };
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::wire::List;
-use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
+use strongroom_key_protocol::wire::List;
 
 use crate::harness::{Harness, PASSWORD, Template, fails_with};
 
@@ -238,7 +238,7 @@ fn a_quorum_key_signs_only_with_both_approvals() {
         .number(cka::MANAGE_QUORUM, 2)
         .number(cka::USE_QUORUM, 2)
         .encode();
-    let key = alice.call(&strongroom_hsm_api::application::GenerateKey {
+    let key = alice.call(&strongroom_key_protocol::application::GenerateKey {
         mechanism: ckm::GENERIC_SECRET_KEY_GEN,
         parameter: Parameter::None,
         template: Attributes::from_encoded(&template),

@@ -1,12 +1,12 @@
 //! Replication of keys and users between cloned clusters.
 
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application::{
     ChangePassword, CreateUser, ExportKeyReplica, ExportUserReplica, GetAccess, ImportKeyReplica,
     ImportUserReplica, Role, ShareKey,
 };
-use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::attribute as cka;
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::harness::{Harness, PASSWORD, Template, fails_with, generate_aes, start};
 

@@ -1,13 +1,13 @@
 //! Shared keys, and the access that admins have to keys.
 
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application::{
     DestroyObject, FindObjects, GetAccess, ListKeys, Role, SetTrusted, ShareKey, UnshareKey,
     WrapKey,
 };
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use crate::harness::{Harness, PASSWORD, Template, fails_with, generate_aes, start};
 
@@ -99,7 +99,7 @@ fn an_unreachable_quorum_is_rejected() {
             .number(cka::MANAGE_QUORUM, manage)
             .number(cka::USE_QUORUM, use_)
             .encode();
-        let generated = alice.call(&strongroom_hsm_api::application::GenerateKey {
+        let generated = alice.call(&strongroom_key_protocol::application::GenerateKey {
             mechanism: ckm::AES_KEY_GEN,
             parameter: Parameter::None,
             template: Attributes::from_encoded(&template),

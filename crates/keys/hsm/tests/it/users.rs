@@ -2,13 +2,13 @@
 
 use std::sync::atomic::Ordering;
 
-use strongroom_hsm_api::application::{
+use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::application::{
     ATTEMPTS_MAX, Activate, ChangePassword, CreateUser, DeleteUser, FindObjects, GetObject,
     ListUsers, Role, UnlockUser,
 };
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
+use strongroom_key_protocol::error::ErrorCode;
 
 use crate::harness::{
     Disk, Harness, PASSWORD, Template, error_code, fails_with, generate_aes, start,

@@ -5,10 +5,10 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use strongroom_crypto::hmac::HmacSha256;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::anchor::{Position, Statement};
-use strongroom_hsm_api::command::{Fit, Found};
-use strongroom_hsm_api::wire::{decode, encode};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::anchor::{Position, Statement};
+use strongroom_key_protocol::command::{Fit, Found};
+use strongroom_key_protocol::wire::{decode, encode};
 
 use super::Outcome;
 use crate::keys::domain::Domain;

@@ -4,7 +4,7 @@
 use std::sync::{Mutex, PoisonError};
 
 use strongroom_base::Random;
-use strongroom_hsm_api::Code;
+use strongroom_key_protocol::Code;
 
 use super::Outcome;
 

@@ -5,10 +5,10 @@ use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf::Kbkdf512;
 use strongroom_crypto::{Unauthentic, aead};
-use strongroom_hsm_api::ciphertext::{
+use strongroom_key_protocol::ciphertext::{
     COMMITMENT_LENGTH, HEADER_LENGTH, Header, Maker, NONCE_LENGTH, SALT_LENGTH,
 };
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 
 use super::material::derive_material_id;
 

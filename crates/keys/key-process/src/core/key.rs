@@ -10,8 +10,8 @@ use strongroom_crypto::signature::{
     EcKeyPair, Ed25519KeyPair, KeyRejected, MlDsaKeyPair, RsaKeyPair,
 };
 use strongroom_crypto::sm2::Sm2KeyPair;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::key::{Attributes, State, Usage};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::key::{Attributes, State, Usage};
 
 use super::cipher::MessageKey;
 use super::kind::Kind;

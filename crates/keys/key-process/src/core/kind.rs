@@ -4,8 +4,8 @@
 use strongroom_crypto::hmac::HmacHash;
 use strongroom_crypto::ml_kem::MlKemSize;
 use strongroom_crypto::signature::{Curve, MlDsaLevel, RsaKeySize};
-use strongroom_hsm_api::key::{Spec, Usage};
-use strongroom_hsm_api::scheme::WrappingScheme;
+use strongroom_key_protocol::key::{Spec, Usage};
+use strongroom_key_protocol::scheme::WrappingScheme;
 
 /// A kind of key material.
 #[derive(Clone, Copy)]

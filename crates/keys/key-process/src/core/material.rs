@@ -9,8 +9,8 @@ use strongroom_crypto::signature::{
 };
 use strongroom_crypto::sm2::Sm2KeyPair;
 use strongroom_crypto::{der, digest, kdf, transit};
-use strongroom_hsm_api::command::SECRET_TEXT_LENGTH;
-use strongroom_hsm_api::key::{MaterialId, Spec};
+use strongroom_key_protocol::command::SECRET_TEXT_LENGTH;
+use strongroom_key_protocol::key::{MaterialId, Spec};
 
 use super::kind::Kind;
 use crate::keys::rsa_pool::RsaPairs;

@@ -3,8 +3,8 @@
 
 use strongroom_base::Secret;
 use strongroom_crypto::cms;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::RECIPIENT_LENGTH_MAX;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::RECIPIENT_LENGTH_MAX;
 
 /// Who gets the plaintext of a reply.
 #[derive(Clone, Copy)]

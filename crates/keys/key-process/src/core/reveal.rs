@@ -2,7 +2,7 @@
 //! debug builds, and never reachable through a command: a test reveals what its own core opened.
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::Code;
+use strongroom_key_protocol::Code;
 
 use super::{Core, Outcome, cipher, token};
 

@@ -4,13 +4,13 @@ use std::time::Duration;
 use strongroom_base::{Clock, Instant, Random, Secret, UnixMillis};
 use strongroom_crypto::exchange::{self, Recipient};
 use strongroom_crypto::kdf::Argon2Block;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::*;
-use strongroom_hsm_api::frame::{ReplyFrame, RequestFrame};
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State, TokenHeader, Usage};
-use strongroom_hsm_api::scheme::{EncryptionScheme, WrappingScheme};
-use strongroom_hsm_api::status::{Phase, SealKind};
-use strongroom_hsm_api::wire::{List, decode, encode};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::*;
+use strongroom_key_protocol::frame::{ReplyFrame, RequestFrame};
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State, TokenHeader, Usage};
+use strongroom_key_protocol::scheme::{EncryptionScheme, WrappingScheme};
+use strongroom_key_protocol::status::{Phase, SealKind};
+use strongroom_key_protocol::wire::{List, decode, encode};
 
 use super::{Core, Setup, WorkingMemory};
 

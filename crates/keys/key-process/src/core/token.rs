@@ -2,8 +2,8 @@
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::{aead, kdf};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::key::{Attributes, SALT_LENGTH, TokenHeader};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::key::{Attributes, SALT_LENGTH, TokenHeader};
 
 use crate::keys::domain::Domain;
 

@@ -1,7 +1,7 @@
 //! Resource limits. The one on locked memory is raised earlier, with the arena.
 
 use rustix::process::{Resource, Rlimit};
-use strongroom_hsm_api::frame::CHANNELS_MAX;
+use strongroom_key_protocol::frame::CHANNELS_MAX;
 
 use super::Contacts;
 use crate::serve::connections::CONNECTIONS_MAX;

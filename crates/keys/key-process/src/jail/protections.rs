@@ -1,6 +1,6 @@
 //! Lists the protections and records which are in effect, so that a missing one is reported.
 
-use strongroom_hsm_api::launch::SECRET_MEMORY;
+use strongroom_key_protocol::launch::SECRET_MEMORY;
 
 use crate::arena::{Memory, Shelter};
 

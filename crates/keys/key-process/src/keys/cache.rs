@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
-use strongroom_hsm_api::key::SALT_LENGTH;
+use strongroom_key_protocol::key::SALT_LENGTH;
 
 /// A key that can report its size to the cache.
 pub trait Weigh {

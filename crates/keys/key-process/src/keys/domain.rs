@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf;
-use strongroom_hsm_api::wire::{Malformed, Reader};
+use strongroom_key_protocol::wire::{Malformed, Reader};
 
 /// The most epochs a ring may hold; rotation stops there until one is retired.
 pub const EPOCHS_MAX: usize = 64;

@@ -10,9 +10,9 @@ mod unsealing;
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::kdf::Argon2Block;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::slot::{SlotInfo, SlotStatus};
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::slot::{SlotInfo, SlotStatus};
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use super::domain::Domain;
 use method::Method;
@@ -48,7 +48,7 @@ impl WorkingMemory for NoMemory {
     fn give_back(&mut self) {}
 }
 
-strongroom_hsm_api::numbers! {
+strongroom_key_protocol::numbers! {
     /// The format version of a seal.
     Format: u16 {
         /// One slot encrypts the root key, and the root key encrypts the ring.

@@ -4,7 +4,9 @@
 use std::fmt;
 use std::io;
 
-use strongroom_hsm_api::launch::{EXIT_NO_LOCKED_MEMORY, EXIT_NO_SECRET_MEMORY, RAISE_LOCK_LIMIT};
+use strongroom_key_protocol::launch::{
+    EXIT_NO_LOCKED_MEMORY, EXIT_NO_SECRET_MEMORY, RAISE_LOCK_LIMIT,
+};
 
 use crate::arena::ArenaError;
 use crate::jail::JailError;

@@ -4,8 +4,8 @@
 #[cfg(test)]
 mod tests;
 
-use strongroom_hsm_api::launch::{SECRET_MEMORY, SecretMemory};
-use strongroom_hsm_api::status::Protection;
+use strongroom_key_protocol::launch::{SECRET_MEMORY, SecretMemory};
+use strongroom_key_protocol::status::Protection;
 
 use super::StartError;
 use crate::arena::{Arena, ArenaError, Heap, Kernel, Memory, Scratch, Shelter};

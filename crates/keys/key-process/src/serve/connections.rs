@@ -15,7 +15,7 @@ use rustix::io::Errno;
 use rustix::net::{RecvFlags, SendFlags, SocketFlags};
 use strongroom_base::watch::Watch;
 use strongroom_base::{Instant, Wipe};
-use strongroom_hsm_api::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
+use strongroom_key_protocol::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
 
 use super::Ended;
 

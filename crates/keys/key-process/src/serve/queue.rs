@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-use strongroom_hsm_api::Code;
+use strongroom_key_protocol::Code;
 
 /// An item whose size counts against a queue's limit.
 pub trait Bytes {

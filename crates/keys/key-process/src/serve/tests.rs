@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_base::env::{SystemClock, SystemRandom};
-use strongroom_hsm_api::command::{Command, GetStatus, Sign, Unseal};
-use strongroom_hsm_api::frame::{ReplyFrame, append_request};
-use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
+use strongroom_key_protocol::command::{Command, GetStatus, Sign, Unseal};
+use strongroom_key_protocol::frame::{ReplyFrame, append_request};
+use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
 use super::*;
 use crate::core::{NoMemory, Setup};

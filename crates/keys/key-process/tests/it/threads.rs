@@ -3,8 +3,8 @@
 use std::fs;
 use std::sync::mpsc;
 
-use strongroom_hsm::arena::{ARENA_BYTES_MIN, Arena, Heap};
-use strongroom_hsm::threads::{SpawnError, spawn, thread_arena_bytes};
+use strongroom_key_process::arena::{ARENA_BYTES_MIN, Arena, Heap};
+use strongroom_key_process::threads::{SpawnError, spawn, thread_arena_bytes};
 
 const PAGES_BYTES: [usize; 3] = [4 << 10, 16 << 10, 64 << 10];
 

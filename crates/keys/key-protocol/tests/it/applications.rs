@@ -1,12 +1,12 @@
 //! The encoding of the application protocol.
 
 use proptest::prelude::*;
-use strongroom_hsm_api::application::{self as api, Command, is_retryable};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
-use strongroom_hsm_api::control;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{self as ckm, Hash, KdfInput, Oaep, Parameter};
-use strongroom_hsm_api::wire::{List, Malformed, decode, encode};
+use strongroom_key_protocol::application::{self as api, Command, is_retryable};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::control;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::mechanism::{self as ckm, Hash, KdfInput, Oaep, Parameter};
+use strongroom_key_protocol::wire::{List, Malformed, decode, encode};
 
 #[test]
 fn command_numbers_are_unique_and_mechanisms_are_sorted() {

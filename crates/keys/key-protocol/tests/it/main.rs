@@ -3,16 +3,18 @@
 mod applications;
 
 use proptest::prelude::*;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::checkpoint::Checkpoint;
-use strongroom_hsm_api::command::{
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::checkpoint::Checkpoint;
+use strongroom_key_protocol::command::{
     Command, Encrypt, GetStatus, TABLE, UnsealOutcome, UnsealProgress,
 };
-use strongroom_hsm_api::context::canonical;
-use strongroom_hsm_api::frame::{ReplyFrame, RequestFrame, append_reply, append_request, frames};
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State, TokenHeader, Usage, Wrapping};
-use strongroom_hsm_api::scheme::{EncryptionScheme, WrappingScheme};
-use strongroom_hsm_api::wire::{Field, Malformed, decode, encode};
+use strongroom_key_protocol::context::canonical;
+use strongroom_key_protocol::frame::{
+    ReplyFrame, RequestFrame, append_reply, append_request, frames,
+};
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State, TokenHeader, Usage, Wrapping};
+use strongroom_key_protocol::scheme::{EncryptionScheme, WrappingScheme};
+use strongroom_key_protocol::wire::{Field, Malformed, decode, encode};
 
 fn attributes() -> Attributes<'static> {
     Attributes {
@@ -198,7 +200,7 @@ proptest! {
         let _ = TokenHeader::read(&bytes);
         let _ = decode::<Encrypt<'_>>(&bytes);
         let _ = frames::<RequestFrame<'_>>(&bytes).count();
-        let _ = decode::<strongroom_hsm_api::status::Status>(&bytes);
+        let _ = decode::<strongroom_key_protocol::status::Status>(&bytes);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use strongroom_base::hex;
-use strongroom_hsm_api::key::Spec;
+use strongroom_key_protocol::key::Spec;
 use strongroom_testkit::eventually;
 use strongroom_token_api::protocol::{
     Ciphertext, Decrypt, DestroyKey, Encrypt, GenerateDataKey, GenerateKey, KeyName,

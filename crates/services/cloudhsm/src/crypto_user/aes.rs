@@ -1,8 +1,8 @@
 //! The AES-256-GCM commands that key stores and the XKS proxy send to an HSM.
 
-use strongroom_hsm_api::application::{Decrypt, Encrypt, GenerateKey};
-use strongroom_hsm_api::attribute::Attributes;
-use strongroom_hsm_api::mechanism::{AES_GCM, AES_KEY_GEN, Parameter};
+use strongroom_key_protocol::application::{Decrypt, Encrypt, GenerateKey};
+use strongroom_key_protocol::attribute::Attributes;
+use strongroom_key_protocol::mechanism::{AES_GCM, AES_KEY_GEN, Parameter};
 
 /// The length of an AES-256 key.
 pub const KEY_BYTES: u64 = 32;

@@ -11,7 +11,7 @@ use strongroom_core::nodes::{LinkError, MemberState, Message, NodeId, Nodes};
 use strongroom_core::storage::records::SecretBytes;
 use strongroom_core::threads::sharded::locked;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::application::is_retryable;
+use strongroom_key_protocol::application::is_retryable;
 use tokio::time::Instant;
 
 use super::link::Request;

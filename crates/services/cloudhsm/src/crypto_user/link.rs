@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType, connect, socket_with};
 use strongroom_base::Secret;
-use strongroom_hsm_api::application::{Command, is_retryable};
-use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
-use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, MESSAGE_LENGTH_MAX, ReplyFrame, append_request};
-use strongroom_hsm_api::wire::{Field, decode};
 use strongroom_hsm_client::Channel;
+use strongroom_key_protocol::application::{Command, is_retryable};
+use strongroom_key_protocol::error::{ErrorCode, SUCCESS};
+use strongroom_key_protocol::frame::{
+    FRAME_LENGTH_MAX, MESSAGE_LENGTH_MAX, ReplyFrame, append_request,
+};
+use strongroom_key_protocol::wire::{Field, decode};
 use strongroom_workers::BoxFuture;
 use tokio::net::UnixDatagram;
 use tokio::sync::{Semaphore, mpsc, oneshot};

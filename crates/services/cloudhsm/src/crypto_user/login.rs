@@ -6,8 +6,8 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 use strongroom_base::Secret;
 use strongroom_core::storage::records::SecretText;
-use strongroom_hsm_api::application::{self as api, Role};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::error::ErrorCode;
 
 use super::link::{Link, LinkError};
 use crate::queries::ResourceName;
@@ -166,7 +166,7 @@ async fn user_exists(link: &Link, name: &str) -> Result<bool, UserError> {
 mod status {
     use minicbor::encode::{Error, Write};
     use minicbor::{Decoder, Encoder};
-    use strongroom_hsm_api::error::ErrorCode;
+    use strongroom_key_protocol::error::ErrorCode;
 
     use crate::crypto_user::link::error_code;
 

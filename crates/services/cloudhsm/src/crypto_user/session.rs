@@ -8,8 +8,8 @@ use std::time::Duration;
 use strongroom_base::Secret;
 use strongroom_core::kms::Kms;
 use strongroom_core::threads::sharded::locked;
-use strongroom_hsm_api::application::is_retryable;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::application::is_retryable;
+use strongroom_key_protocol::error::ErrorCode;
 use strongroom_workers::{PerWorker, number};
 use tokio::time::Instant;
 

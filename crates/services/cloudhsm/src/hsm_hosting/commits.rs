@@ -9,7 +9,7 @@ use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage_priority::Overdraft;
 use strongroom_core::threads::queue::Party;
-use strongroom_hsm_api::control::{Changes as HsmChanges, creates_object};
+use strongroom_key_protocol::control::{Changes as HsmChanges, creates_object};
 use strongroom_store::{Expect, StoreError};
 
 use super::events;

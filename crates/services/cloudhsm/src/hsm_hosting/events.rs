@@ -4,7 +4,7 @@ use strongroom_audit::{Record, Resource, Value};
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::Cause;
-use strongroom_hsm_api::control::Event;
+use strongroom_key_protocol::control::Event;
 
 use crate::SERVICE;
 use crate::queries::ResourceName;

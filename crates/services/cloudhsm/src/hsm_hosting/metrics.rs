@@ -5,7 +5,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{MetricDimension, MetricKind};
 use strongroom_core::storage::repository::Series;
 use strongroom_core::usage::series::{dimension, note_sample};
-use strongroom_hsm_api::control::Usage;
+use strongroom_key_protocol::control::Usage;
 
 use crate::queries::ResourceName;
 use crate::registry::HsmRegistry;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use strongroom_core::key_process::{Client, Launched};
 use strongroom_core::metrics::Metrics;
-use strongroom_hsm_api::command::LoadSeal;
+use strongroom_key_protocol::command::LoadSeal;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 

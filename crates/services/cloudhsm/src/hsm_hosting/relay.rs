@@ -235,7 +235,7 @@ async fn forward_to_client(
     mut outgoing: impl AsyncWrite + Unpin,
     awaits_reply: &watch::Sender<bool>,
 ) -> io::Result<()> {
-    let mut message = vec![0; strongroom_hsm_api::frame::MESSAGE_LENGTH_MAX];
+    let mut message = vec![0; strongroom_key_protocol::frame::MESSAGE_LENGTH_MAX];
     loop {
         let length = hsm.recv(&mut message).await?;
         match message.get(..length) {

@@ -14,11 +14,11 @@ use strongroom_core::key_process::Client;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::threads::{scope, uncopied};
-use strongroom_hsm_api::control::{
+use strongroom_key_protocol::control::{
     Abandon, Apply, Changes as HsmChanges, Confirm, LoadRecords, NoteUncopied, RECORDS_LENGTH_MAX,
     Serve, StoredRecord,
 };
-use strongroom_hsm_api::wire::{LIST_MAX, List};
+use strongroom_key_protocol::wire::{LIST_MAX, List};
 use tokio::sync::{Mutex, Notify};
 use tokio::task::JoinSet;
 use tokio::time::timeout;

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use strongroom_core::key_process::Client;
-use strongroom_hsm_api::command::GetStatus;
-use strongroom_hsm_api::status::Status;
+use strongroom_key_protocol::command::GetStatus;
+use strongroom_key_protocol::status::Status;
 
 use super::process::Process;
 use super::sockets::Socket;

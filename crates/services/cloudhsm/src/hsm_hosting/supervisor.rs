@@ -13,12 +13,12 @@ use strongroom_core::key_process::{Client, warn_without_secret_memory};
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::runner::Backoff;
-use strongroom_hsm_api::command::GetStatus;
-use strongroom_hsm_api::control::{
+use strongroom_key_protocol::command::GetStatus;
+use strongroom_key_protocol::control::{
     ClusterSeal, CreateInitialUsers, EnablePasswordHistory, GetUsage, OpenCluster, TakeChanges,
     Usage,
 };
-use strongroom_hsm_api::mode::Mode;
+use strongroom_key_protocol::mode::Mode;
 use strongroom_store::StoreVersion;
 use tokio::io::Interest;
 use tokio::net::UnixDatagram;

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use strongroom_core::key_process::CallError;
 use strongroom_core::runner::Backoff;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{Unseal, UnsealOutcome};
-use strongroom_hsm_api::control::{GetStatus, LoadSeal};
-use strongroom_hsm_api::status::{Phase, Status};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{Unseal, UnsealOutcome};
+use strongroom_key_protocol::control::{GetStatus, LoadSeal};
+use strongroom_key_protocol::status::{Phase, Status};
 
 use super::process::Process;
 use super::sockets::Socket;

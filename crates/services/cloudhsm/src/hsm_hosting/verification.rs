@@ -13,9 +13,11 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::key_process::{KeyProcesses, Program};
 use strongroom_core::storage::records::{Millis, Stored};
 use strongroom_core::storage::repository::Repository;
-use strongroom_hsm_api::control::{CheckKeys, GetStatus, LoadRecords, OpenCluster, Serve, Unseal};
-use strongroom_hsm_api::mode::Mode;
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::control::{
+    CheckKeys, GetStatus, LoadRecords, OpenCluster, Serve, Unseal,
+};
+use strongroom_key_protocol::mode::Mode;
+use strongroom_key_protocol::wire::List;
 
 use super::HsmError;
 use super::process::Process;

@@ -13,14 +13,14 @@ use http::header::{
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri};
 use http_body_util::Full;
 use strongroom_base::percent::encode;
-use strongroom_client::{S3Client, Unreachable};
 use strongroom_crypto::digest::sha256;
+use strongroom_http_client::{S3Client, Unreachable};
 use tokio::time::timeout;
 
 use super::sink::{CONTENT_ENCODING, CONTENT_TYPE, Object, Putting, Sink, SinkError};
 use crate::encryption::TRAIL_ARN;
 
-pub use strongroom_client::S3Options;
+pub use strongroom_http_client::S3Options;
 
 /// The timeout for a whole put, including the connection.
 const PUT_TIME_MAX: Duration = Duration::from_secs(60);

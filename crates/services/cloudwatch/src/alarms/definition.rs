@@ -7,9 +7,9 @@ use strongroom_aws::cloudwatch::{
 use strongroom_aws::error::Refusal;
 use strongroom_aws::shape;
 use strongroom_base::UnixMillis;
-use strongroom_cloudwatch::Statistic;
-use strongroom_cloudwatch::alarm::{Comparison, MissingData, Rule};
 use strongroom_core::failure::Unreadable;
+use strongroom_metric_math::Statistic;
+use strongroom_metric_math::alarm::{Comparison, MissingData, Rule};
 
 use crate::queries::{Queries, returns_data, validation_error};
 use crate::records::{AlarmRecord, AlarmState};

@@ -6,7 +6,7 @@ use strongroom_aws::cloudwatch::{Dimension, PutMetricAlarmInput};
 use strongroom_aws::shape::{self, Shape};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-use strongroom_cloudwatch::alarm::{Datapoint, MissingData, Rule, State, Verdict};
+use strongroom_metric_math::alarm::{Datapoint, MissingData, Rule, State, Verdict};
 
 use crate::records::{AlarmRecord, AlarmState, StateRecord};
 use crate::window::Window;

@@ -5,9 +5,9 @@ use strongroom_audit::Outcome;
 use strongroom_aws::json::parse;
 use strongroom_core::operation::Input;
 use strongroom_core::storage::key::KeyName;
-use strongroom_hsm_api::command as hsm;
-use strongroom_hsm_api::context::canonical;
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::context::canonical;
+use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use crate::workbench::Bench;
 

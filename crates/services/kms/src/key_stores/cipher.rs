@@ -19,11 +19,11 @@ use strongroom_core::storage::records::key_stores::{
 use strongroom_core::storage::repository::KeyStore;
 use strongroom_crypto::cms;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::ciphertext::Maker;
-use strongroom_hsm_api::command as hsm;
-use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::ciphertext::Maker;
+use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::error::ErrorCode;
+use strongroom_key_protocol::scheme::EncryptionScheme;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_token_api::protocol::KeyName;
 use strongroom_workers::BoxFuture;

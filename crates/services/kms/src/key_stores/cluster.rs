@@ -15,9 +15,9 @@ use strongroom_core::storage::records::key_stores::{
 };
 use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
 use strongroom_core::threads::sharded::locked;
-use strongroom_hsm_api::application::{self as api, Role};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class, key_type};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, class, key_type};
+use strongroom_key_protocol::key::MaterialId;
 use strongroom_service_cloudhsm::crypto_user::{
     ATTEMPTS_MAX, Credentials, CryptoUser, UserError, aes,
 };

@@ -1,8 +1,8 @@
 //! The ciphertexts of keys in custom key stores. `docs/reference/formats.md` has the layouts.
 
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::ciphertext::{Maker, beginning, write_beginning};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::ciphertext::{Maker, beginning, write_beginning};
+use strongroom_key_protocol::key::MaterialId;
 use strongroom_token_api::protocol;
 use strongroom_xks::{Ciphertext, IV_BYTES, METADATA_BYTES_MAX, TAG_BYTES};
 

@@ -16,7 +16,7 @@ use strongroom_core::storage::records::key_stores::{
 };
 use strongroom_core::storage::records::{KeyOrigin, KeyRecord, KeySpec, KeyUsage, MaterialRecord};
 use strongroom_core::storage::repository::{Changes, KeyStore};
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::error::ErrorCode;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_service_cloudhsm::queries::HsmQueries;
 

@@ -13,7 +13,7 @@ use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::repository::KeyStore;
 use strongroom_crypto::hash;
 use strongroom_crypto::signature::{self, Curve, Hash, Input, RsaPadding, Scheme};
-use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
+use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 use strongroom_token_api::refusal::Code;
 use strongroom_workers::BoxFuture;
 

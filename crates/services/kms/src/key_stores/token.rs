@@ -20,9 +20,9 @@ use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::queue::{Queue as Turns, Resource};
 use strongroom_core::threads::sharded::locked;
-use strongroom_hsm_api::key::Spec;
-use strongroom_hsm_api::scheme::SignatureScheme;
-use strongroom_hsm_api::wire::Field;
+use strongroom_key_protocol::key::Spec;
+use strongroom_key_protocol::scheme::SignatureScheme;
+use strongroom_key_protocol::wire::Field;
 use strongroom_token_api::protocol::{
     self as api, Ciphertext, Command, DataKey, KeyName, OfferedKey, append_request, decode_reply,
 };

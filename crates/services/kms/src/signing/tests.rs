@@ -1,7 +1,7 @@
 use strongroom_aws::kms::MessageType::{Digest, ExternalMu, PreHash, Raw};
 use strongroom_aws::kms::SigningAlgorithmSpec as Algorithm;
 use strongroom_core::storage::records::KeySpec;
-use strongroom_hsm_api::scheme::SignatureInput;
+use strongroom_key_protocol::scheme::SignatureInput;
 
 use super::taken;
 

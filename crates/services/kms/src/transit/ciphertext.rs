@@ -12,8 +12,8 @@ use strongroom_base::Secret;
 use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::kms::Kms;
 use strongroom_crypto::aead;
-use strongroom_hsm_api::command as hsm;
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use crate::cipher::Cipher;
 use crate::cryptography::{await_reply, canonical_context};

@@ -8,8 +8,8 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeyOrigin, KeySpec, KeyUsage, MaterialRecord};
-use strongroom_hsm_api::ciphertext::material_id;
-use strongroom_hsm_api::command as hsm;
+use strongroom_key_protocol::ciphertext::material_id;
+use strongroom_key_protocol::command as hsm;
 
 use super::ciphertext::{self, Parts};
 use super::{Bytes, Number, SecretBytes, Settings, invalid, material, require_material};

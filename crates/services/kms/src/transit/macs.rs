@@ -9,7 +9,7 @@ use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::KeyRecord;
 use strongroom_core::storage::records::KeySpec;
-use strongroom_hsm_api::command as hsm;
+use strongroom_key_protocol::command as hsm;
 
 use super::{Bytes, Number, SecretBytes, invalid, material};
 use crate::cryptography::{await_reply, material_in_use, note_material};

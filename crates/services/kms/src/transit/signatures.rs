@@ -10,7 +10,7 @@ use strongroom_core::operation::Input;
 use strongroom_core::storage::records::KeyUsage;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa;
-use strongroom_hsm_api::command as hsm;
+use strongroom_key_protocol::command as hsm;
 
 use crate::cryptography::{await_reply, material_in_use, usable_key};
 use crate::key_stores::token_public_key;

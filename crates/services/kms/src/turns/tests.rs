@@ -8,7 +8,7 @@ use strongroom_core::storage::records::key_stores::{
     Backend, BackingKey, ConnectionState, KeyStoreLink, KeyStoreRecord, TokenKey, TokenSettings,
 };
 use strongroom_core::storage::repository::Changes;
-use strongroom_hsm_api::command::GetStatus;
+use strongroom_key_protocol::command::GetStatus;
 use strongroom_store::Expect;
 use strongroom_token_api::protocol::{Ciphertext, VERSION, append_reply};
 use strongroom_workbench::queues::{fill, waits};

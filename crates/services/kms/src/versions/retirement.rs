@@ -16,7 +16,7 @@ use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::key::MaterialId;
 
 use super::{governor, number_of};
 

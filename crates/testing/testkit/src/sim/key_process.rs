@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_base::{Clock, Random};
 use strongroom_core::key_process::{ExitWatch, KeyProcesses, Launched, StartError};
-use strongroom_hsm::core::{Core, NoMemory, Setup};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{Command, GenerateKey};
-use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
+use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{Command, GenerateKey};
+use strongroom_key_protocol::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
 use tokio::net::UnixDatagram;
 
 const KEY_CACHE_BYTES: usize = 1 << 18;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use strongroom_aws::shape::{self, Shape};
 use strongroom_aws::strongroom::SearchEventsResponse;
 use strongroom_base::UnixMillis;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer, unexpected};

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use strongroom_aws::acm;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use super::{call, open, text};
 use crate::Failed;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use strongroom_aws::acm_pca::RevocationReason;
 use strongroom_aws::strongroom;
 use strongroom_base::Env;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use super::{DAY_SECONDS, PRIVATE_CA, call, list, open, text};
 use crate::Failed;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{ArgMatches, FromArgMatches};
 use serde_json::json;
 use strongroom_aws::strongroom::AssetType;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use crate::customer::{Api, MARKERS};
 use crate::json::text;

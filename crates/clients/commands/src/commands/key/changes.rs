@@ -101,7 +101,7 @@ pub(super) fn apply(
     // AWS and earlier versions cannot check a policy.
     if let Some(policy) = policy
         && customer
-            .switch_to(strongroom_client::Service::STRONGROOM)
+            .switch_to(strongroom_http_client::Service::STRONGROOM)
             .is_ok()
         && let Ok(checked) = customer.try_call("CheckPolicy", &json!({ "Policy": policy }))
     {

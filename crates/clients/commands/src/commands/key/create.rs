@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use strongroom_aws::transit::DELETION_ALLOWED_TAG;
-use strongroom_client::NotDone;
+use strongroom_http_client::NotDone;
 
 use super::{metadata, print, with_names};
 use crate::commands::alias;

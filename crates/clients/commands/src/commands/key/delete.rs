@@ -1,7 +1,7 @@
 //! `strongroom key delete`. A check that could not run is never shown as an empty result.
 
 use serde_json::{Value, json};
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use super::recent_use::{self, NAMES_SHOWN_MAX, show};
 use super::{Target, dependents, shown};

@@ -1,7 +1,7 @@
 //! `strongroom key dependents` and `strongroom key dismiss`.
 
 use serde_json::{Map, Value, json};
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use super::{Target, recent_use, shown};
 use crate::customer::{Asked, Customer};

@@ -170,7 +170,7 @@ fn is_plain_text(bytes: &[u8]) -> bool {
 }
 
 fn unwrap(key_file: &Path, wrapped: &[u8]) -> Result<Secret<Vec<u8>>, Failed> {
-    let key = strongroom_client::private_key(key_file, "--unwrap-with")?;
+    let key = strongroom_http_client::private_key(key_file, "--unwrap-with")?;
     let key = pkcs8::read(key.secret_der())
         .ok()
         .and_then(|pair| RsaDecryptingKey::from_pkcs8(pair.private.expose()).ok())

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 use strongroom_base::Env;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use super::shown;
 use crate::customer::{Asked, Customer, unexpected};

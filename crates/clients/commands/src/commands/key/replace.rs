@@ -9,7 +9,7 @@ use strongroom_aws::strongroom::{
     Switch,
 };
 use strongroom_base::Env;
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use super::Target;
 use crate::commands::team;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::AssetType;
-use strongroom_client::{NotDone, Service};
+use strongroom_http_client::{NotDone, Service};
 
 use super::{metadata, names_by_key, shown, text, with_names};
 use crate::Failed;

@@ -2,7 +2,7 @@
 //! outcome comes from the keys that the versions have afterwards.
 
 use serde_json::{Value, json};
-use strongroom_client::Service;
+use strongroom_http_client::Service;
 
 use super::Target;
 use crate::customer::SECRETS_MANAGER;

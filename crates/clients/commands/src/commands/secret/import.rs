@@ -12,7 +12,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use strongroom_base::Env;
-use strongroom_client::{NotDone, Service};
+use strongroom_http_client::{NotDone, Service};
 
 use crate::customer::{Api, Customer, SECRETS_MANAGER};
 use crate::progress::Meter;

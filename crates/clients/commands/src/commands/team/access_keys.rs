@@ -9,7 +9,7 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::Secret;
-use strongroom_client::{NotDone, Service};
+use strongroom_http_client::{NotDone, Service};
 
 use super::{note, principals, say, sessions, texts, to_json};
 use crate::Failed;

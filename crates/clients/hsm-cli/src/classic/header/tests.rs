@@ -1,4 +1,4 @@
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
 
 use super::{read, write};
 

@@ -7,8 +7,8 @@ use cryptoki_sys::{
     CK_SP800_108_DKM_LENGTH_SUM_OF_KEYS, CK_SP800_108_DKM_LENGTH_SUM_OF_SEGMENTS,
     CK_SP800_108_ITERATION_VARIABLE, CK_SP800_108_KDF_PARAMS, CK_ULONG,
 };
-use strongroom_hsm_api::mechanism::{Family, KdfInput, Parameter};
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::mechanism::{Family, KdfInput, Parameter};
+use strongroom_key_protocol::wire::List;
 
 use super::{INVALID, bytes, find, narrow, read, read_sized};
 use crate::error::Result;

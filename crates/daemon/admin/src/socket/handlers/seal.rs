@@ -2,7 +2,7 @@
 
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::restriction::Restriction;
-use strongroom_hsm_api::command::{self, UnsealOutcome};
+use strongroom_key_protocol::command::{self, UnsealOutcome};
 use strongroom_server::server::Server;
 
 use super::{Context, Outcome};

@@ -9,9 +9,9 @@ use strongroom_core::key_process::anchor::Mismatch;
 use strongroom_core::key_process::{CallError, Exit};
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::records::TimerKind;
-use strongroom_hsm_api::anchor::Position;
-use strongroom_hsm_api::slot::SlotStatus;
-use strongroom_hsm_api::status::Phase;
+use strongroom_key_protocol::anchor::Position;
+use strongroom_key_protocol::slot::SlotStatus;
+use strongroom_key_protocol::status::Phase;
 use strongroom_server::server::{Server, health};
 
 use super::{Context, Outcome};

@@ -52,7 +52,7 @@ impl Refused {
     }
 
     pub(super) fn is_transient(&self) -> bool {
-        strongroom_client::is_transient(self.status)
+        strongroom_http_client::is_transient(self.status)
             || TRANSIENT_CODES.contains(&self.code.as_str())
     }
 

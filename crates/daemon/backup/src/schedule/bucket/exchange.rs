@@ -13,9 +13,9 @@ use http::header::CONTENT_LENGTH;
 use http::{HeaderMap, Method};
 use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
-use strongroom_client::{Flow, Flowing, S3Client, Unreachable};
 use strongroom_core::threads::sharded::locked;
 use strongroom_crypto::digest::sha256;
+use strongroom_http_client::{Flow, Flowing, S3Client, Unreachable};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::Instant;
 

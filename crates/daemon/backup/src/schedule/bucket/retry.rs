@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use strongroom_client::{Backoff, Unreachable};
+use strongroom_http_client::{Backoff, Unreachable};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 

@@ -9,7 +9,7 @@ use std::{io, thread};
 
 use strongroom_base::Secret;
 use strongroom_base::env::SystemClock;
-use strongroom_client::{S3Client, S3Options};
+use strongroom_http_client::{S3Client, S3Options};
 
 use super::BucketTarget;
 use crate::schedule::target::Journals;

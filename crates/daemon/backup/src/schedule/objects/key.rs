@@ -8,7 +8,7 @@ use strongroom_base::Secret;
 use strongroom_crypto::aead::{self, NONCE_BYTES};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf::derive_key;
-use strongroom_hsm_api::command::StoreKeys;
+use strongroom_key_protocol::command::StoreKeys;
 
 use super::format::{Id, Root, damaged, encode, truncate};
 

@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
 use strongroom_base::{Secret, UnixMillis};
-use strongroom_hsm_api::command::StoreKeys;
+use strongroom_key_protocol::command::StoreKeys;
 use tempfile::TempDir;
 
 use super::format::{PIECE_BYTES, Root, encode, id_of, piece_file};

@@ -10,9 +10,9 @@ use strongroom_audit::log::checkpoint_key_id;
 use strongroom_aws::pem;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_health::{Board, job_failure};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{GenerateKey, GetPublicKey};
-use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{GenerateKey, GetPublicKey};
+use strongroom_key_protocol::key::{Attributes, Origin, Spec, State as TokenState, Usage};
 use strongroom_store::{Expect, make_folder, replace_file};
 
 use super::{AuditKeys, PUBLIC_KEYS_FOLDER};

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use strongroom_base::{FileFault, Secret};
-use strongroom_client::Trusted;
 use strongroom_health::{Condition, Finding};
+use strongroom_http_client::Trusted;
 use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, watch};
 use tokio::time::{Instant, timeout};
 

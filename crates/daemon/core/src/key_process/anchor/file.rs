@@ -8,7 +8,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-use strongroom_hsm_api::anchor::{Position, Statement};
+use strongroom_key_protocol::anchor::{Position, Statement};
 use strongroom_store::{folder_of, replace_file};
 
 /// Each slot has its own disk block, so that a torn write cannot damage the other slot.

@@ -10,7 +10,7 @@ use std::thread::Thread;
 use std::time::Duration;
 
 use strongroom_base::Clock;
-use strongroom_hsm_api::command::AdvanceAnchor;
+use strongroom_key_protocol::command::AdvanceAnchor;
 use strongroom_store::{Anchor, Root, Statement, StoreError};
 
 use super::file::AnchorFile;

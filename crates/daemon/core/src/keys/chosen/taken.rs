@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use strongroom_hsm_api::command::{NewKey, Rewrap};
-use strongroom_hsm_api::key::MaterialId;
+use strongroom_key_protocol::command::{NewKey, Rewrap};
+use strongroom_key_protocol::key::MaterialId;
 
 use crate::state::State;
 

@@ -6,7 +6,7 @@ use http::Request;
 use http::header::{HOST, USER_AGENT};
 use http::uri::PathAndQuery;
 use http_body_util::Full;
-use strongroom_client::Endpoint;
+use strongroom_http_client::Endpoint;
 
 use super::{AGENT, DeliveryError, Refusal, exchange};
 

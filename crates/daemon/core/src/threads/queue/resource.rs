@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
-use strongroom_hsm_api::frame::CHANNELS_MAX;
+use strongroom_key_protocol::frame::CHANNELS_MAX;
 
 /// How long a call may wait behind others of its account.
 pub const WAIT_MAX: Duration = Duration::from_secs(10);

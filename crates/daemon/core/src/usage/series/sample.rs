@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use minicbor::{Decode, Encode};
-use strongroom_cloudwatch::Statistic;
+use strongroom_metric_math::Statistic;
 
 use crate::storage::records::{Histogram, Sample};
 

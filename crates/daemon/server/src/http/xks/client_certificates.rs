@@ -12,7 +12,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{NoClientAuth, WebPkiClientVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 use strongroom_base::FileFault;
-use strongroom_client::certificates;
+use strongroom_http_client::certificates;
 use x509_cert::der::Decode as _;
 
 use crate::http::tls::{Acceptor, Certificate};

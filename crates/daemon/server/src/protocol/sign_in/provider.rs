@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use http::StatusCode;
 use strongroom_aws::xml::uri_encode;
 use strongroom_base::Secret;
-use strongroom_client::exchange::{Exchange, TIMEOUT, encode};
 use strongroom_core::identity::oidc::discovery::{Discovery, Metadata};
+use strongroom_http_client::exchange::{Exchange, TIMEOUT, encode};
 
 use super::health::{Fault, Health};
 use super::{Interruption, SignIn, failure, mismatch, refusal};

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use strongroom_core::key_process::CallError;
 use strongroom_health::Condition;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::OpenSlot;
-use strongroom_hsm_api::slot::SlotStatus;
-use strongroom_hsm_api::status::{SealKind, Status};
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::OpenSlot;
+use strongroom_key_protocol::slot::SlotStatus;
+use strongroom_key_protocol::status::{SealKind, Status};
+use strongroom_key_protocol::wire::List;
 use strongroom_workers::BoxFuture;
 use tokio::signal::unix::Signal;
 

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::atomic::AtomicUsize;
 
-use strongroom_hsm_api::command::UnsealOutcome;
+use strongroom_key_protocol::command::UnsealOutcome;
 
 use super::*;
 use crate::server::{Fetching, Secrets};

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 use bytes::{Bytes, BytesMut};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Empty, Full};
-use strongroom_client::Flowing;
+use strongroom_http_client::Flowing;
 use tokio::sync::mpsc;
 
 use crate::store::{SealedStream, StoreError};

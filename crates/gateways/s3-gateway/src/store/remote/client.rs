@@ -15,8 +15,10 @@ use hyper::body::Incoming;
 use strongroom_aws::s3::admission::StoreFault;
 use strongroom_aws::sigv4::{self, S3};
 use strongroom_base::Clock;
-use strongroom_client::{Backoff, Credentials, Endpoint, Flow, Flowing, Unreachable, is_transient};
 use strongroom_crypto::legacy_digest::Md5;
+use strongroom_http_client::{
+    Backoff, Credentials, Endpoint, Flow, Flowing, Unreachable, is_transient,
+};
 use strongroom_workers::pool::ConnectionPool;
 use tokio::time::timeout;
 

@@ -5,7 +5,7 @@ use http::Method;
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::{Env, Secret};
-use strongroom_client::Credentials;
+use strongroom_http_client::Credentials;
 use strongroom_workers::Workers;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};

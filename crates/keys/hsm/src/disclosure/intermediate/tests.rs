@@ -1,6 +1,6 @@
 //! Keys that were stored without locks can still decrypt the data that depends on them.
 
-use strongroom_hsm_api::application::Role;
+use strongroom_key_protocol::application::Role;
 
 use super::*;
 

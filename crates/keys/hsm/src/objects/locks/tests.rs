@@ -1,7 +1,7 @@
 //! Keys that were stored without locks can still unwrap the keys wrapped under them.
 
-use strongroom_hsm_api::attribute::{class, key_type};
-use strongroom_hsm_api::mechanism::AES_CBC_PAD;
+use strongroom_key_protocol::attribute::{class, key_type};
+use strongroom_key_protocol::mechanism::AES_CBC_PAD;
 
 use super::*;
 use crate::objects::{Object, template};

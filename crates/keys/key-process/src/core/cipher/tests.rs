@@ -3,10 +3,10 @@
 use strongroom_base::{Random, hex};
 use strongroom_crypto::{Unauthentic, aead};
 
-use strongroom_hsm_api::ciphertext::{
+use strongroom_key_protocol::ciphertext::{
     COMMITMENT_LENGTH, HEADER_LENGTH, Header, Maker, NONCE_LENGTH,
 };
-use strongroom_hsm_api::key::Spec;
+use strongroom_key_protocol::key::Spec;
 
 use super::{MessageKey, open, seal};
 use crate::core::material::material_id;

@@ -1,8 +1,8 @@
 //! DeriveSharedSecret and MultiplyPoint.
 
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::Usage;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::Usage;
 
 use crate::core::key::Form;
 use crate::core::recipient::Recipient;

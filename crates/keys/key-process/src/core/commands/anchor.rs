@@ -2,9 +2,9 @@
 //! and advanced with every commit. A store that does not match gets a statement only if an operator
 //! accepts it.
 
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::command::Fit;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::command::Fit;
 
 use crate::core::anchor::Genuine;
 use crate::core::{Core, Outcome};

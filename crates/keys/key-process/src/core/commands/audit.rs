@@ -2,10 +2,10 @@
 //! command uses these keys, and no checkpoint is signed for an earlier state than the last one.
 
 use strongroom_crypto::signature::{Hash, Input, RsaPadding};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::checkpoint::Checkpoint;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::Usage;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::checkpoint::Checkpoint;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::Usage;
 
 use super::signing::{check_message, refused};
 use crate::core::checkpoints::Position;

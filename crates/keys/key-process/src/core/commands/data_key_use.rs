@@ -4,10 +4,10 @@ use strongroom_base::Secret;
 use strongroom_crypto::cipher::{Cipher, Direction, Mode, WrongLength};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::padding::{pad, unpad};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{self as api, AesMessage, AesMode};
-use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{self as api, AesMessage, AesMode};
+use strongroom_key_protocol::frame::FRAME_LENGTH_MAX;
+use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use crate::core::{Core, Outcome};
 

@@ -2,10 +2,10 @@
 //! their KMS key.
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::ciphertext::Maker;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::{Spec, Usage};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::ciphertext::Maker;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::{Spec, Usage};
 
 use crate::core::material::{DataKeyPair, generate_data_key_pair, random_bytes};
 use crate::core::recipient::Recipient;

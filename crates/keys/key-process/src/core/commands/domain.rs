@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use strongroom_base::Secret;
 use strongroom_crypto::exchange::seal_to;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::status::{Phase, SealKind, Status};
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::status::{Phase, SealKind, Status};
+use strongroom_key_protocol::wire::List;
 
 use crate::core::anchor::{self, Scribe};
 use crate::core::{Core, Life, Outcome, Pending, WorkingMemory};

@@ -1,9 +1,9 @@
 //! Encapsulate and Decapsulate.
 
 use strongroom_crypto::ml_kem::MlKemKeyPair;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::Usage;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::Usage;
 
 use crate::core::key::{Form, Key};
 use crate::core::{Core, Outcome};

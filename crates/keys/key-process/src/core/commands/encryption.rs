@@ -4,11 +4,11 @@ use strongroom_base::Secret;
 use strongroom_crypto::Unauthentic;
 use strongroom_crypto::rsa_encryption::{OaepHash, RsaDecryptingKey};
 use strongroom_crypto::sm2::Sm2KeyPair;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::ciphertext::Maker;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::Usage;
-use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::ciphertext::Maker;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::Usage;
+use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use crate::core::cipher::{self, MessageKey};
 use crate::core::key::{Form, Key};

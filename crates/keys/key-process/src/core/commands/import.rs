@@ -3,10 +3,10 @@
 
 use strongroom_base::{Secret, UnixMillis};
 use strongroom_crypto::rsa_encryption::OaepHash;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::{Attributes, Origin, State, TokenHeader, Usage, Wrapping};
-use strongroom_hsm_api::scheme::WrappingScheme;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::{Attributes, Origin, State, TokenHeader, Usage, Wrapping};
+use strongroom_key_protocol::scheme::WrappingScheme;
 
 use super::keys::of_new_key;
 use crate::core::key::{Form, Key};

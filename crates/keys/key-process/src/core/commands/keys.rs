@@ -1,9 +1,9 @@
 //! The lifecycle of a key: generation, rewrapping with new attributes, and export of the public
 //! key.
 
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::{Attributes, Origin, Usage};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::{Attributes, Origin, Usage};
 
 use crate::core::kind::Kind;
 use crate::core::{Core, Outcome, material, owned_by_caller, token};

@@ -1,9 +1,9 @@
 //! GenerateMac and VerifyMac. Truncated MACs are not supported, because they are easier to guess.
 
 use strongroom_crypto::hmac::HmacKey;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::Usage;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::Usage;
 
 use super::signing::check_message;
 use crate::core::key::{Form, Key};

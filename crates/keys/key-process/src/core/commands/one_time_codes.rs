@@ -5,9 +5,9 @@
 use std::ops::RangeInclusive;
 
 use strongroom_crypto::one_time_codes::{OneTimeCodes, STEP_SECONDS};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::Usage;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::Usage;
 
 use super::signing_secret::of_new_secret;
 use crate::core::key::{Form, Key};

@@ -1,9 +1,9 @@
 //! Brings keys back from a backup, whose domain keys may have been retired since.
 
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{RecoverKeys, RecoveredKeys};
-use strongroom_hsm_api::key::State;
-use strongroom_hsm_api::wire::{List, decode};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{RecoverKeys, RecoveredKeys};
+use strongroom_key_protocol::key::State;
+use strongroom_key_protocol::wire::{List, decode};
 
 use crate::core::{Core, Outcome, owned_by_caller, token};
 use crate::keys::seal::Seal;

@@ -7,10 +7,10 @@ use strongroom_crypto::signature::{
     RsaKeyPair, RsaPadding,
 };
 use strongroom_crypto::sm2::Sm2KeyPair;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::Usage;
-use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::Usage;
+use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
 use crate::core::key::{Form, Key};
 use crate::core::{Core, Outcome};

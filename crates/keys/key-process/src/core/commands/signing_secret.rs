@@ -3,9 +3,9 @@
 
 use strongroom_base::Secret;
 use strongroom_crypto::hmac::{HmacSha256, verify_sha1};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::{Attributes, Origin, Usage};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::{Attributes, Origin, Usage};
 
 use crate::core::key::Form;
 use crate::core::kind::Kind;

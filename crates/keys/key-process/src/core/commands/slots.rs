@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use strongroom_base::Secret;
 use strongroom_crypto::exchange::seal_to;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{self as api, SlotsChanged};
-use strongroom_hsm_api::slot::{Challenge, Proof, Proven, SlotChange};
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{self as api, SlotsChanged};
+use strongroom_key_protocol::slot::{Challenge, Proof, Proven, SlotChange};
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::List;
 
 use crate::core::{Core, Outcome, Pending};
 use crate::keys::seal::{Seal, Unsealed, WorkingMemory};

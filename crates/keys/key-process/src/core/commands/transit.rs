@@ -4,9 +4,9 @@ use strongroom_base::Secret;
 use strongroom_crypto::hmac::{HmacKey, HmacSha256};
 use strongroom_crypto::kdf;
 use strongroom_crypto::transit::Material;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::key::Usage;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command as api;
+use strongroom_key_protocol::key::Usage;
 
 use crate::core::kind::Kind;
 use crate::core::{Core, Outcome, token};

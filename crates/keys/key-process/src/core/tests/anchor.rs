@@ -1,7 +1,7 @@
 //! Statements and the comparison: what fits, what does not, and that no sequence is given twice.
 
 use strongroom_base::hex;
-use strongroom_hsm_api::anchor::{Position, Statement};
+use strongroom_key_protocol::anchor::{Position, Statement};
 
 use super::*;
 

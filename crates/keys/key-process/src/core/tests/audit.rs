@@ -1,7 +1,7 @@
 //! Signatures over the audit log: what they say, and that none goes back.
 
 use strongroom_crypto::signature::{Hash, Input, RsaPadding, Scheme, verify};
-use strongroom_hsm_api::checkpoint::Checkpoint;
+use strongroom_key_protocol::checkpoint::Checkpoint;
 
 use super::every_key::{generate, public};
 use super::*;

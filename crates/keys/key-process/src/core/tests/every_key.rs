@@ -8,7 +8,7 @@ use strongroom_crypto::signature::{
     verify,
 };
 use strongroom_crypto::sm2::{Sm2KeyPair, Sm2PublicKey};
-use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
+use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
 use super::*;
 

@@ -5,7 +5,7 @@ use strongroom_crypto::ml_kem::{MlKemKeyPair, MlKemSize};
 use strongroom_crypto::rsa_encryption::{OaepHash, oaep_encrypt};
 use strongroom_crypto::signature::{Curve, EcKeyPair, Ed25519KeyPair, RsaKeyPair, RsaKeySize};
 use strongroom_crypto::sm2::{Sm2KeyPair, Sm2PublicKey};
-use strongroom_hsm_api::key::{MaterialId, Wrapping};
+use strongroom_key_protocol::key::{MaterialId, Wrapping};
 
 use super::*;
 

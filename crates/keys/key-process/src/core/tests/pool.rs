@@ -1,7 +1,7 @@
 //! Spare RSA key pairs: made only when RSA was asked for, taken at once, each once.
 
 use strongroom_crypto::signature::RsaKeySize;
-use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
+use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
 use super::*;
 use crate::core::InLane;

@@ -1,6 +1,6 @@
 //! Every command that uses a key, with every kind of key in every state: what does not fit is refused.
 
-use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
+use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
 use super::every_key::{USAGES, generate};
 use super::*;

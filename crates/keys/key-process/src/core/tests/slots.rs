@@ -4,11 +4,11 @@ mod recovery;
 
 use strongroom_base::{Secret, hex};
 use strongroom_crypto::exchange::Recipient;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::*;
-use strongroom_hsm_api::slot::{Proof, SLOTS_MAX, SlotChange, SlotInfo};
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::*;
+use strongroom_key_protocol::slot::{Proof, SLOTS_MAX, SlotChange, SlotInfo};
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::List;
 
 use super::{boxed, call, compare, core, decrypt, encrypt, initialize, new_key, open_core, unseal};
 use crate::core::Core;

@@ -5,10 +5,10 @@ use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf::{self, Argon2Costs};
 use strongroom_crypto::shamir;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::slot::{HARDWARE_LENGTH_MAX, HARDWARE_SECRET_LENGTH};
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::slot::{HARDWARE_LENGTH_MAX, HARDWARE_SECRET_LENGTH};
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::{Field, List, Malformed, Reader};
 
 use super::WorkingMemory;
 use crate::keys::domain::random_key;

@@ -3,8 +3,8 @@
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::{aead, kdf};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::wire::{Field, Malformed, Reader};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use super::method::{KeyEncryptionKey, Method};
 use super::{Format, NONCE_LENGTH, Plan, Seal, Shares, Slot, SlotKey, WorkingMemory};

@@ -6,10 +6,10 @@ use strongroom_base::{Random, Secret};
 use strongroom_crypto::exchange::{PUBLIC_BYTES, Recipient, seal_to};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::{aead, kdf};
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::slot::{NODE_LENGTH_MAX, SLOTS_MAX, SlotInfo, is_valid_name};
-use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::slot::{NODE_LENGTH_MAX, SLOTS_MAX, SlotInfo, is_valid_name};
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::{Field, List, Malformed, Reader};
 
 use super::method::{KeyEncryptionKey, Method};
 use super::single::RING_SALT_LENGTH;

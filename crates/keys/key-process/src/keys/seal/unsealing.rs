@@ -7,10 +7,10 @@ use std::num::NonZeroU8;
 use strongroom_base::Secret;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::shamir;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
-use strongroom_hsm_api::slot::SECRETS_MAX;
-use strongroom_hsm_api::status::SealKind;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{UnsealOutcome, UnsealProgress};
+use strongroom_key_protocol::slot::SECRETS_MAX;
+use strongroom_key_protocol::status::SealKind;
 
 use super::method::Method;
 use super::{Contents, Format, NoMemory, Seal, Slot, SlotKey, Unsealed, WorkingMemory};

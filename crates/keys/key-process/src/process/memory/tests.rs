@@ -3,7 +3,7 @@
 
 use std::alloc::Layout;
 
-use strongroom_hsm_api::launch::SecretMemory::{self, Preferred, Required};
+use strongroom_key_protocol::launch::SecretMemory::{self, Preferred, Required};
 
 use super::{Granted, StartError, take};
 use crate::arena::tests::{allocate, fill, peek, release};

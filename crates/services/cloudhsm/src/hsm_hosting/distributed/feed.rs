@@ -7,8 +7,8 @@ use std::sync::{Arc, Weak};
 use strongroom_core::key_process::Client;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
-use strongroom_hsm_api::control::Stage;
-use strongroom_hsm_api::wire::{LIST_MAX, List};
+use strongroom_key_protocol::control::Stage;
+use strongroom_key_protocol::wire::{LIST_MAX, List};
 
 use super::journal;
 use crate::hsm_hosting::HsmError;

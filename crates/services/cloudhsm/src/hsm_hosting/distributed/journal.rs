@@ -2,8 +2,8 @@
 //! tells each HSM whether its own transaction was stored, however late it looks.
 
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::control::Changes as HsmChanges;
-use strongroom_hsm_api::wire::encode;
+use strongroom_key_protocol::control::Changes as HsmChanges;
+use strongroom_key_protocol::wire::encode;
 
 use crate::records::{HostedHsmRecord, HsmHeadRecord, HsmJournalRecord, HsmOriginRecord};
 

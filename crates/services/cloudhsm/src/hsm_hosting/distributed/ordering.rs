@@ -16,8 +16,8 @@ use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_core::threads::{scope, uncopied};
-use strongroom_hsm_api::control::Changes as HsmChanges;
-use strongroom_hsm_api::wire::decode;
+use strongroom_key_protocol::control::Changes as HsmChanges;
+use strongroom_key_protocol::wire::decode;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 

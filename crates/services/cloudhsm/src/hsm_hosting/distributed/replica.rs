@@ -13,11 +13,11 @@ use strongroom_base::{Clock, Instant};
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Nodes};
 use strongroom_core::restriction::Restriction;
-use strongroom_hsm_api::control::{
+use strongroom_key_protocol::control::{
     Abandon, CatchUp, Changes as HsmChanges, Commit, Confirm, Lease, NoteUncopied, Release, Serve,
     TakeChanges,
 };
-use strongroom_hsm_api::wire::encode;
+use strongroom_key_protocol::wire::encode;
 use strongroom_store::Table;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{sleep, timeout};

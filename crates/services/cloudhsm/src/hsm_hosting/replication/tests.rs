@@ -1,10 +1,10 @@
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_core::metrics::CommitResult;
 use strongroom_core::metrics::Metrics;
-use strongroom_hsm_api::Code;
-use strongroom_hsm_api::control::Command;
-use strongroom_hsm_api::frame::{RequestFrame, append_reply};
-use strongroom_hsm_api::wire::decode;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::control::Command;
+use strongroom_key_protocol::frame::{RequestFrame, append_reply};
+use strongroom_key_protocol::wire::decode;
 use strongroom_workbench::queues::{fill, waits};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 

@@ -9,7 +9,7 @@ use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::key_stores::ClusterSettings;
 use strongroom_core::storage::repository::{Changes, KeyStore};
 use strongroom_core::threads::sharded::locked;
-use strongroom_hsm_api::error::ErrorCode;
+use strongroom_key_protocol::error::ErrorCode;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 
 use super::{commit, fail, lasting_error};

@@ -6,8 +6,8 @@ use std::fmt;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_aws::text;
-use strongroom_client::Unreachable;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_http_client::Unreachable;
 use strongroom_xks::{ErrorName, ErrorResponse, Invalid};
 use tokio::time::error::Elapsed;
 

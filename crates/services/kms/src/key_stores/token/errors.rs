@@ -6,7 +6,7 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::ConnectionErrorCodeType;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::threads::queue::Throttled;
-use strongroom_hsm_api::wire::Malformed;
+use strongroom_key_protocol::wire::Malformed;
 use strongroom_token_api::client;
 use strongroom_token_api::refusal::{Code, Refusal};
 

@@ -8,10 +8,10 @@ use strongroom_base::{Clock, Secret, hex};
 use strongroom_core::restriction::Activity;
 use strongroom_core::timers;
 use strongroom_crypto::exchange::Recipient;
-use strongroom_hsm::proof::{Secrets, Subject};
-use strongroom_hsm_api::command::PURPOSE_SHARE;
-use strongroom_hsm_api::slot::{SlotChange, SlotInfo};
-use strongroom_hsm_api::wire::List;
+use strongroom_key_process::proof::{Secrets, Subject};
+use strongroom_key_protocol::command::PURPOSE_SHARE;
+use strongroom_key_protocol::slot::{SlotChange, SlotInfo};
+use strongroom_key_protocol::wire::List;
 
 use super::ledger::{PLAINTEXT, Promise, state_of};
 use super::server::DAY;

@@ -28,7 +28,7 @@ use strongroom_core::storage::following::ServingOptions;
 use strongroom_core::storage::journal::Journal;
 use strongroom_core::threads::workers::Workers;
 use strongroom_health::Condition;
-use strongroom_hsm_api::status::Status;
+use strongroom_key_protocol::status::Status;
 use strongroom_server::protocol::{self, Reply, Request};
 use strongroom_server::server::tamper::TamperOptions;
 use strongroom_server::server::{Parts, Server, Unsealing};

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::transit::{DELETION_ALLOWED_TAG, DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG};
-use strongroom_client::NotDone;
+use strongroom_http_client::NotDone;
 
 use super::source::SourceKey;
 use crate::commands::key::material::Material;

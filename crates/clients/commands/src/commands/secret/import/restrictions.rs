@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use strongroom_client::{NotDone, Service};
+use strongroom_http_client::{NotDone, Service};
 
 use super::batch::Item;
 use crate::Failed;

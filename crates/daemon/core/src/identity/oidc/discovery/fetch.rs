@@ -11,7 +11,7 @@ use strongroom_base::Secret;
 use tokio::time::Instant;
 
 use super::Discovery;
-use strongroom_client::exchange::{Exchange, TIMEOUT, secure_origin, target_of};
+use strongroom_http_client::exchange::{Exchange, TIMEOUT, secure_origin, target_of};
 
 /// The most characters of a provider's text that a message repeats.
 const QUOTE_LENGTH_MAX: usize = 300;

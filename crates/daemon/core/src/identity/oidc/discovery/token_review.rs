@@ -11,8 +11,8 @@ use arc_swap::ArcSwapOption;
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use strongroom_base::Secret;
-use strongroom_client::exchange::{Exchange, secure_origin};
 use strongroom_health::{Condition, Finding};
+use strongroom_http_client::exchange::{Exchange, secure_origin};
 use tokio::sync::Semaphore;
 
 use super::{Discovery, ReadSecret};

@@ -1,7 +1,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use strongroom_hsm_api::wire::encode;
+use strongroom_key_protocol::wire::encode;
 
 use super::*;
 

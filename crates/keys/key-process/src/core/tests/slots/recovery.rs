@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
-use strongroom_hsm_api::key::State;
-use strongroom_hsm_api::wire::encode;
+use strongroom_key_protocol::key::State;
+use strongroom_key_protocol::wire::encode;
 
 use super::*;
 use crate::core::Setup;

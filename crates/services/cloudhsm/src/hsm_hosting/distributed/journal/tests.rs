@@ -1,5 +1,5 @@
-use strongroom_hsm_api::control::Record;
-use strongroom_hsm_api::wire::List;
+use strongroom_key_protocol::control::Record;
+use strongroom_key_protocol::wire::List;
 
 use super::*;
 use crate::records::HsmStage;
