@@ -6,7 +6,7 @@
 
 use std::sync::LazyLock;
 
-use strongroom_key_process::core::Core;
+use strongroom_key_process::engine::KeyEngine;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::anchor::{Position, STATEMENT_LENGTH, Statement};
 use strongroom_key_protocol::command::{AcceptAnchor, AdvanceAnchor, CheckAnchor, Fit, Found};
@@ -83,7 +83,7 @@ fn take<const N: usize>(data: &mut &[u8]) -> [u8; N] {
 }
 
 fn compare(root: [u8; 32], store: &[u8], first: &[u8], second: &[u8]) {
-    let core = opened();
+    let engine = opened();
     let told = [first, second].map(statement_in_slot);
     let found = Found {
         root,
@@ -91,7 +91,7 @@ fn compare(root: [u8; 32], store: &[u8], first: &[u8], second: &[u8]) {
         first: &told[0],
         second: &told[1],
     };
-    let checked = hsm::call(&core, &CheckAnchor { found }).expect("compared");
+    let checked = hsm::call(&engine, &CheckAnchor { found }).expect("compared");
     let stated = genuine(store);
     let slots = [first, second].map(genuine_in_slot);
     let newest = newest_of(slots.into_iter().flatten().collect());
@@ -117,7 +117,7 @@ fn compare(root: [u8; 32], store: &[u8], first: &[u8], second: &[u8]) {
         }
     };
     let advanced = hsm::call(
-        &core,
+        &engine,
         &AdvanceAnchor {
             base,
             root: STRANGE,
@@ -181,10 +181,10 @@ fn genuine_in_slot(slot: &[u8]) -> Option<&'static Position> {
 }
 
 /// A core with the domain, open, that has compared nothing.
-fn opened() -> Core {
-    let core = hsm::sealed(&KNOWN.seal).expect("our own seal");
-    assert!(hsm::unseal(&core), "our own key file");
-    core
+fn opened() -> KeyEngine {
+    let engine = hsm::sealed(&KNOWN.seal).expect("our own seal");
+    assert!(hsm::unseal(&engine), "our own key file");
+    engine
 }
 
 /// The first statement; four commits of one life, of which the second was given up; the first commit of another life; and
@@ -192,10 +192,10 @@ fn opened() -> Core {
 fn make() -> Vec<Made> {
     let mut made = vec![read_back(KNOWN.statement.clone())];
     for commits in [&[(0, 1), (1, 2), (1, 3), (3, 0)][..], &[(0, 9)]] {
-        let core = hsm::open();
+        let engine = hsm::open();
         for (base, root) in commits {
             let root = [*root; 32];
-            let advanced = hsm::call(&core, &AdvanceAnchor { base: *base, root });
+            let advanced = hsm::call(&engine, &AdvanceAnchor { base: *base, root });
             made.push(read_back(advanced.expect("a commit").statement));
         }
     }

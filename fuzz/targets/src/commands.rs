@@ -2,7 +2,7 @@
 //! byte chooses the phase; then come commands: a number, a length of two bytes, a body. `@@` and a digit in a body stand for
 //! the field of that token, `##` for the field of the ciphertext, so that commands get past the tokens.
 
-use strongroom_key_process::core::{Core, InLane};
+use strongroom_key_process::engine::{InLane, KeyEngine};
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{
     ChangeSlots, Command, GenerateDataKeyPair, GenerateDataKeyPairWithoutPlaintext, GenerateKey,
@@ -26,7 +26,7 @@ pub(crate) fn run(data: &[u8]) {
     let Some((phase, mut rest)) = data.split_first() else {
         return;
     };
-    let core = match phase % 4 {
+    let engine = match phase % 4 {
         0 => hsm::empty(),
         1 => hsm::sealed(&KNOWN.seal).expect("our own seal"),
         _ => hsm::open(),
@@ -38,11 +38,11 @@ pub(crate) fn run(data: &[u8]) {
         let length = usize::from(u16::from_be_bytes([*high, *low])).min(after.len());
         let (body, after) = after.split_at(length);
         rest = after;
-        check(&core, id as u64, *command, &filled(body));
+        check(&engine, id as u64, *command, &filled(body));
     }
 }
 
-fn check(core: &Core, id: u64, command: u8, body: &[u8]) {
+fn check(engine: &KeyEngine, id: u64, command: u8, body: &[u8]) {
     if body.len() > FRAME_LENGTH_MAX {
         return;
     }
@@ -53,11 +53,11 @@ fn check(core: &Core, id: u64, command: u8, body: &[u8]) {
         body,
     };
     let mut out = b"before".to_vec();
-    match core.handle_in_lane(&request, &mut out) {
+    match engine.handle_in_lane(&request, &mut out) {
         InLane::Done | InLane::DoneWithSpare => {}
         InLane::TakesMilliseconds => {
             assert_eq!(out, b"before");
-            core.handle(&request, &mut out);
+            engine.handle(&request, &mut out);
         }
         InLane::TakesLong => {
             assert_eq!(out, b"before");
@@ -65,7 +65,7 @@ fn check(core: &Core, id: u64, command: u8, body: &[u8]) {
             if SLOW.contains(&command) {
                 return;
             }
-            core.handle(&request, &mut out);
+            engine.handle(&request, &mut out);
         }
     }
     let reply = out.strip_prefix(b"before").expect("what was there stays");

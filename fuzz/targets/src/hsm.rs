@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use strongroom_base::{Clock, Instant, Random, Secret, UnixMillis};
 use strongroom_crypto::exchange;
-use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_process::engine::{KeyEngine, NoMemory, Setup};
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::*;
 use strongroom_key_protocol::frame::{ReplyFrame, RequestFrame};
@@ -91,12 +91,12 @@ pub(crate) struct Known {
 pub(crate) static KNOWN: LazyLock<Known> = LazyLock::new(make);
 
 /// A core without a domain.
-pub(crate) fn empty() -> Core {
-    core(Counting::from(AFTER))
+pub(crate) fn empty() -> KeyEngine {
+    engine(Counting::from(AFTER))
 }
 
-fn core(random: Counting) -> Core {
-    Core::new(Setup {
+fn engine(random: Counting) -> KeyEngine {
+    KeyEngine::new(Setup {
         random: Arc::new(random),
         clock: Arc::new(Frozen),
         // One try of a passphrase would take longer than a thousand inputs.
@@ -108,35 +108,36 @@ fn core(random: Counting) -> Core {
 }
 
 /// A core with this seal, unless it is none.
-pub(crate) fn sealed(seal: &[u8]) -> Result<Core, Code> {
-    let core = empty();
-    call(&core, &LoadSeal { seal })?;
-    Ok(core)
+pub(crate) fn sealed(seal: &[u8]) -> Result<KeyEngine, Code> {
+    let engine = empty();
+    call(&engine, &LoadSeal { seal })?;
+    Ok(engine)
 }
 
 /// A core with the domain, open.
-pub(crate) fn open() -> Core {
-    let core = sealed(&KNOWN.seal).expect("our own seal");
-    assert!(unseal(&core), "our own key file");
+pub(crate) fn open() -> KeyEngine {
+    let engine = sealed(&KNOWN.seal).expect("our own seal");
+    assert!(unseal(&engine), "our own key file");
     let found = Found {
         root: EMPTY_ROOT,
         store: &[],
         first: &KNOWN.statement,
         second: &[],
     };
-    let checked = call(&core, &CheckAnchor { found }).expect("compared");
+    let checked = call(&engine, &CheckAnchor { found }).expect("compared");
     assert_eq!(checked.fit, Fit::Fits);
-    core
+    engine
 }
 
 /// Whether the key file opens the core's seal.
-pub(crate) fn unseal(core: &Core) -> bool {
-    let secret = boxed(core);
-    call(core, &Unseal { secret: &secret }).is_ok_and(|told| told.outcome == UnsealOutcome::Opened)
+pub(crate) fn unseal(engine: &KeyEngine) -> bool {
+    let secret = boxed(engine);
+    call(engine, &Unseal { secret: &secret })
+        .is_ok_and(|told| told.outcome == UnsealOutcome::Opened)
 }
 
 /// Sends a command, and takes its reply apart.
-pub(crate) fn call<'a, C: Command<'a>>(core: &Core, command: &C) -> Result<C::Reply, Code> {
+pub(crate) fn call<'a, C: Command<'a>>(engine: &KeyEngine, command: &C) -> Result<C::Reply, Code> {
     let mut out = Vec::new();
     let body = encode(command);
     let request = RequestFrame {
@@ -145,7 +146,7 @@ pub(crate) fn call<'a, C: Command<'a>>(core: &Core, command: &C) -> Result<C::Re
         command: C::NUMBER,
         body: &body,
     };
-    core.handle(&request, &mut out);
+    engine.handle(&request, &mut out);
     let reply: ReplyFrame<'_> = decode(&out).expect("a reply");
     match decode::<Code>(&reply.status.to_be_bytes()).expect("a code") {
         Code::Success => Ok(decode(reply.body).expect("the reply of this command")),
@@ -167,20 +168,20 @@ pub(crate) fn check_no_secret(request: &[u8], reply: &[u8]) {
 }
 
 /// The keys of an open core are those of the domain.
-pub(crate) fn has_the_domain(core: &Core) -> bool {
-    let keys = core.danger_reveal_domain();
+pub(crate) fn has_the_domain(engine: &KeyEngine) -> bool {
+    let keys = engine.danger_reveal_domain();
     keys.is_ok_and(|keys| KNOWN.secrets[0].matches(keys.root.expose()))
 }
 
-fn boxed(core: &Core) -> Vec<u8> {
-    let status = call(core, &GetStatus {}).expect("a status");
+fn boxed(engine: &KeyEngine) -> Vec<u8> {
+    let status = call(engine, &GetStatus {}).expect("a status");
     exchange::seal_to(&status.exchange_key, PURPOSE_UNSEAL, &KEY_FILE)
         .unwrap_or_else(|_| panic!("a box"))
 }
 
 fn make() -> Known {
-    let core = self::core(Counting::from(0));
-    let secret = boxed(&core);
+    let engine = self::engine(Counting::from(0));
+    let secret = boxed(&engine);
     let initialize = Initialize {
         kind: SealKind::KeyFile,
         threshold: 0,
@@ -188,9 +189,9 @@ fn make() -> Known {
         secret: &secret,
         recipient: [0; 32],
     };
-    let change = call(&core, &initialize).expect("a new domain");
+    let change = call(&engine, &initialize).expect("a new domain");
     call(
-        &core,
+        &engine,
         &Confirm {
             version: change.version,
         },
@@ -198,7 +199,7 @@ fn make() -> Known {
     .expect("confirmed");
     let tokens: Vec<Vec<u8>> = KEYS
         .iter()
-        .map(|(spec, usage)| new_key(&core, *spec, *usage))
+        .map(|(spec, usage)| new_key(&engine, *spec, *usage))
         .collect();
     let encrypt = Encrypt {
         token: &tokens[0],
@@ -206,15 +207,16 @@ fn make() -> Known {
         context: CONTEXT,
         plaintext: PLAINTEXT,
     };
-    let ciphertext = call(&core, &encrypt).expect("a ciphertext").ciphertext;
-    let domain = core.danger_reveal_domain().expect("an open domain");
+    let ciphertext = call(&engine, &encrypt).expect("a ciphertext").ciphertext;
+    let domain = engine.danger_reveal_domain().expect("an open domain");
     let own = [domain.root, domain.ring].into_iter().chain(domain.epochs);
     let mut secrets: Vec<Secret<Vec<u8>>> =
         own.map(|key| Secret::new(key.expose().to_vec())).collect();
     // The material of the others begins with what is public: the form of PKCS#8.
     for token in &tokens[..2] {
         secrets.push(
-            core.danger_reveal_token(token)
+            engine
+                .danger_reveal_token(token)
                 .expect("our own token")
                 .material,
         );
@@ -228,7 +230,7 @@ fn make() -> Known {
     }
 }
 
-fn new_key(core: &Core, spec: Spec, usage: Usage) -> Vec<u8> {
+fn new_key(engine: &KeyEngine, spec: Spec, usage: Usage) -> Vec<u8> {
     let attributes = Attributes {
         identity: b"000000000000/key-1",
         placement: b"us-east-1",
@@ -240,7 +242,7 @@ fn new_key(core: &Core, spec: Spec, usage: Usage) -> Vec<u8> {
         version: 1,
         wrapping: None,
     };
-    call(core, &GenerateKey { attributes })
+    call(engine, &GenerateKey { attributes })
         .expect("a new key")
         .token
 }

@@ -217,7 +217,7 @@ impl Home {
             env,
             folder.path(),
             Arc::new(Memory::new()),
-            start_core(),
+            start_key_engine(),
             providers,
         );
         let world = runtime
@@ -233,7 +233,7 @@ impl Home {
 }
 
 /// Starts a core on threads of this process, and returns the service's end of its socket.
-fn start_core() -> OwnedFd {
+fn start_key_engine() -> OwnedFd {
     let pair = socketpair(
         AddressFamily::UNIX,
         SocketType::SEQPACKET,

@@ -17,13 +17,13 @@ pub(crate) fn run(data: &[u8]) {
     if data.len() > usize::from(u16::MAX) {
         return;
     }
-    let Ok(core) = hsm::sealed(data) else {
+    let Ok(engine) = hsm::sealed(data) else {
         assert!(data != KNOWN.seal, "lost");
         return;
     };
-    if hsm::unseal(&core) {
+    if hsm::unseal(&engine) {
         assert!(
-            data == KNOWN.seal && hsm::has_the_domain(&core),
+            data == KNOWN.seal && hsm::has_the_domain(&engine),
             "opened a seal that nobody made"
         );
     } else {

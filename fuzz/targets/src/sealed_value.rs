@@ -10,7 +10,7 @@ pub(crate) fn run(data: &[u8]) {
     if data.len() > usize::from(u16::MAX) {
         return;
     }
-    let core = hsm::open();
+    let engine = hsm::open();
     let decrypt = |context| {
         let command = Decrypt {
             token: &KNOWN.tokens[0],
@@ -19,7 +19,7 @@ pub(crate) fn run(data: &[u8]) {
             ciphertext: data,
             recipient: &[],
         };
-        hsm::call(&core, &command).ok()
+        hsm::call(&engine, &command).ok()
     };
     let is_ours = data == KNOWN.ciphertext;
     match decrypt(CONTEXT) {
@@ -39,5 +39,5 @@ pub(crate) fn run(data: &[u8]) {
         destination_scheme: EncryptionScheme::Symmetric,
         destination_context: &[],
     };
-    assert_eq!(hsm::call(&core, &moved).is_ok(), is_ours);
+    assert_eq!(hsm::call(&engine, &moved).is_ok(), is_ours);
 }

@@ -7,7 +7,7 @@ use strongroom_key_protocol::slot::{SLOTS_MAX, is_valid_name};
 
 /// The seal of the key process's own test with fixed bytes, and the secret of its TPM slot.
 pub(crate) const GENUINE: &[u8] =
-    include_bytes!("../../../crates/keys/key-process/src/core/tests/format-3.seal");
+    include_bytes!("../../../crates/keys/key-process/src/engine/tests/format-3.seal");
 const SECRET: [u8; 32] = [7; 32];
 
 pub(crate) fn run(data: &[u8]) {

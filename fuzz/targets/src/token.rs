@@ -17,7 +17,7 @@ pub(crate) fn run(data: &[u8]) {
         assert!(again.attributes == header.attributes && again.length == written.len());
         assert!(written.len() <= header.length);
     }
-    let core = hsm::open();
+    let engine = hsm::open();
     let is_ours = KNOWN.tokens.iter().any(|token| token == data);
     let encrypt = Encrypt {
         token: data,
@@ -28,12 +28,12 @@ pub(crate) fn run(data: &[u8]) {
     if data.len() > usize::from(u16::MAX) {
         return;
     }
-    let encrypted = hsm::call(&core, &encrypt).err();
+    let encrypted = hsm::call(&engine, &encrypt).err();
     assert!(
         is_ours || encrypted == Some(Code::TokenRefused),
         "opened what nobody wrapped: {encrypted:?}"
     );
-    let rewrapped = hsm::call(&core, &Rewrap { token: data }).err();
+    let rewrapped = hsm::call(&engine, &Rewrap { token: data }).err();
     assert!(
         is_ours || rewrapped == Some(Code::TokenRefused),
         "rewrapped what nobody wrapped: {rewrapped:?}"

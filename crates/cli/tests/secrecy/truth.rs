@@ -11,7 +11,7 @@ use strongroom_core::key_process::KeyProcess;
 use strongroom_core::kms::{Kms, Settings};
 use strongroom_core::state::AccountRule;
 use strongroom_crypto::exchange::seal_to;
-use strongroom_key_process::core::{Core, Setup};
+use strongroom_key_process::engine::{KeyEngine, Setup};
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{
     Command, GetStatus, GetStoreKeys, LoadSeal, PURPOSE_UNSEAL, Unseal, UnsealOutcome,
@@ -26,12 +26,12 @@ use strongroom_testkit::OrdinaryMemory;
 use crate::needles::Needles;
 
 /// A core with the seal opened.
-pub(crate) struct Truth(Core);
+pub(crate) struct Truth(KeyEngine);
 
 impl Truth {
     /// Opens `seal` with a key file or a passphrase.
     pub(crate) fn open(seal: &[u8], secret: &[u8]) -> Self {
-        let truth = Self(Core::new(Setup {
+        let truth = Self(KeyEngine::new(Setup {
             random: Arc::new(SystemRandom),
             clock: Arc::new(SystemClock),
             working_memory: Box::new(OrdinaryMemory),

@@ -30,7 +30,7 @@ use strongroom_hsm::process::HsmProcess;
 use strongroom_hsm_client::{Configuration, Hsm};
 use strongroom_key_process::arena::Heap;
 use strongroom_key_process::channels::Channels;
-use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_process::engine::{KeyEngine, NoMemory, Setup};
 use strongroom_key_process::process::{self, Start};
 use strongroom_key_protocol::application::{Activate, CreateUser, Role};
 use strongroom_key_protocol::command::{self as kms, Command, PURPOSE_UNSEAL, UnsealOutcome};
@@ -141,7 +141,7 @@ fn read_or_create(path: &PathBuf, create: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
 
 /// Creates an `hsm.seal` as the KMS key process does.
 fn create_seal() -> Vec<u8> {
-    let core = Core::new(Setup {
+    let engine = KeyEngine::new(Setup {
         random: Arc::new(SystemRandom),
         clock: Arc::new(SystemClock),
         working_memory: Box::new(NoMemory),
@@ -157,7 +157,7 @@ fn create_seal() -> Vec<u8> {
             body,
         };
         let mut out = Vec::new();
-        core.handle(&request, &mut out);
+        engine.handle(&request, &mut out);
         decode::<ReplyFrame<'_>>(&out).unwrap().body.to_vec()
     };
     let status: strongroom_key_protocol::status::Status =

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockRea
 use rustls::ServerConfig;
 use strongroom_base::{Clock, Random};
 use strongroom_crypto::exchange;
-use strongroom_key_process::core::{ProtectionReport, Setup};
+use strongroom_key_process::engine::{ProtectionReport, Setup};
 use strongroom_key_process::keys::domain::Domain;
 use strongroom_key_process::keys::rsa_pool::RsaPool;
 use strongroom_key_process::keys::seal::{Seal, ShareCollector, WorkingMemory};

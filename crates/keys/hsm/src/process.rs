@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use strongroom_base::Instant;
 use strongroom_key_process::arena::Heap;
-use strongroom_key_process::core::Setup;
+use strongroom_key_process::engine::Setup;
 use strongroom_key_process::jail::Contacts;
 use strongroom_key_process::process::Role;
 use strongroom_key_process::serve::connections::{Connections, Host, HungUp, Line, Standing};

@@ -1,12 +1,12 @@
 //! The key process: the only place where plaintext key material exists.
 //!
-//! `core` is a state machine without I/O. `serve` connects it to sockets, and both run inside the
+//! `engine` is a state machine without I/O. `serve` connects it to sockets, and both run inside the
 //! secret memory of `arena` and the sandbox of `jail`. The crate `cloudhsm` runs another state
 //! machine, the HSM for applications, on the same foundation.
 
 pub mod arena;
 pub mod channels;
-pub mod core;
+pub mod engine;
 pub mod jail;
 pub mod keys;
 pub mod process;

@@ -24,7 +24,7 @@ use strongroom_key_protocol::status::Protection;
 
 use crate::arena::{self, Arena, Heap, Scratch, Source, kernel_page_bytes};
 use crate::channels::Channels;
-use crate::core::{Core, Setup, WorkingMemory};
+use crate::engine::{KeyEngine, Setup, WorkingMemory};
 use crate::jail::{self, Contacts, Protections};
 use crate::random::{self, DrawnTogether};
 use crate::serve::{Ended, Server};
@@ -92,7 +92,7 @@ impl Role for Server<'static> {
     }
 
     fn begin(sockets: Self::Sockets, setup: Setup, _: &'static Heap) -> Self {
-        Self::new(Core::new(setup), sockets)
+        Self::new(KeyEngine::new(setup), sockets)
     }
 
     fn run_lane(&self, lane: usize, before_waiting: fn()) -> Ended {

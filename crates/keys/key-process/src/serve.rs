@@ -20,7 +20,7 @@ use strongroom_key_protocol::command::CONTEXT_LENGTH_MAX;
 use strongroom_key_protocol::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
 use strongroom_key_protocol::wire::{Field, decode};
 
-use crate::core::Core;
+use crate::engine::KeyEngine;
 use queue::{Bytes, Queue};
 
 /// A state machine that answers its service, frame by frame.
@@ -94,8 +94,8 @@ const WAITING_BODY_BYTES_MAX: usize = CONTEXT_LENGTH_MAX + (8 << 10);
 const REPLIES_SENT_AT: usize = MESSAGE_LENGTH_MAX / 2;
 
 /// A core behind its sockets.
-pub struct Server<'s, C = Core> {
-    core: C,
+pub struct Server<'s, C = KeyEngine> {
+    engine: C,
     sockets: Vec<BorrowedFd<'s>>,
     pooled: Queue<Waiting<'s>>,
     slow: Queue<Waiting<'s>>,
@@ -117,10 +117,10 @@ impl Bytes for Waiting<'_> {
 pub struct Ended;
 
 impl<'s, C: Answers> Server<'s, C> {
-    /// Serves `core` on `sockets`, SOCK_SEQPACKET ends.
-    pub fn new(core: C, sockets: Vec<BorrowedFd<'s>>) -> Self {
+    /// Serves `engine` on `sockets`, SOCK_SEQPACKET ends.
+    pub fn new(engine: C, sockets: Vec<BorrowedFd<'s>>) -> Self {
         Self {
-            core,
+            engine,
             sockets,
             pooled: Queue::new(POOLED_WAITING_MAX, POOLED_WAITING_BYTES_MAX),
             slow: Queue::new(SLOW_WAITING_MAX, SLOW_WAITING_BYTES_MAX),
@@ -176,8 +176,8 @@ impl<'s, C: Answers> Server<'s, C> {
         let mut reply = Vec::new();
         loop {
             before_waiting();
-            let Some(command) = self.slow.next(|| self.core.wants_spare()) else {
-                self.core.make_spare();
+            let Some(command) = self.slow.next(|| self.engine.wants_spare()) else {
+                self.engine.make_spare();
                 continue;
             };
             if self.carry_out_one(command, &mut reply).is_err() {
@@ -189,7 +189,7 @@ impl<'s, C: Answers> Server<'s, C> {
     fn carry_out_one(&self, command: Waiting<'s>, reply: &mut Vec<u8>) -> Result<(), Ended> {
         let Waiting { mut frame, socket } = command;
         if let Ok(request) = decode::<RequestFrame<'_>>(&frame) {
-            self.core.handle(&request, reply);
+            self.engine.handle(&request, reply);
         }
         frame.wipe();
         send(socket, reply)
@@ -204,7 +204,7 @@ impl<'s, C: Answers> Server<'s, C> {
         for frame in frames::<RequestFrame<'_>>(batch) {
             // After a framing error, no reply can be matched to a request.
             let request = frame.map_err(|_| Ended)?;
-            match self.core.handle_in_lane(&request, replies) {
+            match self.engine.handle_in_lane(&request, replies) {
                 InLane::Done => {}
                 InLane::DoneWithSpare => self.slow.wake(),
                 InLane::TakesMilliseconds => delegate(&self.pooled, socket, &request, replies),
@@ -215,7 +215,7 @@ impl<'s, C: Answers> Server<'s, C> {
             }
         }
         send(socket, replies)?;
-        match self.core.is_over() {
+        match self.engine.is_over() {
             true => Err(Ended),
             false => Ok(()),
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use strongroom_base::env::{SystemClock, SystemRandom};
 use strongroom_crypto::exchange::{Recipient, seal_to};
 use strongroom_key_process::arena::{self, Arena, Heap, Source};
-use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_process::engine::{KeyEngine, NoMemory, Setup};
 use strongroom_key_protocol::command::{
     Command, Confirm, Encapsulate, Encrypt, GenerateKey, GenerateMac, GetStatus, Initialize,
     PURPOSE_UNSEAL, Rewrap, Sign,
@@ -28,7 +28,7 @@ const CACHE_BYTES: usize = 3 * MIB;
 /// As in a key process, where a quarter of what keys may take stays free, and 3 MiB are for all else.
 const ARENA_BYTES: usize = CACHE_BYTES / 3 * 4 + 3 * MIB;
 
-fn call<'a, C: Command<'a>>(core: &Core, command: &C) -> C::Reply {
+fn call<'a, C: Command<'a>>(engine: &KeyEngine, command: &C) -> C::Reply {
     let request = RequestFrame {
         id: 7,
         session: 0,
@@ -36,13 +36,13 @@ fn call<'a, C: Command<'a>>(core: &Core, command: &C) -> C::Reply {
         body: &encode(command),
     };
     let mut out = Vec::new();
-    core.handle(&request, &mut out);
+    engine.handle(&request, &mut out);
     let reply: ReplyFrame<'_> = decode(&out).unwrap();
     decode(reply.body).unwrap()
 }
 
-fn open_core() -> Core {
-    let core = Core::new(Setup {
+fn open_core() -> KeyEngine {
+    let engine = KeyEngine::new(Setup {
         random: Arc::new(SystemRandom),
         clock: Arc::new(SystemClock),
         working_memory: Box::new(NoMemory),
@@ -50,7 +50,7 @@ fn open_core() -> Core {
         protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     });
-    let status = call(&core, &GetStatus {});
+    let status = call(&engine, &GetStatus {});
     let secret = seal_to(&status.exchange_key, PURPOSE_UNSEAL, &[9; 32]).unwrap();
     let initialize = Initialize {
         kind: SealKind::KeyFile,
@@ -59,13 +59,13 @@ fn open_core() -> Core {
         secret: &secret,
         recipient: Recipient::generate().public(),
     };
-    let version = call(&core, &initialize).version;
-    call(&core, &Confirm { version });
-    core
+    let version = call(&engine, &initialize).version;
+    call(&engine, &Confirm { version });
+    engine
 }
 
 /// Uses a key as its usage has it, so that the crypto library makes everything that it keeps with one.
-fn use_key(core: &Core, (spec, usage): (Spec, Usage), token: &[u8]) {
+fn use_key(engine: &KeyEngine, (spec, usage): (Spec, Usage), token: &[u8]) {
     match usage {
         Usage::EncryptDecrypt => {
             let (scheme, context, plaintext) = (EncryptionScheme::Symmetric, &[], &[1]);
@@ -75,16 +75,16 @@ fn use_key(core: &Core, (spec, usage): (Spec, Usage), token: &[u8]) {
                 context,
                 plaintext,
             };
-            drop(call(core, &encrypt));
+            drop(call(engine, &encrypt));
         }
         Usage::GenerateVerifyMac => drop(call(
-            core,
+            engine,
             &GenerateMac {
                 token,
                 message: &[1],
             },
         )),
-        Usage::EncapsulateDecapsulate => drop(call(core, &Encapsulate { token })),
+        Usage::EncapsulateDecapsulate => drop(call(engine, &Encapsulate { token })),
         _ => {
             let scheme = match spec {
                 Spec::Rsa2048 => SignatureScheme::RsaPssSha256,
@@ -96,7 +96,7 @@ fn use_key(core: &Core, (spec, usage): (Spec, Usage), token: &[u8]) {
             };
             let (input, message) = (SignatureInput::Message, &[1]);
             drop(call(
-                core,
+                engine,
                 &Sign {
                     token,
                     scheme,
@@ -124,7 +124,7 @@ fn keys_of_every_kind_fit_the_arena_and_use_it() {
     let arena = Arena::create(ARENA_BYTES, &Source::Anonymous).unwrap();
     HEAP.enter_arena(arena).unwrap();
     arena::shelter_crypto_library().unwrap();
-    let core = open_core();
+    let engine = open_core();
     for (spec, usage, opened) in [
         (Spec::Symmetric, Usage::EncryptDecrypt, 4_000),
         (Spec::Hmac512, Usage::GenerateVerifyMac, 2_300),
@@ -147,11 +147,11 @@ fn keys_of_every_kind_fit_the_arena_and_use_it() {
             version: 1,
             wrapping: None,
         };
-        let token = call(&core, &GenerateKey { attributes }).token;
+        let token = call(&engine, &GenerateKey { attributes }).token;
         for _ in 0..opened {
             // Another token is another key to the cache.
-            let token = call(&core, &Rewrap { token: &token }).token;
-            use_key(&core, (spec, usage), &token);
+            let token = call(&engine, &Rewrap { token: &token }).token;
+            use_key(&engine, (spec, usage), &token);
         }
         let free = free_mib();
         println!("{spec:?}: {free} MiB free of {}", ARENA_BYTES / MIB);

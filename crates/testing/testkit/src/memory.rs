@@ -1,7 +1,7 @@
 //! Memory for passphrases, of cores that run in a test. Never what a key process uses: it is neither locked nor wiped.
 
 use strongroom_crypto::kdf::Argon2Block;
-use strongroom_key_process::core::WorkingMemory;
+use strongroom_key_process::engine::WorkingMemory;
 
 /// As much memory as is asked for, from the allocator.
 pub struct OrdinaryMemory;

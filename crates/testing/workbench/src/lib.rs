@@ -51,7 +51,7 @@ use strongroom_core::request;
 use strongroom_core::state::AccountRule;
 use strongroom_core::storage::records::{ClockRecord, Millis};
 use strongroom_core::timers;
-use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_process::engine::{KeyEngine, NoMemory, Setup};
 use strongroom_key_process::serve::Server;
 use strongroom_key_protocol::command::GetStoreKeys;
 use strongroom_store::{
@@ -193,7 +193,7 @@ impl Bench {
             is_busy: AtomicBool::new(false),
         });
         let (client, serve) =
-            Client::connect(start_core(Arc::clone(&clock) as _), Arc::default()).unwrap();
+            Client::connect(start_key_engine(Arc::clone(&clock) as _), Arc::default()).unwrap();
         tokio::spawn(serve);
         let key = Secret::new([7; 32]);
         let anchor = data.path().join(ANCHOR_FILE);
@@ -583,7 +583,7 @@ async fn open(
 }
 
 /// Starts a core on threads of this process, which nobody gave a seal yet: our end of its socket.
-pub fn start_core(clock: Arc<dyn Clock>) -> OwnedFd {
+pub fn start_key_engine(clock: Arc<dyn Clock>) -> OwnedFd {
     let pair = socketpair(
         AddressFamily::UNIX,
         SocketType::SEQPACKET,
@@ -591,7 +591,7 @@ pub fn start_core(clock: Arc<dyn Clock>) -> OwnedFd {
         None,
     );
     let (ours, theirs) = pair.unwrap();
-    let core = Core::new(Setup {
+    let key_engine = KeyEngine::new(Setup {
         random: Arc::new(SystemRandom),
         clock,
         working_memory: Box::new(NoMemory),
@@ -602,7 +602,7 @@ pub fn start_core(clock: Arc<dyn Clock>) -> OwnedFd {
     // Its threads end with the process, as those of a key process do.
     let theirs: &'static OwnedFd = Box::leak(Box::new(theirs));
     let server: &'static Server<'static> =
-        Box::leak(Box::new(Server::new(core, vec![theirs.as_fd()])));
+        Box::leak(Box::new(Server::new(key_engine, vec![theirs.as_fd()])));
     std::thread::spawn(|| server.run_lane(0, || {}));
     std::thread::spawn(|| server.run_pooled(|| {}));
     std::thread::spawn(|| server.run_slow(|| {}));

@@ -17,7 +17,7 @@ use strongroom_core::audit::log::segments;
 use strongroom_core::domain::SEAL_FILE;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::seal_to;
-use strongroom_key_process::core::{Core, Setup};
+use strongroom_key_process::engine::{KeyEngine, Setup};
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{
     Command, GetStatus, GetStoreKeys, LoadSeal, PURPOSE_UNSEAL, Unseal, UnsealOutcome,
@@ -212,7 +212,7 @@ fn public_keys(folder: &Path) -> Result<HashMap<CheckpointKeyId, Vec<u8>>, Strin
 
 fn unseal(seal: &[u8], secret: &[u8]) -> Result<StoreKeys, String> {
     let env = Env::system();
-    let core = Core::new(Setup {
+    let key_engine = KeyEngine::new(Setup {
         random: env.random,
         clock: env.clock,
         working_memory: Box::new(OrdinaryMemory),
@@ -221,21 +221,21 @@ fn unseal(seal: &[u8], secret: &[u8]) -> Result<StoreKeys, String> {
         self_tests_passed: Some(1),
     });
     let refused = |code| format!("{SEAL_FILE}: {code:?}");
-    call(&core, &LoadSeal { seal }).map_err(refused)?;
-    let status = call(&core, &GetStatus {}).map_err(refused)?;
+    call(&key_engine, &LoadSeal { seal }).map_err(refused)?;
+    let status = call(&key_engine, &GetStatus {}).map_err(refused)?;
     let boxed = seal_to(&status.exchange_key, PURPOSE_UNSEAL, secret).unwrap();
-    let progress = call(&core, &Unseal { secret: &boxed }).map_err(refused)?;
+    let progress = call(&key_engine, &Unseal { secret: &boxed }).map_err(refused)?;
     if progress.outcome != UnsealOutcome::Opened {
         return Err(format!("{SEAL_FILE}: {:?}", progress.outcome));
     }
-    let keys = call(&core, &GetStoreKeys {}).map_err(refused)?;
+    let keys = call(&key_engine, &GetStoreKeys {}).map_err(refused)?;
     Ok(StoreKeys {
         seal: keys.seal,
         name: keys.name,
     })
 }
 
-fn call<'a, C: Command<'a>>(core: &Core, command: &C) -> Result<C::Reply, Code> {
+fn call<'a, C: Command<'a>>(key_engine: &KeyEngine, command: &C) -> Result<C::Reply, Code> {
     let body = encode(command);
     let request = RequestFrame {
         id: 1,
@@ -244,7 +244,7 @@ fn call<'a, C: Command<'a>>(core: &Core, command: &C) -> Result<C::Reply, Code> 
         body: &body,
     };
     let mut out = Vec::new();
-    core.handle(&request, &mut out);
+    key_engine.handle(&request, &mut out);
     let reply: ReplyFrame<'_> = decode(&out).unwrap();
     match decode::<Code>(&reply.status.to_be_bytes()).unwrap() {
         Code::Success => Ok(decode(reply.body).unwrap()),

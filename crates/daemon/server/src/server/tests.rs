@@ -18,7 +18,7 @@ use strongroom_store::{
     Anchor, Commit, Entry, Health, Kind, Measured, Memory, Outcome, Page, Pending, Statement,
     StoreError,
 };
-use strongroom_workbench::start_core;
+use strongroom_workbench::start_key_engine;
 use tokio::sync::{Notify, oneshot};
 
 use super::*;
@@ -108,7 +108,7 @@ impl Drop for Running {
 
 impl KeyProcesses for Cores {
     fn launch(&self, _: usize) -> Result<Launched, LaunchError> {
-        let socket = start_core(Env::system().clock);
+        let socket = start_key_engine(Env::system().clock);
         self.0.lock().unwrap().push(socket.try_clone()?);
         Ok(Launched {
             exit: ExitWatch::default(),
@@ -120,8 +120,8 @@ impl KeyProcesses for Cores {
 }
 
 async fn make_domain(folder: &Folder) {
-    let core = start_core(Env::system().clock);
-    let (client, serve) = Client::connect(core, Arc::default()).unwrap();
+    let key_engine = start_key_engine(Env::system().clock);
+    let (client, serve) = Client::connect(key_engine, Arc::default()).unwrap();
     let serving = tokio::spawn(serve);
     let (key, anchor) = (Secret::new(KEY), folder.path().join(ANCHOR_FILE));
     let made = domain::initialize(&client, folder, &NewSeal::KeyFile(&key), &anchor).await;

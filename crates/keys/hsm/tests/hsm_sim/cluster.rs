@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm::{Hsm, MemoryBudget};
-use strongroom_key_process::core::Setup;
+use strongroom_key_process::engine::Setup;
 use strongroom_key_process::serve::Answers;
 use strongroom_key_protocol::command::PURPOSE_UNSEAL;
 use strongroom_key_protocol::control::{self as api, Command};

@@ -21,7 +21,7 @@ use strongroom_crypto::kdf::Argon2Block;
 use strongroom_hsm::process::HsmProcess;
 use strongroom_hsm_client::{ClientError, Cluster, Endpoint, Hsm, Identity, Trust};
 use strongroom_key_process::arena::Heap;
-use strongroom_key_process::core::{Core, NoMemory, Setup, WorkingMemory};
+use strongroom_key_process::engine::{KeyEngine, NoMemory, Setup, WorkingMemory};
 use strongroom_key_process::process::Role as _;
 use strongroom_key_protocol::application::{self, Role};
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes};
@@ -267,7 +267,7 @@ fn send_control<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> Result<C::
 
 /// Creates an `hsm.seal` with the KMS key process.
 pub(crate) fn create_seal() -> Vec<u8> {
-    let core = Core::new(setup(Box::new(NoMemory)));
+    let engine = KeyEngine::new(setup(Box::new(NoMemory)));
     let send_control = |command, body: &[u8]| {
         let request = RequestFrame {
             id: 1,
@@ -276,7 +276,7 @@ pub(crate) fn create_seal() -> Vec<u8> {
             body,
         };
         let mut out = Vec::new();
-        core.handle(&request, &mut out);
+        engine.handle(&request, &mut out);
         decode::<ReplyFrame<'_>>(&out).unwrap().body.to_vec()
     };
     let status: strongroom_key_protocol::status::Status =

@@ -11,13 +11,13 @@ use strongroom_key_protocol::frame::{ReplyFrame, append_request};
 use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
 use super::*;
-use crate::core::{NoMemory, Setup};
+use crate::engine::{NoMemory, Setup};
 
 /// A server with one lane, and the other end of its socket. Its threads end with the process, as those of a key process do.
 fn serve() -> (&'static Server<'static>, OwnedFd) {
     let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
     let (ours, theirs) = socketpair(family, kind, SocketFlags::CLOEXEC, None).unwrap();
-    let core = Core::new(Setup {
+    let engine = KeyEngine::new(Setup {
         random: Arc::new(SystemRandom),
         clock: Arc::new(SystemClock),
         working_memory: Box::new(NoMemory),
@@ -26,7 +26,7 @@ fn serve() -> (&'static Server<'static>, OwnedFd) {
         self_tests_passed: Some(1),
     });
     let theirs: &'static OwnedFd = Box::leak(Box::new(theirs));
-    let server = Box::leak(Box::new(Server::new(core, vec![theirs.as_fd()])));
+    let server = Box::leak(Box::new(Server::new(engine, vec![theirs.as_fd()])));
     let server: &'static Server<'static> = server;
     std::thread::spawn(|| server.run_lane(0, || {}));
     (server, ours)

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_base::{Clock, Random};
 use strongroom_core::key_process::{ExitWatch, KeyProcesses, Launched, StartError};
-use strongroom_key_process::core::{Core, NoMemory, Setup};
+use strongroom_key_process::engine::{KeyEngine, NoMemory, Setup};
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{Command, GenerateKey};
 use strongroom_key_protocol::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
@@ -79,7 +79,7 @@ impl KeyProcesses for SimKeyProcesses {
             SocketFlags::CLOEXEC,
             None,
         )?;
-        let core = Core::new(Setup {
+        let key_engine = KeyEngine::new(Setup {
             random: Arc::clone(&self.random),
             clock: Arc::clone(&self.clock),
             working_memory: Box::new(NoMemory),
@@ -88,7 +88,7 @@ impl KeyProcesses for SimKeyProcesses {
             self_tests_passed: Some(1),
         });
         self.launched.fetch_add(1, Ordering::SeqCst);
-        let serving = tokio::spawn(serve(core, socket(theirs)?, Arc::clone(&self.fuse)));
+        let serving = tokio::spawn(serve(key_engine, socket(theirs)?, Arc::clone(&self.fuse)));
         Ok(Launched {
             exit: ExitWatch::default(),
             process: Box::new(Ended(serving)),
@@ -113,7 +113,7 @@ fn socket(end: OwnedFd) -> std::io::Result<UnixDatagram> {
     UnixDatagram::from_std(socket)
 }
 
-async fn serve(core: Core, socket: UnixDatagram, fuse: Arc<Fuse>) {
+async fn serve(key_engine: KeyEngine, socket: UnixDatagram, fuse: Arc<Fuse>) {
     let mut message = vec![0; MESSAGE_LENGTH_MAX];
     loop {
         let Ok(received @ 1..) = socket.recv(&mut message).await else {
@@ -125,7 +125,7 @@ async fn serve(core: Core, socket: UnixDatagram, fuse: Arc<Fuse>) {
                 return;
             }
             let mut reply = Vec::new();
-            carry_out(&core, &request, &mut reply);
+            carry_out(&key_engine, &request, &mut reply);
             if socket.send(&reply).await.is_err() {
                 return;
             }
@@ -135,11 +135,11 @@ async fn serve(core: Core, socket: UnixDatagram, fuse: Arc<Fuse>) {
 
 /// The keys that sign the audit log are key pairs, whose generation the crypto library feeds with chance of its
 /// own: a seed could not have them again, so there are none. No reply depends on them.
-fn carry_out(core: &Core, request: &RequestFrame<'_>, reply: &mut Vec<u8>) {
+fn carry_out(key_engine: &KeyEngine, request: &RequestFrame<'_>, reply: &mut Vec<u8>) {
     let signs_audit = request.command == GenerateKey::NUMBER
         && (request.body.windows(AUDIT_IDENTITY.len())).any(|part| part == AUDIT_IDENTITY);
     match signs_audit {
         true => append_reply(reply, request.id, Code::Busy, |_| {}),
-        false => core.handle(request, reply),
+        false => key_engine.handle(request, reply),
     }
 }

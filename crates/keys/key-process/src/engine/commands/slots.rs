@@ -1,0 +1,136 @@
+//! Changes the slots of the seal, and verifies operators' secrets. Hashing a passphrase takes long,
+//! so it never happens under the lock that commits and Status need.
+
+use std::sync::Arc;
+
+use strongroom_base::Secret;
+use strongroom_crypto::exchange::seal_to;
+use strongroom_key_protocol::Code;
+use strongroom_key_protocol::command::{self as api, SlotsChanged};
+use strongroom_key_protocol::slot::{Challenge, Proof, Proven, SlotChange};
+use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::List;
+
+use crate::engine::{KeyEngine, Outcome, Pending};
+use crate::keys::seal::{Seal, Unsealed, WorkingMemory};
+use crate::proof::Subject;
+
+/// A valid proof.
+pub(super) struct Authority {
+    /// The seal that it opened.
+    seal: Arc<Seal>,
+    pub(super) unsealed: Unsealed,
+    pub(super) new_secret: Secret<Vec<u8>>,
+}
+
+impl KeyEngine {
+    pub(in crate::engine) fn new_challenge(&self, _: api::NewChallenge) -> Outcome<Challenge> {
+        self.open()?;
+        Ok(self.life().challenges.issue(&self.recipient, &*self.random))
+    }
+
+    pub(in crate::engine) fn verify_proof(&self, command: api::VerifyProof<'_>) -> Outcome<Proven> {
+        let subject = Subject::Recovery(command.request);
+        let authority = self.with_memory(|it| self.authorize(&command.proof, subject, it))?;
+        let slot = authority.unsealed.slot;
+        Ok(Proven { slot })
+    }
+
+    pub(in crate::engine) fn change_slots(
+        &self,
+        command: api::ChangeSlots,
+    ) -> Outcome<SlotsChanged> {
+        // Checked before the proof is spent, so that the service can abandon the pending change and
+        // retry.
+        if self.life().pending.is_some() {
+            return Err(Code::ChangePending);
+        }
+        self.with_memory(|memory| self.propose_slots(command, memory))
+    }
+
+    pub(in crate::engine) fn open_slot(&self, command: api::OpenSlot) -> Outcome<()> {
+        let seal = self.seal_in_use()?;
+        seal.index_of(&command.name)?;
+        let secrets = command.secrets.0.iter().map(|it| self.open_box(it));
+        let secrets = secrets.collect::<Outcome<Vec<_>>>()?;
+        let is_named = |name: &str, _| name == command.name;
+        let unsealed = self.with_memory(|memory| seal.open(is_named, &secrets, memory))?;
+        self.life().remember(unsealed.key);
+        Ok(())
+    }
+
+    fn propose_slots(
+        &self,
+        command: api::ChangeSlots,
+        memory: &mut dyn WorkingMemory,
+    ) -> Outcome<SlotsChanged> {
+        let subject = Subject::Slots(&command.change);
+        let Authority {
+            seal,
+            unsealed,
+            new_secret,
+        } = self.authorize(&command.proof, subject, memory)?;
+        let (mut contents, random) = (unsealed.contents, &*self.random);
+        let (next, shares) = match command.change {
+            SlotChange::Add { slot, recipient } => {
+                let (next, shares) =
+                    seal.with_slot(&mut contents, slot, new_secret, memory, random)?;
+                let shares = shares
+                    .iter()
+                    .map(|share| seal_to(&recipient, api::PURPOSE_SHARE, share.expose()))
+                    .collect::<Result<_, _>>();
+                (next, shares.map_err(|_| Code::Malformed)?)
+            }
+            SlotChange::MarkTested(name) => {
+                (seal.with_tested_slot(&contents, &name, random)?, Vec::new())
+            }
+            SlotChange::Remove(name) => {
+                (seal.without_slot(&mut contents, &name, random)?, Vec::new())
+            }
+        };
+        let mut life = self.life();
+        let is_unchanged = life.seal.as_ref().is_some_and(|it| Arc::ptr_eq(it, &seal));
+        if !is_unchanged || life.pending.is_some() {
+            return Err(Code::ProofRefused);
+        }
+        life.remember(unsealed.key);
+        let pending = Pending {
+            seal: next,
+            contents,
+            shares: Vec::new(),
+            first: None,
+        };
+        Ok(SlotsChanged {
+            pending: life.propose(pending, Vec::new()),
+            authorized_by: unsealed.slot,
+            shares: List(shares),
+        })
+    }
+
+    pub(super) fn authorize(
+        &self,
+        proof: &Proof,
+        subject: Subject<'_>,
+        memory: &mut dyn WorkingMemory,
+    ) -> Outcome<Authority> {
+        let seal = self.seal_in_use()?;
+        let secrets = (self.life().challenges).redeem(&self.recipient, proof, subject)?;
+        // The service can obtain the secret of a hardware slot, so that secret authorizes nothing.
+        let is_accepted = |name: &str, kind: SealKind| match subject {
+            _ if kind.is_hardware() => false,
+            Subject::Slots(SlotChange::MarkTested(tested)) => name == tested,
+            Subject::Slots(_) | Subject::Recovery(_) | Subject::Backup(_) => true,
+        };
+        let unsealed = seal.open(is_accepted, &secrets.current.0, memory)?;
+        Ok(Authority {
+            seal,
+            unsealed,
+            new_secret: secrets.new,
+        })
+    }
+
+    fn seal_in_use(&self) -> Outcome<Arc<Seal>> {
+        self.open()?;
+        self.life().seal.clone().ok_or(Code::Sealed)
+    }
+}
