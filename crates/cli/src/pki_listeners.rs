@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use strongroom_core::kms::Settings;
+use strongroom_core::unsealed::Settings;
 use strongroom_server::http::PkiListeners;
 use tokio::net::TcpListener;
 

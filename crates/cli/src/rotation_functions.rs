@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::Secret;
-use strongroom_core::kms::{FunctionOptions, RotationFunctions};
+use strongroom_core::unsealed::{FunctionOptions, RotationFunctions};
 use strongroom_http_client::{Endpoint, roots};
 
 use crate::Failed;

@@ -270,7 +270,7 @@ pub(crate) async fn run(
 /// Waits for a node's lease, so that a call after `systemctl restart` succeeds. A sealed server and
 /// a node without etcd are ready too, because operators need them running.
 async fn notify_ready(server: Arc<Server>) {
-    wait_briefly(|| server.kms().is_none_or(|kms| kms.may(Activity::Serve))).await;
+    wait_briefly(|| server.core().is_none_or(|core| core.may(Activity::Serve))).await;
     supervision::notify_ready();
 }
 

@@ -9,7 +9,7 @@ use strongroom_aws::json::Json;
 use strongroom_aws::kms::CloudHsmClusterIdType;
 use strongroom_aws::shape;
 use strongroom_base::input::account_id;
-use strongroom_core::kms::TokenSocket;
+use strongroom_core::unsealed::TokenSocket;
 use strongroom_token_api::seal::DEFAULT_SOCKET;
 
 use crate::Failed;

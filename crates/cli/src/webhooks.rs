@@ -10,10 +10,10 @@ use http::Uri;
 use http::uri::PathAndQuery;
 use serde::Deserialize;
 use strongroom_base::{Env, Secret, hex};
-use strongroom_core::kms::{
+use strongroom_core::nodes::NodeOptions;
+use strongroom_core::unsealed::{
     BodyTemplate, Heartbeat, Machine, Receiver, WebhookFormat, WebhookOptions, Webhooks,
 };
-use strongroom_core::nodes::NodeOptions;
 use strongroom_crypto::digest::sha256;
 use strongroom_http_client::{Endpoint, roots};
 use strongroom_server::services::CATALOG;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use strongroom_base::input::address;
-use strongroom_core::kms::XksEndpoints;
+use strongroom_core::unsealed::XksEndpoints;
 use strongroom_http_client::{Endpoint, certificates, private_key, roots};
 
 use crate::Failed;

@@ -45,7 +45,7 @@ const CORE: &[&str] = &[
     "usage",
     "keys",
     "identity",
-    "kms",
+    "unsealed",
     "runner",
     "call",
     "access",
@@ -68,8 +68,8 @@ const SERVER: &[&str] = &[
     "development",
     "http",
 ];
-/// What stands beside the order: entry points for tests, and the catalog, which `Kms` holds and
-/// whose handlers take a `Kms`.
+/// What stands beside the order: entry points for tests, and the catalog, which `Core` holds and
+/// whose handlers take a `Core`.
 const OUTSIDE: &[&str] = &["catalog", "fuzzing", "workbench"];
 
 /// The most modules that may use each other in a circle.

@@ -4,8 +4,8 @@ use std::io::Write;
 
 use strongroom_admin::socket::reply::SealedAll;
 use strongroom_admin::socket::request;
-use strongroom_core::kms::standbys;
 use strongroom_core::nodes::files::NODE_FILE;
+use strongroom_core::unsealed::standbys;
 
 use crate::Failed;
 use crate::operator::Server;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use strongroom_admin::proof::to_hex;
 use strongroom_admin::socket::{Refusal, StatusAnswer, request};
 use strongroom_base::Secret;
-use strongroom_core::kms::standbys;
+use strongroom_core::unsealed::standbys;
 use strongroom_key_process::proof::Subject;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::slot::{

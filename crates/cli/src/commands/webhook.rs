@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use strongroom_base::Env;
-use strongroom_core::kms::{DeliveryError, Webhooks};
+use strongroom_core::unsealed::{DeliveryError, Webhooks};
 use strongroom_service_notifications::test_notification;
 use tracing::Level;
 

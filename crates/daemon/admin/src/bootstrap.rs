@@ -11,8 +11,8 @@ use strongroom_core::audit::log::{AuditLog, AuditOptions};
 use strongroom_core::domain::{self, DomainError, NewDomain, NewSeal};
 use strongroom_core::key_process::anchor::{AnchorFile, StoreAnchor};
 use strongroom_core::key_process::{CallError, Client, KeyProcess, KeyProcesses, Program};
-use strongroom_core::kms::{Kms, Settings};
 use strongroom_core::state::AccountRule;
+use strongroom_core::unsealed::{Core, Settings};
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{ChangeSlots, GetStoreKeys, NewChallenge};
 use strongroom_key_protocol::slot::Challenge;
@@ -106,10 +106,10 @@ impl Draft {
         let refused = |error| StartError::Domain(DomainError::KeyProcess(error));
         let stored = self.domain.store(folder, anchor);
         stored.map_err(StartError::Domain)?;
-        let kms = self.store_account(env, folder, anchor).await?;
+        let core = self.store_account(env, folder, anchor).await?;
         let challenge = self.client.call(&NewChallenge {}).await.map_err(refused)?;
         let command = prove(&challenge).ok_or(CallError::Refused(Code::ProofRefused));
-        let added = slots::commit(&kms, folder, &command.map_err(refused)?).await;
+        let added = slots::commit(&core, folder, &command.map_err(refused)?).await;
         added.map(drop).map_err(StartError::Domain)
     }
 
@@ -118,7 +118,7 @@ impl Draft {
         env: &Env,
         folder: &Folder,
         anchor: &Path,
-    ) -> Result<Kms, StartError> {
+    ) -> Result<Core, StartError> {
         let keys = self.client.call(&GetStoreKeys {}).await;
         let keys = keys.map_err(|error| StartError::Domain(DomainError::KeyProcess(error)))?;
         let engine = Sqlite::open(folder, SqliteOptions::default()).map_err(StartError::Store)?;
@@ -137,7 +137,7 @@ impl Draft {
         attached.map_err(StartError::Anchor)?;
         let store = domain::sealed_store(keys, engine, env);
         let settings = Settings::new(AccountRule::Created);
-        let kms = Kms::open(
+        let core = Core::open(
             &CATALOG,
             env.clone(),
             settings,
@@ -146,11 +146,11 @@ impl Draft {
             Arc::new(audit),
             Arc::default(),
         );
-        let initialized = kms.records.initialize_version().await;
+        let initialized = core.records.initialize_version().await;
         initialized.map_err(StartError::Records)?;
-        let stored = accounts::store(&kms, &self.account).await;
+        let stored = accounts::store(&core, &self.account).await;
         stored.map_err(StartError::Records)?;
-        Ok(kms)
+        Ok(core)
     }
 }
 

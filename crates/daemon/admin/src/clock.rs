@@ -7,9 +7,9 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::state::Clocks;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 
 /// The system clock and domain time, while they disagree.
 #[derive(Serialize, Deserialize)]
@@ -26,16 +26,16 @@ pub struct ClockStatus {
 
 impl ClockStatus {
     /// Returns `None` if the clocks agree.
-    pub(super) fn of(kms: &Kms) -> Option<Self> {
-        Some(Self::new(kms, kms.differing_clocks()?))
+    pub(super) fn of(core: &Core) -> Option<Self> {
+        Some(Self::new(core, core.differing_clocks()?))
     }
 
-    fn new(kms: &Kms, Clocks { system, domain }: Clocks) -> Self {
+    fn new(core: &Core, Clocks { system, domain }: Clocks) -> Self {
         Self {
             system_time: iso8601(system),
             domain_time: iso8601(domain),
             offset_seconds: system.seconds().saturating_sub(domain.seconds()),
-            keys_due: kms.records.timers.due(system).len(),
+            keys_due: core.records.timers.due(system).len(),
         }
     }
 }
@@ -43,10 +43,10 @@ impl ClockStatus {
 /// Sets domain time to the system clock, and returns the disagreement that this ended. `confirmed`
 /// is the system clock of the operator's machine, which in a cluster need not be the leader's.
 pub(super) async fn confirm(
-    kms: &Kms,
+    core: &Core,
     confirmed: UnixMillis,
 ) -> Result<Option<ClockStatus>, Unchanged> {
-    let clocks = kms.clocks();
+    let clocks = core.clocks();
     if clocks.is_far_from(confirmed) {
         return Err(Unchanged::Refused(format!(
             "the system clock shows {} here, but {} on the leader; correct the wrong one first",
@@ -54,13 +54,13 @@ pub(super) async fn confirm(
             iso8601(clocks.system)
         )));
     }
-    let domain = kms.deletion_time();
-    let unproven = (!kms.deletion_delay().is_zero())
-        .then(|| ClockStatus::new(kms, Clocks { domain, ..clocks }));
-    let Some(status) = ClockStatus::of(kms).or(unproven) else {
+    let domain = core.deletion_time();
+    let unproven = (!core.deletion_delay().is_zero())
+        .then(|| ClockStatus::new(core, Clocks { domain, ..clocks }));
+    let Some(status) = ClockStatus::of(core).or(unproven) else {
         return Ok(None);
     };
-    kms.adopt_system_clock(audited(kms, &status)?).await?;
+    core.adopt_system_clock(audited(core, &status)?).await?;
     tracing::warn!(
         from = status.domain_time,
         to = status.system_time,
@@ -69,13 +69,13 @@ pub(super) async fn confirm(
     Ok(Some(status))
 }
 
-fn audited(kms: &Kms, status: &ClockStatus) -> Result<Changes, Failure> {
+fn audited(core: &Core, status: &ClockStatus) -> Result<Changes, Failure> {
     let record = Record {
         details: Some(Value::texts([
             ("domainTime", status.domain_time.as_str()),
             ("systemTime", status.system_time.as_str()),
         ])),
-        ..of_server(&kms.env, "ConfirmClock")?
+        ..of_server(&core.env, "ConfirmClock")?
     };
     Ok(Changes::default().put_outbox(&record.event_id, &encoded(&record)?))
 }

@@ -22,14 +22,14 @@ pub struct HsmAnswer {
 
 /// Lists the HSMs. A sealed server starts them first, so that they can receive unseal secrets.
 pub(super) async fn all(server: &Server) -> Vec<HsmAnswer> {
-    let standby = match server.kms() {
+    let standby = match server.core() {
         Some(_) => Vec::new(),
         None => server.start_standby_hsms().await,
     };
-    let Some(kms) = server.kms() else {
+    let Some(core) = server.core() else {
         return standby.into_iter().map(describe_standby).collect();
     };
-    let all = HsmRegistry::of(&kms).all().into_iter();
+    let all = HsmRegistry::of(&core).all().into_iter();
     all.map(|(id, hsm)| HsmAnswer {
         id,
         state: hsm.state.name().to_owned(),
@@ -61,7 +61,7 @@ pub(super) async fn unseal(
     id: &str,
     secret: Vec<u8>,
 ) -> Result<UnsealProgress, String> {
-    let state = || HsmRegistry::of(&*server.kms()?).state(id);
+    let state = || HsmRegistry::of(&*server.core()?).state(id);
     let endpoint = state().and_then(|state| state.unseal_endpoint().cloned());
     let reply = match (endpoint, server.standby_hsms.client(id)) {
         (Some(endpoint), _) => endpoint.submit(secret).await,

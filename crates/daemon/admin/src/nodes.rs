@@ -8,9 +8,9 @@ use strongroom_audit::{Record, Value};
 use strongroom_core::audit::log::Durability;
 use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::files::Invitation;
 use strongroom_core::nodes::{Joiner, Message, NodeId, Nodes};
+use strongroom_core::unsealed::Core;
 
 use strongroom_server::server::Server;
 use strongroom_server::server::node::{DRAIN_TIMEOUT, Drain};
@@ -47,7 +47,7 @@ pub(super) fn register(server: &Server) {
         // A node must not serve under a hold, even if the sender fails now.
         strongroom_workers::spawn(async move {
             tokio::time::sleep(2 * SEAL_TIMEOUT).await;
-            if server.has_seal_hold() && server.kms().is_some() {
+            if server.has_seal_hold() && server.core().is_some() {
                 server.seal().await;
             }
         });
@@ -66,23 +66,23 @@ pub(super) fn register(server: &Server) {
 }
 
 /// Returns the records and the cluster of an unsealed node.
-pub(super) fn open(server: &Server) -> Result<(Arc<Kms>, Arc<Nodes>), String> {
+pub(super) fn open(server: &Server) -> Result<(Arc<Core>, Arc<Nodes>), String> {
     if !server.is_node() {
         return Err("this is a single server; make it the first node of a cluster with `strongroom move --to etcd://…`".to_owned());
     }
     let open = server
-        .kms()
-        .and_then(|kms| Some((kms.nodes().cloned()?, kms)));
-    let (nodes, kms) = open.ok_or(match server.tamper_status().seal_hold {
+        .core()
+        .and_then(|core| Some((core.nodes().cloned()?, core)));
+    let (nodes, core) = open.ok_or(match server.tamper_status().seal_hold {
         true => "this node is sealed, and auto-unseal is blocked; run this command on another node, or run `strongroom unseal` first",
         false => "this node is sealed; run `strongroom unseal` first",
     })?;
-    Ok((kms, nodes))
+    Ok((core, nodes))
 }
 
 /// Invites a node, on the leader, and returns the content of the invitation file.
 pub(super) async fn invite(server: &Server, joiner: Option<Joiner<'_>>) -> Result<String, String> {
-    let (kms, nodes) = open(server)?;
+    let (core, nodes) = open(server)?;
     let (_unchanging, seal) = server.hold_seal().await.map_err(|it| it.to_string())?;
     let (node, expires) = nodes.invite(joiner).await.map_err(|it| it.to_string())?;
     match joiner {
@@ -94,11 +94,11 @@ pub(super) async fn invite(server: &Server, joiner: Option<Joiner<'_>>) -> Resul
                 ("joinCredential", credential),
                 ("replaces", &replaces),
             ];
-            audit(&kms, "InviteNode", details).await?;
+            audit(&core, "InviteNode", details).await?;
         }
         None => {
             let name = format!("invitation:{}", node.id);
-            audit(&kms, "InviteNode", [("node", &name)]).await?;
+            audit(&core, "InviteNode", [("node", &name)]).await?;
         }
     }
     let expires = expires.0;
@@ -117,15 +117,15 @@ pub(super) async fn invite(server: &Server, joiner: Option<Joiner<'_>>) -> Resul
 /// Removes the node `name`, on the leader, for an operator at the node `asking`. Returns whether
 /// it has delivered its audit log.
 pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Result<bool, String> {
-    let (kms, nodes) = open(server)?;
+    let (core, nodes) = open(server)?;
     let members = nodes.members();
     let is_drained = match members.iter().find(|it| it.name == name && it.id != asking) {
         Some(member) => (nodes.ask(member.id, &Drain, DRAIN_TIMEOUT).await).unwrap_or(false),
         None => true,
     };
     // Not in this node's log, since this may be the node that is removed.
-    let audit = record(&kms, "RemoveNode", [("node", name)])
-        .and_then(|record| (kms.records).unowned_outbox(&record.event_id, &encoded(&record)?));
+    let audit = record(&core, "RemoveNode", [("node", name)])
+        .and_then(|record| (core.records).unowned_outbox(&record.event_id, &encoded(&record)?));
     let removed = nodes.remove(name, asking, audit.map_err(|it| it.to_string())?);
     removed.await.map_err(|it| it.to_string())?;
     Ok(is_drained)
@@ -133,29 +133,29 @@ pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Resul
 
 /// Revokes the join credential `id`, on the leader.
 pub(super) async fn revoke_credential(server: &Server, id: &str) -> Result<(), String> {
-    let (kms, nodes) = open(server)?;
-    let audit = record(&kms, "RevokeJoinCredential", [("joinCredential", id)])
-        .and_then(|record| (kms.records).unowned_outbox(&record.event_id, &encoded(&record)?));
+    let (core, nodes) = open(server)?;
+    let audit = record(&core, "RevokeJoinCredential", [("joinCredential", id)])
+        .and_then(|record| (core.records).unowned_outbox(&record.event_id, &encoded(&record)?));
     let revoked = nodes.revoke_credential(id, audit.map_err(|it| it.to_string())?);
     revoked.await.map_err(|it| it.to_string())
 }
 
 /// Lets this node serve although the others have not confirmed etcd's history.
 pub(super) async fn resume(server: &Server) -> Result<(), String> {
-    let (kms, nodes) = open(server)?;
+    let (core, nodes) = open(server)?;
     if !nodes.resume_alone() {
         return Err("this node is not waiting for other nodes; see `strongroom status`".to_owned());
     }
     // Only the nodes that are gone may know that etcd was full.
-    kms.start_deletion_grace();
-    audit(&kms, "ResumeNode", [("node", nodes.name())]).await?;
+    core.start_deletion_grace();
+    audit(&core, "ResumeNode", [("node", nodes.name())]).await?;
     nodes.wait_until_serving().await
 }
 
 /// Seals every node that answers, this one last. Returns the others, each with the cause.
 async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
-    let (kms, nodes) = open(server)?;
-    drop(kms);
+    let (core, nodes) = open(server)?;
+    drop(core);
     nodes.stop_serving();
     let mut others = nodes.members();
     others.retain(|member| member.id != nodes.id());
@@ -176,8 +176,8 @@ async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
 
 /// Like [`seal_all`], with a hold on each node. Also returns the nodes that have stored none.
 pub(super) async fn seal_and_hold_all(server: &Server) -> Result<Vec<String>, String> {
-    let (kms, nodes) = open(server)?;
-    drop(kms);
+    let (core, nodes) = open(server)?;
+    drop(core);
     let mut others = nodes.members();
     others.retain(|member| member.id != nodes.id());
     let ids = others.iter().map(|member| member.id).collect();
@@ -215,25 +215,25 @@ async fn wait_until_sealed(nodes: &Nodes, id: NodeId) -> bool {
 }
 
 fn record<const N: usize>(
-    kms: &Kms,
+    core: &Core,
     operation: &str,
     details: [(&str, &str); N],
 ) -> Result<Record, Failure> {
     Ok(Record {
         details: Some(Value::texts(details)),
-        ..server_events::of_server(&kms.env, operation)?
+        ..server_events::of_server(&core.env, operation)?
     })
 }
 
 pub(super) async fn audit<const N: usize>(
-    kms: &Kms,
+    core: &Core,
     operation: &str,
     details: [(&str, &str); N],
 ) -> Result<(), String> {
-    let record = record(kms, operation, details).and_then(|record| encoded(&record));
+    let record = record(core, operation, details).and_then(|record| encoded(&record));
     let record = record.map_err(|failure| failure.to_string())?;
-    let appended = kms.audit.append(record, Durability::Synced).await;
-    kms.wait_for_audit_copies().await;
+    let appended = core.audit.append(record, Durability::Synced).await;
+    core.wait_for_audit_copies().await;
     appended.map_err(|_| {
         "the command took effect, but the audit log cannot be written; check its disk".into()
     })

@@ -176,8 +176,8 @@ fn gateway(server: &Server) -> ProcessStatus {
 
 async fn hsms(server: &Server) -> Vec<HsmStatus> {
     let all = server
-        .kms()
-        .map(|kms| HsmRegistry::of(&kms).all())
+        .core()
+        .map(|core| HsmRegistry::of(&core).all())
         .unwrap_or_default();
     // All requests are sent before the first is awaited.
     let requests = all

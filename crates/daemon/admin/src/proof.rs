@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strongroom_base::hex;
 use strongroom_core::domain::DomainError;
 use strongroom_core::key_process::CallError;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{NewChallenge, VerifyProof};
@@ -28,21 +28,21 @@ pub fn from_hex<T: for<'a> Field<'a>>(text: &str) -> Option<T> {
 
 /// Issues the challenge for one proof.
 pub(super) async fn challenge(server: &Server) -> Result<String, Refusal> {
-    let kms = unsealed(server)?;
-    Ok(to_hex(&kms.key_process.call(&NewChallenge {}).await?))
+    let core = unsealed(server)?;
+    Ok(to_hex(&core.key_process.call(&NewChallenge {}).await?))
 }
 
 /// Verifies that `proof` was made for `request`, which must describe everything that the operator
 /// asks for. Returns the name of the slot that it opened.
-pub(super) async fn verify(kms: &Kms, request: &[u8], proof: &str) -> Result<String, CallError> {
+pub(super) async fn verify(core: &Core, request: &[u8], proof: &str) -> Result<String, CallError> {
     let command = VerifyProof {
         request: &sha256(&[request]),
         proof: from_hex(proof).ok_or(CallError::Refused(Code::Malformed))?,
     };
-    Ok(kms.key_process.call(&command).await?.slot)
+    Ok(core.key_process.call(&command).await?.slot)
 }
 
-pub(super) fn unsealed(server: &Server) -> Result<Arc<Kms>, Refusal> {
+pub(super) fn unsealed(server: &Server) -> Result<Arc<Core>, Refusal> {
     let sealed = || Refusal::Refused(DomainError::Sealed.to_string());
-    server.kms().ok_or_else(sealed)
+    server.core().ok_or_else(sealed)
 }

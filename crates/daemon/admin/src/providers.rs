@@ -11,16 +11,16 @@ use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::ended_sessions::{self, End, Source};
 use strongroom_core::identity::oidc::{PROVIDERS_MAX, Providers, Summary, host_of};
-use strongroom_core::kms::Kms;
-use strongroom_core::kms::provider_keys::key_set_name;
-use strongroom_core::kms::removed_providers;
 use strongroom_core::storage::records::{AddedProviderRecord, OidcKeySetRecord, ProviderKeys};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::oidc_providers::added_provider_name;
+use strongroom_core::unsealed::Core;
+use strongroom_core::unsealed::provider_keys::key_set_name;
+use strongroom_core::unsealed::removed_providers;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::{Expect, StoreVersion};
 
-pub use strongroom_core::kms::added_providers::ListedProvider;
+pub use strongroom_core::unsealed::added_providers::ListedProvider;
 
 /// The largest JWK set that is stored.
 pub const KEY_SET_BYTES_MAX: usize = 64 << 10;
@@ -86,23 +86,25 @@ pub struct SessionsEnded {
 struct Turn(tokio::sync::Mutex<()>);
 
 /// Stores the provider, or renews it. Call it on the leader.
-pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchanged> {
+pub(super) async fn add(core: &Core, new: NewProvider) -> Result<Trusted, Unchanged> {
     // An older program would lock the provider's workloads out.
-    if kms.records.version()? < StoreVersion::V4 {
+    if core.records.version()? < StoreVersion::V4 {
         return Err(refuse(
             "adding a provider needs a finalized upgrade; run `strongroom upgrade finalize`",
         ));
     }
-    kms.check_reserve()?;
-    let turn = kms.extensions.get::<Turn>();
+    core.check_reserve()?;
+    let turn = core.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
     // Once it is stored, the sessions of a table that was just removed would count as its own.
-    removed_providers::end_sessions(kms).await?;
+    removed_providers::end_sessions(core).await?;
     let (issuer, name) = (&new.issuer, added_provider_name(&new.issuer));
-    let (expect, before) = kms.records.read_replaceable::<AddedProviderRecord>(&name)?;
+    let (expect, before) = core
+        .records
+        .read_replaceable::<AddedProviderRecord>(&name)?;
     let record = new.record(before.as_ref())?;
     let wanted = examine(&record).await?;
-    let (configured, added) = (configured(kms), added(kms)?);
+    let (configured, added) = (configured(core), added(core)?);
     let others = configured.iter().chain(&added);
     let others = others.filter(|it| it.issuer != *issuer && it.shares_key_with(&wanted));
     let shares_keys_with = others.map(|it| it.issuer.clone()).collect();
@@ -152,15 +154,15 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
         let mut changes = Changes::default().put(name, expect, &record);
         let keeps_source = before.as_ref().is_some_and(|it| it.keys == record.keys);
         if !keeps_source {
-            changes = forget_keys(kms, before, changes)?;
+            changes = forget_keys(core, before, changes)?;
         }
         if !keeps_source || new.trusts_unrelated_keys {
-            changes = forget_keys(kms, Some(record), changes)?;
+            changes = forget_keys(core, Some(record), changes)?;
         }
         if new.trusts_unrelated_keys && effect == Effect::Renewed {
-            ended = commit_and_end(kms, issuer, changes, "AddIdentityProvider", &details).await?;
+            ended = commit_and_end(core, issuer, changes, "AddIdentityProvider", &details).await?;
         } else {
-            commit(kms, changes, "AddIdentityProvider", &details).await?;
+            commit(core, changes, "AddIdentityProvider", &details).await?;
         }
     }
     Ok(Trusted {
@@ -172,14 +174,16 @@ pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchange
 
 /// Removes a stored provider, even a damaged one, and ends its sessions if the stored version allows
 /// that. Call it on the leader.
-pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnded>, Unchanged> {
-    kms.check_reserve()?;
-    let turn = kms.extensions.get::<Turn>();
+pub(super) async fn remove(core: &Core, issuer: &str) -> Result<Option<SessionsEnded>, Unchanged> {
+    core.check_reserve()?;
+    let turn = core.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
     let name = added_provider_name(issuer);
-    let (expect, record) = kms.records.read_replaceable::<AddedProviderRecord>(&name)?;
+    let (expect, record) = core
+        .records
+        .read_replaceable::<AddedProviderRecord>(&name)?;
     let Expect::At(version) = expect else {
-        let is_configured = configured(kms).iter().any(|it| it.issuer == *issuer);
+        let is_configured = configured(core).iter().any(|it| it.issuer == *issuer);
         return Err(refuse(match is_configured {
             true => format!(
                 "{issuer} is in the configuration; remove its [[oidc]] table, and restart each node"
@@ -187,15 +191,15 @@ pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<Option<SessionsEnd
             false => "no provider has this issuer; see `strongroom provider list`".to_owned(),
         }));
     };
-    let changes = forget_keys(kms, record, Changes::default().delete(name, version))?;
+    let changes = forget_keys(core, record, Changes::default().delete(name, version))?;
     let details = [("issuer", issuer)];
-    Ok(commit_and_end(kms, issuer, changes, "RemoveIdentityProvider", &details).await?)
+    Ok(commit_and_end(core, issuer, changes, "RemoveIdentityProvider", &details).await?)
 }
 
 /// Adds the deletion of the keys that were fetched for `provider` to `changes`. Otherwise a failed fetch
 /// could bring a leaked key back later.
 fn forget_keys(
-    kms: &Kms,
+    core: &Core,
     provider: Option<AddedProviderRecord>,
     changes: Changes,
 ) -> Result<Changes, Failure> {
@@ -209,7 +213,7 @@ fn forget_keys(
     };
     let name = key_set_name(&issuer, &url);
     Ok(
-        match kms.records.read_replaceable::<OidcKeySetRecord>(&name)? {
+        match core.records.read_replaceable::<OidcKeySetRecord>(&name)? {
             (Expect::At(version), _) => changes.delete(name, version),
             _ => changes,
         },
@@ -348,12 +352,16 @@ fn compare_with_table(
     )))
 }
 
-fn configured(kms: &Kms) -> Vec<Summary> {
-    kms.settings.identity_providers.load().summaries().collect()
+fn configured(core: &Core) -> Vec<Summary> {
+    core.settings
+        .identity_providers
+        .load()
+        .summaries()
+        .collect()
 }
 
-fn added(kms: &Kms) -> Result<Vec<Summary>, Failure> {
-    let all = kms.added_providers()?;
+fn added(core: &Core) -> Result<Vec<Summary>, Failure> {
+    let all = core.added_providers()?;
     Ok(all.iter().flat_map(|it| it.summaries()).collect())
 }
 
@@ -366,44 +374,44 @@ fn describe(keys: &ProviderKeys) -> String {
 
 /// As [`commit`], and ends the sessions of `issuer` if the stored version allows that.
 async fn commit_and_end(
-    kms: &Kms,
+    core: &Core,
     issuer: &str,
     changes: Changes,
     operation: &str,
     details: &[(&str, &str)],
 ) -> Result<Option<SessionsEnded>, Failure> {
-    if !ended_sessions::is_possible(&kms.records)? {
-        commit(kms, changes, operation, details).await?;
+    if !ended_sessions::is_possible(&core.records)? {
+        commit(core, changes, operation, details).await?;
         return Ok(None);
     }
     // The change cannot be repeated, so it must not be committed without the end of the sessions.
     let ends = [Source::Provider(host_of(issuer)), Source::UnnamedProvider].map(End::all);
-    let changes = ended_sessions::stage(kms, changes, &ends)?;
-    commit(kms, changes, operation, details).await?;
+    let changes = ended_sessions::stage(core, changes, &ends)?;
+    commit(core, changes, operation, details).await?;
     // This ends those that began during that commit.
-    ended_sessions::end(kms, &ends).await?;
+    ended_sessions::end(core, &ends).await?;
     Ok(Some(SessionsEnded {
-        standbys: kms.sessions_on_standbys(),
+        standbys: core.sessions_on_standbys(),
     }))
 }
 
 /// Both a removal and a renewal can end access, so they may use the reserve of a full store.
 async fn commit(
-    kms: &Kms,
+    core: &Core,
     changes: Changes,
     operation: &str,
     details: &[(&str, &str)],
 ) -> Result<(), Failure> {
     let event = Record {
         details: Some(Value::texts(details.iter().copied())),
-        ..of_server(&kms.env, operation)?
+        ..of_server(&core.env, operation)?
     };
     let changes = changes
         .using_reserve()
         .put_outbox(&event.event_id, &encoded(&event)?);
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     // This starts or ends the task that fetches the keys. The next token would do so too.
-    if let Err(failure) = kms.added_providers() {
+    if let Err(failure) = core.added_providers() {
         tracing::warn!(%failure, "cannot read the stored identity providers");
     }
     Ok(())

@@ -77,7 +77,7 @@ pub(super) async fn serve_on_survivors(server: &Server) -> Result<Outcome, Strin
 }
 
 async fn serve_here(server: &Server, missing: BTreeSet<NodeId>) -> Result<(), String> {
-    let (kms, nodes) = open(server)?;
+    let (core, nodes) = open(server)?;
     check_without_store(&nodes)?;
     let others = nodes.possible_leaders().into_iter();
     let names: Vec<_> = (others.filter(|(id, _)| missing.contains(id)))
@@ -86,7 +86,7 @@ async fn serve_here(server: &Server, missing: BTreeSet<NodeId>) -> Result<(), St
     let names = names.join(",");
     let details = [("node", nodes.name()), ("missingNodes", &names)];
     // First, so that no call is served in this mode without a record of it.
-    let audited = audit(&kms, "ServeReadOnly", details).await;
+    let audited = audit(&core, "ServeReadOnly", details).await;
     audited.map_err(|_| "the audit log cannot be written; check its disk".to_owned())?;
     nodes.serve_read_only(missing);
     let mut lease = nodes.lease();

@@ -19,9 +19,9 @@ use strongroom_core::audit::log::Durability;
 use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::key_process::CallError;
-use strongroom_core::kms::Kms;
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 
 use crate::proof;
 use crate::refusal::Refusal;
@@ -136,20 +136,20 @@ pub(super) async fn run(
     text: &str,
     proof: Option<&str>,
 ) -> Result<Reply, Refusal> {
-    let kms = &*proof::unsealed(server)?;
+    let core = &*proof::unsealed(server)?;
     let Request { mut action, reason } = serde_json::from_str(text).map_err(|_| {
         refused("invalid recovery request; check that the server runs the same version")
     })?;
     let reason = parse_reason(&reason).map_err(Unchanged::Refused)?;
     let mut record = match &action {
         Action::DraftRootKey { account } | Action::ResetRoot { account, .. } => {
-            root::audit_record(kms, account)?
+            root::audit_record(core, account)?
         }
-        Action::RecoverPolicy { arn } => policy::audit_record(kms, arn)?,
-        Action::RecoverFromBackup { extract } => from_backup::audit_record(kms, extract).await?,
+        Action::RecoverPolicy { arn } => policy::audit_record(core, arn)?,
+        Action::RecoverFromBackup { extract } => from_backup::audit_record(core, extract).await?,
     };
     // Like a revocation, a recovery may use the reserve: the owner may need it to free space.
-    kms.check_reserve()?;
+    core.check_reserve()?;
     let Some(proof) = proof else {
         return Ok(Reply::Valid);
     };
@@ -157,9 +157,9 @@ pub(super) async fn run(
     let mut details = vec![("reason", reason.as_str())];
     let verified = match &mut action {
         Action::RecoverFromBackup { extract } => {
-            from_backup::rewrap(kms, extract, text, proof).await
+            from_backup::rewrap(core, extract, text, proof).await
         }
-        _ => proof::verify(kms, text.as_bytes(), proof).await,
+        _ => proof::verify(core, text.as_bytes(), proof).await,
     };
     details.extend(verified.iter().map(|slot| ("authorizedBy", slot.as_str())));
     record.details = Some(Value::texts(details));
@@ -168,18 +168,18 @@ pub(super) async fn run(
             CallError::Refused(code) => (ACCESS_DENIED, code.to_string()),
             error => ("InternalFailure", error.to_string()),
         };
-        audit_failure(kms, record, code, message).await?;
+        audit_failure(core, record, code, message).await?;
         return Err(error.into());
     }
 
     for _ in 0..ATTEMPTS_MAX {
         let result = match &action {
-            Action::DraftRootKey { .. } => root::draft(kms, &record.account).await,
-            Action::ResetRoot { key, .. } => root::reset(kms, &record, key).await,
-            Action::RecoverPolicy { arn } => policy::reset(kms, &record, arn).await,
+            Action::DraftRootKey { .. } => root::draft(core, &record.account).await,
+            Action::ResetRoot { key, .. } => root::reset(core, &record, key).await,
+            Action::RecoverPolicy { arn } => policy::reset(core, &record, arn).await,
             Action::RecoverFromBackup { extract } => {
-                let audit = audit_success(kms, &record, Some(from_backup::response(extract)))?;
-                let notes = from_backup::store(kms, extract, audit).await;
+                let audit = audit_success(core, &record, Some(from_backup::response(extract)))?;
+                let notes = from_backup::store(core, extract, audit).await;
                 notes.map(|notes| Reply::Recovered {
                     notes,
                     old_policy: None,
@@ -192,9 +192,9 @@ pub(super) async fn run(
         let result = result.map_err(Refusal::from);
         if let Err(Refusal::Refused(reason)) = &result {
             // The first part of a secret may have been committed under the record's ID.
-            record.event_id = uuid(&*kms.env.random);
+            record.event_id = uuid(&*core.env.random);
             if let Err(failure) =
-                audit_failure(kms, record, "RecoveryRefused", reason.clone()).await
+                audit_failure(core, record, "RecoveryRefused", reason.clone()).await
             {
                 tracing::warn!(%failure, "cannot audit a refused recovery");
             }
@@ -205,22 +205,26 @@ pub(super) async fn run(
 }
 
 async fn audit_failure(
-    kms: &Kms,
+    core: &Core,
     mut record: Record,
     code: &str,
     message: String,
 ) -> Result<(), Failure> {
     let code = code.to_owned();
-    record.time = kms.env.clock.now();
+    record.time = core.env.clock.now();
     record.outcome = Outcome::Exception { code, message };
-    let appended = kms.audit.append(encoded(&record)?, Durability::Synced);
+    let appended = core.audit.append(encoded(&record)?, Durability::Synced);
     Ok(appended.await.map_err(|_| Cause::Audit)?)
 }
 
 /// Returns changes that contain the audit record of a success, to be committed with it.
-fn audit_success(kms: &Kms, record: &Record, response: Option<Value>) -> Result<Changes, Failure> {
+fn audit_success(
+    core: &Core,
+    record: &Record,
+    response: Option<Value>,
+) -> Result<Changes, Failure> {
     let record = Record {
-        time: kms.env.clock.now(),
+        time: core.env.clock.now(),
         response,
         ..record.clone()
     };
@@ -229,8 +233,8 @@ fn audit_success(kms: &Kms, record: &Record, response: Option<Value>) -> Result<
 }
 
 /// A recovery leaves the guardrail alone, although it too can lock the root out.
-fn guardrail_note(kms: &Kms, account: &AccountId) -> Result<Option<String>, Failure> {
-    let stored = kms.records.account(account)?;
+fn guardrail_note(core: &Core, account: &AccountId) -> Result<Option<String>, Failure> {
+    let stored = core.records.account(account)?;
     let guardrail = stored.and_then(|stored| stored.record.guardrail);
     Ok(guardrail.map(|_| {
         "The account's guardrail still limits its root; manage it with `strongroom account \

@@ -48,10 +48,10 @@ pub(super) async fn review(
     let Some(mut work) = work else {
         return Ok((None, comparison));
     };
-    let kms = server.kms();
-    let webhooks = kms
+    let core = server.core();
+    let webhooks = core
         .iter()
-        .flat_map(|kms| kms.settings.webhooks.topics())
+        .flat_map(|core| core.settings.webhooks.topics())
         .map(str::to_owned);
     let syslog = server.has_syslog().then(|| "the syslog stream".to_owned());
     let backups = server

@@ -11,8 +11,8 @@ use strongroom_core::audit::server_events;
 use strongroom_core::domain::{self, DomainError};
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::CallError;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, Nodes};
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{ChangeSlots, CheckSeal, OpenSlot, SlotsChanged};
 use strongroom_key_protocol::slot::{SECRETS_MAX, SlotChange, is_valid_name};
@@ -50,13 +50,13 @@ impl Message for NeedsSlot {
 
 pub(super) fn register(server: &Server) {
     server.handle(|server, _, NeedsSlot(name)| async move {
-        server.kms()?;
+        server.core()?;
         let needs = auto_unseal::needs_slot(&server, &name).await;
         Some(needs.map_err(|error| error.to_string()))
     });
     server.handle(|server, _, Check(seal)| async move {
-        let kms = server.kms()?;
-        let checked = kms.key_process.call(&CheckSeal { seal: &seal }).await;
+        let core = server.core()?;
+        let checked = core.key_process.call(&CheckSeal { seal: &seal }).await;
         Some(checked.map_err(|error| match error {
             CallError::Refused(Code::NoOpenedSlot) => {
                 "it has opened no other slot; run `strongroom slot test` on it first".to_owned()
@@ -73,8 +73,8 @@ pub(super) async fn list(server: &Server) -> Result<String, Refusal> {
 
 /// Returns a sentence for each node whose next start may stay sealed without the slot `name`.
 pub(super) async fn dependents(server: &Server, name: String) -> Result<Vec<String>, Refusal> {
-    let kms = proof::unsealed(server)?;
-    let Some(nodes) = kms.nodes() else {
+    let core = proof::unsealed(server)?;
+    let Some(nodes) = core.nodes() else {
         let needs = auto_unseal::needs_slot(server, &name).await?;
         let cause = needs.then(|| "auto-unseal opens no other slot".to_owned());
         return Ok(Vec::from_iter(cause));
@@ -102,7 +102,7 @@ pub(super) async fn dependents(server: &Server, name: String) -> Result<Vec<Stri
 /// Opens the slot `name` in this node's key process. Without `secrets`, the server fetches the
 /// secret from its hardware, as it does when it starts.
 pub(super) async fn open(server: &Server, name: String, secrets: &[String]) -> Result<(), Refusal> {
-    let kms = proof::unsealed(server)?;
+    let core = proof::unsealed(server)?;
     if !is_valid_name(&name) || secrets.len() > SECRETS_MAX {
         return Err(Code::Malformed.into());
     }
@@ -117,9 +117,9 @@ pub(super) async fn open(server: &Server, name: String, secrets: &[String]) -> R
         name,
         secrets: List(secrets),
     };
-    let opened = kms.key_process.call(&command).await;
+    let opened = core.key_process.call(&command).await;
     let details = [("slot", command.name.as_str())];
-    let recorded = audit(&kms, "OpenSlot", &details, opened.err()).await;
+    let recorded = audit(&core, "OpenSlot", &details, opened.err()).await;
     opened?;
     recorded.map_err(|error| Refusal::Refused(error.to_string()))
 }
@@ -149,8 +149,8 @@ pub(super) async fn change(
     let is_removal = matches!(change, SlotChange::Remove(_));
     let applied = apply(server, &ChangeSlots { change, proof }).await;
     // Until the journal has a removal, the slot's secret opens a standby and a recovered server.
-    if let Some(kms) = server.kms().filter(|_| is_removal && applied.is_ok()) {
-        let copied = kms.records.copy_revocation().await;
+    if let Some(core) = server.core().filter(|_| is_removal && applied.is_ok()) {
+        let copied = core.records.copy_revocation().await;
         copied.map_err(Refusal::failed)?;
     }
     match applied {
@@ -164,17 +164,17 @@ pub(super) async fn change(
 
 async fn apply(server: &Server, command: &ChangeSlots) -> Result<SlotsChanged, DomainError> {
     let (_unchanging, _) = server.hold_seal().await?;
-    let kms = server.kms().ok_or(DomainError::Sealed)?;
-    commit(&kms, server.folder(), command).await
+    let core = server.core().ok_or(DomainError::Sealed)?;
+    commit(&core, server.folder(), command).await
 }
 
 /// Audits a change and makes it durable. Nothing else may change the seal meanwhile.
 pub(super) async fn commit(
-    kms: &Kms,
+    core: &Core,
     folder: &Folder,
     command: &ChangeSlots,
 ) -> Result<SlotsChanged, DomainError> {
-    kms.check_room()?;
+    core.check_room()?;
     let operation = match command.change {
         SlotChange::Add { .. } => "AddSlot",
         SlotChange::MarkTested(_) => "TestSlot",
@@ -184,9 +184,9 @@ pub(super) async fn commit(
     if let SlotChange::Add { slot, .. } = &command.change {
         details.push(("kind", slot.kind.name()));
     }
-    let changed = match domain::propose(kms, || kms.key_process.call(command)).await {
+    let changed = match domain::propose(core, || core.key_process.call(command)).await {
         Err(DomainError::KeyProcess(error)) => {
-            audit(kms, "AuthorizeSlotChange", &details, Some(error)).await?;
+            audit(core, "AuthorizeSlotChange", &details, Some(error)).await?;
             return Err(error.into());
         }
         changed => changed?,
@@ -195,12 +195,12 @@ pub(super) async fn commit(
     details.push(("authorizedBy", &changed.authorized_by));
     details.push(("sealVersion", &version));
     // First, so that even a crash leaves no change without a record.
-    audit(kms, "AuthorizeSlotChange", &details, None).await?;
-    if let Some(nodes) = kms.nodes() {
+    audit(core, "AuthorizeSlotChange", &details, None).await?;
+    if let Some(nodes) = core.nodes() {
         check_on_all_nodes(nodes, &changed.pending.seal).await?;
     }
-    let record = record(kms, operation, &details)?;
-    domain::commit_change(kms, folder, &changed.pending, &record).await?;
+    let record = record(core, operation, &details)?;
+    domain::commit_change(core, folder, &changed.pending, &record).await?;
     Ok(changed)
 }
 
@@ -225,20 +225,20 @@ async fn check_on_all_nodes(nodes: &Arc<Nodes>, seal: &[u8]) -> Result<(), Domai
     }
 }
 
-fn record(kms: &Kms, operation: &str, details: &[(&str, &str)]) -> Result<Record, Failure> {
+fn record(core: &Core, operation: &str, details: &[(&str, &str)]) -> Result<Record, Failure> {
     Ok(Record {
         details: Some(Value::texts(details.iter().copied())),
-        ..server_events::of_server(&kms.env, operation)?
+        ..server_events::of_server(&core.env, operation)?
     })
 }
 
 async fn audit(
-    kms: &Kms,
+    core: &Core,
     operation: &str,
     details: &[(&str, &str)],
     error: Option<CallError>,
 ) -> Result<(), DomainError> {
-    let mut record = record(kms, operation, details)?;
+    let mut record = record(core, operation, details)?;
     if let Some(error) = error {
         let code = match error {
             CallError::Refused(code) => format!("{code:?}"),
@@ -247,5 +247,5 @@ async fn audit(
         let message = error.to_string();
         record.outcome = Outcome::Exception { code, message };
     }
-    domain::append_audit_record(kms, &record).await
+    domain::append_audit_record(core, &record).await
 }

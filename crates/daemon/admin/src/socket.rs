@@ -167,8 +167,8 @@ async fn send(write: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Res
 async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Answer {
     let answering = pin!(async {
         let answer = question.handle(&handlers::Context { server, asking }).await;
-        match server.kms().filter(|_| scope::take_revocation()) {
-            Some(kms) => match kms.records.copy_revocation().await {
+        match server.core().filter(|_| scope::take_revocation()) {
+            Some(core) => match core.records.copy_revocation().await {
                 Ok(()) => answer,
                 Err(failure) => Refusal::failed(failure).into(),
             },

@@ -5,8 +5,8 @@ use strongroom_audit::{Record, Value};
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::NodeStatus;
+use strongroom_core::unsealed::Core;
 use strongroom_store::{Marker, StoreVersion};
 
 const FINALIZE: &str = "when you no longer need to roll back, run `strongroom upgrade finalize`";
@@ -42,13 +42,13 @@ pub struct UpgradeStatus {
 struct Turn(tokio::sync::Mutex<()>);
 
 /// Returns the state of the upgrade. Unless it is finalized, this asks every node.
-pub(super) async fn status(kms: &Kms) -> Result<UpgradeStatus, Failure> {
-    let version = kms.records.version()?;
+pub(super) async fn status(core: &Core) -> Result<UpgradeStatus, Failure> {
+    let version = core.records.version()?;
     let (state, next_step) = if version == StoreVersion::NEWEST {
         (UpgradeState::Finalized, None)
-    } else if let Some(obstacles) = obstacles(kms).await {
+    } else if let Some(obstacles) = obstacles(core).await {
         (UpgradeState::Waiting, Some(obstacles))
-    } else if version < Marker::Restored.version() && kms.records.has_marker(Marker::Restored)? {
+    } else if version < Marker::Restored.version() && core.records.has_marker(Marker::Restored)? {
         (UpgradeState::Ready, Some(FINALIZE_RESTORED.to_owned()))
     } else {
         (UpgradeState::Ready, Some(FINALIZE.to_owned()))
@@ -65,11 +65,11 @@ pub(super) async fn status(kms: &Kms) -> Result<UpgradeStatus, Failure> {
 ///
 /// A node that returns to an older program between the check and the commit refuses the new head,
 /// and so loses its lease before this returns.
-pub(super) async fn finalize(kms: &Kms, wanted: u8) -> Result<UpgradeStatus, Unchanged> {
-    let turn = kms.extensions.get::<Turn>();
+pub(super) async fn finalize(core: &Core, wanted: u8) -> Result<UpgradeStatus, Unchanged> {
+    let turn = core.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
     let refuse = |reason| Err(Unchanged::Refused(format!("nothing was changed: {reason}")));
-    let before = status(kms).await?;
+    let before = status(core).await?;
     if wanted != before.program_version {
         return refuse(format!(
             "the leader supports version {}, not {wanted}; give all nodes the same program",
@@ -80,26 +80,26 @@ pub(super) async fn finalize(kms: &Kms, wanted: u8) -> Result<UpgradeStatus, Unc
         UpgradeState::Finalized => Ok(before),
         UpgradeState::Waiting => refuse(before.next_step.unwrap_or_default()),
         UpgradeState::Ready => {
-            commit(kms, &before).await?;
-            Ok(status(kms).await?)
+            commit(core, &before).await?;
+            Ok(status(core).await?)
         }
     }
 }
 
-async fn commit(kms: &Kms, before: &UpgradeStatus) -> Result<(), Failure> {
+async fn commit(core: &Core, before: &UpgradeStatus) -> Result<(), Failure> {
     let (from, to) = (before.store_version, before.program_version);
     let event = Record {
         details: Some(Value::texts([
             ("fromVersion", from.to_string().as_str()),
             ("toVersion", to.to_string().as_str()),
         ])),
-        ..of_server(&kms.env, "FinalizeUpgrade")?
+        ..of_server(&core.env, "FinalizeUpgrade")?
     };
-    let changes = kms
+    let changes = core
         .records
         .setting_marker(Marker::Finalized(StoreVersion::NEWEST))?;
     let changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     tracing::warn!(
         from,
         to,
@@ -109,8 +109,8 @@ async fn commit(kms: &Kms, before: &UpgradeStatus) -> Result<(), Failure> {
 }
 
 /// Describes the nodes that prevent finalizing, each with its remedy.
-async fn obstacles(kms: &Kms) -> Option<String> {
-    let cluster = kms.nodes()?.cluster_status().await;
+async fn obstacles(core: &Core) -> Option<String> {
+    let cluster = core.nodes()?.cluster_status().await;
     let found: Vec<_> = cluster.nodes.iter().filter_map(obstacle).collect();
     (!found.is_empty()).then(|| found.join("; "))
 }

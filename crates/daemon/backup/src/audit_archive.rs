@@ -20,9 +20,9 @@ use minicbor::{Decode, Encode};
 use strongroom_base::{Env, affinity, hex};
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::log::content::{SegmentId, SegmentSource};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::records::Millis;
+use strongroom_core::unsealed::Core;
 use tokio::sync::Semaphore;
 
 pub use download::Placement;
@@ -116,7 +116,7 @@ trait Cipher: Send + Sync {
 struct StoreCipher(Weak<dyn Host>);
 
 impl StoreCipher {
-    fn records(&self) -> io::Result<Arc<Kms>> {
+    fn records(&self) -> io::Result<Arc<Core>> {
         let host = self.0.upgrade();
         let records = host.and_then(|host| host.records().or_else(|| host.reads()));
         records.ok_or_else(|| io::Error::new(ErrorKind::NotConnected, SEALED))
@@ -164,8 +164,8 @@ impl Backups {
 
     /// Returns whether the server with these records may write to the archive. One that may be a
     /// copy changes no other system.
-    pub fn may_archive_audit_log(&self, kms: &Kms) -> bool {
-        let records = &kms.records;
+    pub fn may_archive_audit_log(&self, core: &Core) -> bool {
+        let records = &core.records;
         // Only the journal's writer asks whether the original is running.
         let is_asking = self.journal.is_some() && self.provenance() == Provenance::Rebooted;
         let is_original = !records.is(Restriction::Restored) && !is_asking;

@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use minicbor::{Decode, Encode};
 use strongroom_core::domain::SEAL_FILE;
-use strongroom_core::kms::Machine;
+use strongroom_core::unsealed::Machine;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::{read_file, replace_file};
 

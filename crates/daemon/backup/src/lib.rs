@@ -35,7 +35,7 @@ use strongroom_base::{UnixMillis, hex};
 use strongroom_core::audit::AUDIT_FOLDER;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_core::domain::SEAL_FILE;
-use strongroom_core::kms::deletion_grace;
+use strongroom_core::unsealed::deletion_grace;
 use strongroom_key_protocol::anchor::{Position, Statement};
 use strongroom_key_protocol::wire::decode;
 use strongroom_service_cloudhsm::hsm_hosting::roster;

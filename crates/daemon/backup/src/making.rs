@@ -15,7 +15,7 @@ use strongroom_core::audit::log::content::{StoredSegment, Unfetched};
 use strongroom_core::audit::log::segments;
 use strongroom_core::audit::{AUDIT_FOLDER, audit_folder};
 use strongroom_core::domain::{DomainError, SEAL_BYTES_MAX, SEAL_FILE};
-use strongroom_core::kms::deletion_grace;
+use strongroom_core::unsealed::deletion_grace;
 use strongroom_service_cloudhsm::hsm_hosting::roster;
 use strongroom_store::{
     BackupWriter, FILE_BYTES_MAX, Folder, FolderError, Head, Kind, OpenError, Snapshot, StoreError,

@@ -23,13 +23,13 @@ use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::Durability;
 use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::state::Clocks;
 use strongroom_core::storage::journal::{Moment, WAIT_MAX};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_health::Finding;
 use strongroom_store::{Kind, StoreError};
 use tokio::sync::{mpsc, oneshot};
@@ -153,10 +153,10 @@ impl Worker for Scheduler {
 }
 
 impl Scheduler {
-    /// Returns the series of `kms`. The first time, it also removes what a kill left of that series
+    /// Returns the series of `core`. The first time, it also removes what a kill left of that series
     /// in the target, even if this node never leads again.
-    fn current_series(&mut self, kms: &Kms) -> Result<Series, Fault> {
-        let history = own_history(kms.records.journal_keys())?;
+    fn current_series(&mut self, core: &Core) -> Result<Series, Fault> {
+        let history = own_history(core.records.journal_keys())?;
         if let Some(series) = self.series.filter(|series| series.history == history) {
             return Ok(series);
         }
@@ -177,8 +177,8 @@ impl Scheduler {
         let due = self.due()?;
         let leads = self
             .backups
-            .kms()
-            .is_some_and(|kms| kms.records.writes_journal());
+            .core()
+            .is_some_and(|core| core.records.writes_journal());
         if leads && self.backups.provenance() >= Provenance::Moved {
             // The series is still its original's. A journal's writer leaves it by itself.
             if self.journal.is_none()
@@ -210,9 +210,9 @@ impl Scheduler {
         }
         self.unpruned = None;
         // After a move, that waits for an operator.
-        let may_destroy = |kms: Arc<Kms>| kms.may(Activity::Destroy);
+        let may_destroy = |core: Arc<Core>| core.may(Activity::Destroy);
         if let Some(series) = self.unabsorbed.filter(|it| self.series == Some(*it))
-            && self.backups.kms().is_some_and(may_destroy)
+            && self.backups.core().is_some_and(may_destroy)
         {
             self.prune_absorbed(series).await?;
             self.unabsorbed = None;
@@ -228,8 +228,8 @@ impl Scheduler {
             .is_none_or(|time| time.age(clock) >= HISTORY_CHECK_INTERVAL);
         let is_awaited = self
             .backups
-            .kms()
-            .is_some_and(|kms| kms.records.awaits_target_check());
+            .core()
+            .is_some_and(|core| core.records.awaits_target_check());
         if !leads {
             (self.entered, self.backups.report().comparison) = (None, None);
         } else if is_due || is_awaited {
@@ -247,24 +247,24 @@ impl Scheduler {
             Arc::clone(&self.backups),
             self.backups.site.env.clock.monotonic(),
         );
-        let Some(kms) = self
+        let Some(core) = self
             .backups
-            .kms()
-            .filter(|kms| kms.is_current() && kms.may(Activity::RunSchedules))
+            .core()
+            .filter(|core| core.is_current() && core.may(Activity::RunSchedules))
         else {
             backups.rounds.set_waiting(None, monotonic);
             return Ok(None);
         };
         // Before the record is read, so that it is not one from before the election.
-        let lead = kms.lead();
+        let lead = core.lead();
         // If it is damaged, the next backup replaces it.
-        let last = skip_damage(BackupRecord::read(&kms))?.flatten();
+        let last = skip_damage(BackupRecord::read(&core))?.flatten();
         let last = last.map(|stored| stored.record);
         let (now, last_number) = (
-            read_clocks(&kms),
+            read_clocks(&core),
             last.as_ref().map_or(0, |last| last.number),
         );
-        let series = self.current_series(&kms)?;
+        let series = self.current_series(&core)?;
         let last_name = last
             .as_ref()
             .and_then(|last| Name::parse(&series, &last.name));
@@ -278,12 +278,12 @@ impl Scheduler {
             // Only a later backup shows a recovery that the journal was turned off.
             last.has_journal.is_some() != self.journal.is_some()
                 || lost.as_ref() == Some(&last.name)
-                || self.plan.is_due(&last, node_name(&kms), now)
+                || self.plan.is_due(&last, node_name(&core), now)
         });
         backups
             .rounds
             .set_waiting(is_due.then_some(last_number), monotonic);
-        let kind = match kms.hooks() {
+        let kind = match core.hooks() {
             Some(_) => Kind::Dev,
             None => Kind::Server,
         };
@@ -351,8 +351,8 @@ impl Scheduler {
     /// Keeps the server from taking its own mark for that of another, if it returns to the former target.
     /// Returns false if the journal's writer must first compare the store with that target.
     async fn note_new_target(&self) -> Result<bool, Failure> {
-        let kms = self.backups.kms().ok_or(StoreError::Closed)?;
-        let former = kms
+        let core = self.backups.core().ok_or(StoreError::Closed)?;
+        let former = core
             .records
             .lineage()
             .await?
@@ -364,7 +364,7 @@ impl Scheduler {
             return Ok(false);
         }
         let changes = Changes::default().using_reserve();
-        kms.records
+        core.records
             .commit_with_journal_record(changes, |record| {
                 record.target = Some(self.plan.target.clone())
             })
@@ -376,24 +376,24 @@ impl Scheduler {
     /// the round.
     async fn record(&self, name: &Name, now: Clocks) -> Result<(), Failure> {
         let has_damage = (!self.is_store_sound().await).then_some(true);
-        let kms = self.backups.kms().ok_or(StoreError::Closed)?;
+        let core = self.backups.core().ok_or(StoreError::Closed)?;
         // An earlier round may have stored the backup.
         let age_millis = now.system.0.saturating_sub(name.time().0);
         let record = BackupRecord {
             number: name.number(),
             name: name.as_str().to_owned(),
             target: self.plan.target.clone(),
-            node: node_name(&kms).map(str::to_owned),
+            node: node_name(&core).map(str::to_owned),
             system_time: name.time().into(),
             domain_time: UnixMillis(now.domain.0.saturating_sub(age_millis)).into(),
             has_damage,
             has_journal: self.journal.is_some().then_some(true),
         };
         let event = self.event(CREATE_EVENT, Some(name))?;
-        let changes = record.changes(&kms)?;
+        let changes = record.changes(&core)?;
         let changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
         // Another node may lead by now.
-        kms.records.commit_from_any_node(changes).await
+        core.records.commit_from_any_node(changes).await
     }
 
     /// Removes the backups before `verified` that are not to be kept. One that cannot be removed
@@ -464,10 +464,10 @@ impl Scheduler {
             let mut after = None;
             loop {
                 aside().await;
-                let Some(kms) = self.backups.kms() else {
+                let Some(core) = self.backups.core() else {
                     return false;
                 };
-                match kms.records.find_damage(*table, after.as_ref()) {
+                match core.records.find_damage(*table, after.as_ref()) {
                     Ok(None) => break,
                     Ok(next) => after = next,
                     Err(failure) => {
@@ -478,8 +478,8 @@ impl Scheduler {
             }
         }
         self.backups
-            .kms()
-            .is_some_and(|kms| kms.records.damaged_records().is_empty())
+            .core()
+            .is_some_and(|core| core.records.damaged_records().is_empty())
     }
 
     async fn remove(&self, name: Name) -> Result<(), Fault> {
@@ -514,8 +514,10 @@ impl Scheduler {
     async fn audit(&self, operation: &str, name: Option<&Name>, outcome: Outcome) {
         let event = self.event(operation, name);
         let payload = event.and_then(|event| encoded(&Record { outcome, ..event }));
-        let is_written = match (self.backups.kms(), payload) {
-            (Some(kms), Ok(payload)) => kms.audit.append(payload, Durability::Synced).await.is_ok(),
+        let is_written = match (self.backups.core(), payload) {
+            (Some(core), Ok(payload)) => {
+                core.audit.append(payload, Durability::Synced).await.is_ok()
+            }
             _ => false,
         };
         if !is_written {
@@ -546,6 +548,6 @@ impl Scheduler {
     }
 }
 
-fn node_name(kms: &Kms) -> Option<&str> {
-    kms.nodes().map(|nodes| nodes.name())
+fn node_name(core: &Core) -> Option<&str> {
+    core.nodes().map(|nodes| nodes.name())
 }

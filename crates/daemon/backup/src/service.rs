@@ -10,11 +10,11 @@ use strongroom_core::catalog::Catalog;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::KeyProcess;
-use strongroom_core::kms::{Kms, Machine};
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::following::{Following, ServingOptions};
 use strongroom_core::storage::journal::Journal;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::{Core, Machine};
 use strongroom_core::{domain, runner};
 use strongroom_health::{Condition, Finding};
 use strongroom_key_protocol::command::GetStoreKeys;
@@ -32,13 +32,13 @@ use crate::serving::Serving;
 /// The server, as this crate sees it. Errors are texts for the operator.
 pub trait Host: Send + Sync {
     /// Returns the open records.
-    fn records(&self) -> Option<Arc<Kms>>;
+    fn records(&self) -> Option<Arc<Core>>;
 
     /// As [`Self::records`], but also while they are being opened or closed.
-    fn last_records(&self) -> Option<Arc<Kms>>;
+    fn last_records(&self) -> Option<Arc<Core>>;
 
     /// Returns the records from which a serving standby answers.
-    fn reads(&self) -> Option<Arc<Kms>>;
+    fn reads(&self) -> Option<Arc<Core>>;
 
     /// Opens those records, or updates what they derive from the store and the seal.
     fn open_reads(&self) -> Task<'_, Result<(), String>>;
@@ -237,8 +237,8 @@ impl Backups {
     /// Also notes it in the data folder. If that fails, the next start finds the same difference.
     pub(crate) fn set_provenance(&self, provenance: Provenance) {
         *locked(&self.provenance) = provenance;
-        if let Some(kms) = self.last_kms() {
-            kms.records.set_moved(provenance >= Provenance::Moved);
+        if let Some(core) = self.last_kms() {
+            core.records.set_moved(provenance >= Provenance::Moved);
         }
         if let Some(machine) = &self.site.machine
             && let Err(error) = identity::note(&self.site.data, machine, provenance)
@@ -254,11 +254,11 @@ impl Backups {
             .ok_or_else(|| Fault::local("the server is stopping"))
     }
 
-    pub(crate) fn kms(&self) -> Option<Arc<Kms>> {
+    pub(crate) fn core(&self) -> Option<Arc<Core>> {
         self.site.host.upgrade()?.records()
     }
 
-    pub(crate) fn last_kms(&self) -> Option<Arc<Kms>> {
+    pub(crate) fn last_kms(&self) -> Option<Arc<Core>> {
         self.site.host.upgrade()?.last_records()
     }
 

@@ -13,13 +13,13 @@ use std::time::Duration;
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Clock, UnixMillis};
 use strongroom_core::audit::log::AuditLog;
-use strongroom_core::kms::Machine;
-use strongroom_core::kms::standbys::standby_id;
 use strongroom_core::storage::following::{Age, Change, Following, ServingOptions};
 use strongroom_core::storage::journal::Moment;
 use strongroom_core::storage::records::Record;
 use strongroom_core::storage::records::standbys::StandbysRecord;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Machine;
+use strongroom_core::unsealed::standbys::standby_id;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::{Engine, SealedStore};
 
@@ -330,8 +330,8 @@ impl Update<'_> {
 impl Drop for Update<'_> {
     fn drop(&mut self) {
         // INVARIANT: the caches are empty before the standby states the new file's age.
-        if let Some(kms) = self.serving.host.upgrade().and_then(|host| host.reads()) {
-            kms.records.forget_all();
+        if let Some(core) = self.serving.host.upgrade().and_then(|host| host.reads()) {
+            core.records.forget_all();
         }
         self.serving.change_state(|state| state.file = self.file);
     }

@@ -21,12 +21,12 @@ use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
 use strongroom_core::audit::server_events::{encoded, of_server, put_hold};
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::state::hold;
 use strongroom_core::storage::journal::WAIT_MAX;
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::spans::PendingEnd;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Commit;
 
 pub use catch_up::CATCH_UP_FILE;
@@ -81,20 +81,20 @@ pub struct Opening {
 }
 
 impl Backups {
-    /// Restricts `kms` by what [`Self::prepare_opening`] has found, and keeps a server without a journal
-    /// from destroying anything before it has looked at its target. Call it before `kms` is used.
-    pub fn restrict_opened(&self, kms: &Kms) {
+    /// Restricts `core` by what [`Self::prepare_opening`] has found, and keeps a server without a journal
+    /// from destroying anything before it has looked at its target. Call it before `core` is used.
+    pub fn restrict_opened(&self, core: &Core) {
         if self.schedule.is_some() && self.journal.is_none() {
-            kms.records.set_target_check(None, false);
+            core.records.set_target_check(None, false);
         }
-        kms.records
+        core.records
             .set_moved(self.provenance() >= Provenance::Moved);
         if std::mem::take(&mut self.report().has_found_promotion) {
-            kms.records.note_promotion();
+            core.records.note_promotion();
         }
         if self.standby.get().is_some_and(|it| it.is_in_command()) {
             // It is being promoted itself.
-            kms.records.rule_out_promotion();
+            core.records.rule_out_promotion();
         }
     }
 
@@ -497,8 +497,8 @@ impl Backups {
 
     /// Lets a server with a serving standby be ready.
     pub(crate) fn rule_out_promotion(&self) {
-        if let Some(kms) = self.last_kms() {
-            kms.records.rule_out_promotion();
+        if let Some(core) = self.last_kms() {
+            core.records.rule_out_promotion();
         }
     }
 
@@ -526,17 +526,17 @@ fn unread_ends(store: &Subject, others: &[History]) -> Faults {
 }
 
 /// Stops the server for good, because the file `end` shows that a standby was promoted.
-pub(crate) async fn record_end(kms: &Kms, end: &JournalFile) -> Result<(), Failure> {
-    kms.records.note_promotion();
+pub(crate) async fn record_end(core: &Core, end: &JournalFile) -> Result<(), Failure> {
+    core.records.note_promotion();
     let time = iso8601(end.summary.made);
     let event = Record {
         details: Some(Value::texts([("promotionTime", time.as_str())])),
-        ..of_server(&kms.env, "SupersedeServer")?
+        ..of_server(&core.env, "SupersedeServer")?
     };
     let changes = Changes::default().put_outbox(&event.event_id, &encoded(&event)?);
     let supersede =
         |record: &mut JournalRecord| (record.ended, record.replaced) = (Some(end.id.time), None);
-    kms.records
+    core.records
         .commit_with_journal_record(changes.using_reserve(), supersede)
         .await
 }

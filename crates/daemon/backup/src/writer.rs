@@ -13,12 +13,12 @@ use std::time::Duration;
 
 use strongroom_base::Clock;
 use strongroom_core::failure::skip_damage;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::storage::journal::{Confirmation, Journal, Moment, holds_changes};
 use strongroom_core::storage::records::lineage::Progress;
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord};
+use strongroom_core::unsealed::Core;
 use strongroom_health::Condition;
 use strongroom_store::Snapshot;
 
@@ -65,7 +65,7 @@ pub struct Writer {
     target: Arc<dyn Target>,
     clock: Arc<dyn Clock>,
     /// The records and the term that the other fields belong to.
-    tenure: Option<(Weak<Kms>, Tenure)>,
+    tenure: Option<(Weak<Core>, Tenure)>,
     session: Option<Session>,
     interrupted: Option<Interrupted>,
     /// When the server, on hold, was last compared.
@@ -175,13 +175,13 @@ impl Writer {
 
     /// Returns the term in which the server writes the journal, and forgets any other.
     fn update_tenure(&mut self) -> Option<Tenure> {
-        let tenure = self.backups.last_kms().and_then(|kms| {
-            let is_held = kms.records.journals_hold();
-            let term = kms.records.leading_term()?;
-            (is_held || kms.records.writes_journal())
-                .then(|| (Arc::downgrade(&kms), Tenure { term, is_held }))
+        let tenure = self.backups.last_kms().and_then(|core| {
+            let is_held = core.records.journals_hold();
+            let term = core.records.leading_term()?;
+            (is_held || core.records.writes_journal())
+                .then(|| (Arc::downgrade(&core), Tenure { term, is_held }))
         });
-        let identity = |(kms, tenure): &(Weak<Kms>, Tenure)| (kms.as_ptr().addr(), *tenure);
+        let identity = |(core, tenure): &(Weak<Core>, Tenure)| (core.as_ptr().addr(), *tenure);
         if tenure.as_ref().map(identity) != self.tenure.as_ref().map(identity) {
             (self.session, self.interrupted, self.hold_checked) = (None, None, None);
             self.hold = Hold::Unexamined;
@@ -206,7 +206,7 @@ impl Writer {
         let is_held = self
             .backups
             .last_kms()
-            .is_some_and(|kms| !kms.may(Activity::RunSchedules));
+            .is_some_and(|core| !core.may(Activity::RunSchedules));
         self.refuse_backups(is_held);
         self.withdraw_reports();
         self.compare_hold().await;
@@ -236,8 +236,8 @@ impl Writer {
         };
         if !self
             .backups
-            .kms()
-            .is_some_and(|kms| kms.records.is(Restriction::Restored))
+            .core()
+            .is_some_and(|core| core.records.is(Restriction::Restored))
         {
             (self.hold_checked, self.backups.report().comparison) = (None, None);
             self.backups.report().compared_end = None;
@@ -346,8 +346,8 @@ impl Writer {
     }
 
     fn sharing(&self, claim: &Claim) -> Result<Option<Sharing>, Fault> {
-        let kms = self.backups.records_in(claim.term)?;
-        Ok(sharing::of_next_file(&kms, claim.last_sharing()))
+        let core = self.backups.records_in(claim.term)?;
+        Ok(sharing::of_next_file(&core, claim.last_sharing()))
     }
 
     /// Checks that the journal still ends where the claim expects it to, and that no server on hold has
@@ -437,10 +437,10 @@ impl Writer {
             has_other_history,
         }));
         // A branch has not seen the end of the journal that a standby follows.
-        if let Some(kms) = self.backups.last_kms()
-            && matches!(kms.records.lacks_journal_end(), Ok(false))
+        if let Some(core) = self.backups.last_kms()
+            && matches!(core.records.lacks_journal_end(), Ok(false))
         {
-            kms.records.rule_out_promotion();
+            core.records.rule_out_promotion();
         }
     }
 
@@ -516,9 +516,9 @@ impl Writer {
         if had_uncopied_revocations {
             self.journal.save_revocation_count().await;
         }
-        if let Ok(kms) = backups.records_in(term) {
-            let forgotten = kms.records.forget_uncopied(&uncopied).await;
-            kms.record_job("the count of uncopied keys", forgotten.as_ref().err());
+        if let Ok(core) = backups.records_in(term) {
+            let forgotten = core.records.forget_uncopied(&uncopied).await;
+            core.record_job("the count of uncopied keys", forgotten.as_ref().err());
         }
         Ok(())
     }
@@ -528,9 +528,9 @@ impl Writer {
         Session { claim, others, .. }: &mut Session,
         has_intents: bool,
     ) -> Result<(Draft, Snapshot), Fault> {
-        let kms = self.backups.records_in(claim.term)?;
-        let replica = kms.nodes().map(|nodes| nodes.replica());
-        let lineage = skip_damage(kms.records.read::<JournalRecord>(&JournalRecord::name()))?;
+        let core = self.backups.records_in(claim.term)?;
+        let replica = core.nodes().map(|nodes| nodes.replica());
+        let lineage = skip_damage(core.records.read::<JournalRecord>(&JournalRecord::name()))?;
         let lineage = lineage
             .flatten()
             .map(|stored| stored.record)
@@ -543,7 +543,7 @@ impl Writer {
             writer: claim.span,
             replaced: claim.replaced,
             setback: claim.last.as_ref().and_then(|last| last.link.setback),
-            log_segment: kms.audit.durable_end().segment,
+            log_segment: core.audit.durable_end().segment,
             cluster: replica.map(|replica| (replica.history(), replica.progress().position)),
             change: None,
             index: None,
@@ -562,7 +562,7 @@ impl Writer {
         if !others.is_empty() {
             link.set_settled_changes(settled_changes(&lineage, others));
         }
-        drop(kms);
+        drop(core);
         let (env, data) = (
             self.backups.site.env.clone(),
             self.backups.site.data.clone(),

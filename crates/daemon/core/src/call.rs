@@ -16,7 +16,6 @@ use crate::failure::Failure;
 use crate::identity::oidc::WebIdentity;
 use crate::identity::{Caller, Identity};
 use crate::keys::chosen::{Chosen, ChosenAccessKey, ChosenKey};
-use crate::kms::{FaultSubject, Kms};
 use crate::operation::{Answer, Input, Op};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::managed_keys::service_endpoint;
@@ -25,6 +24,7 @@ use crate::storage::records::{DenialRecord, GrantId};
 use crate::storage::repository::Changes;
 use crate::storage_priority::{Overdraft, StoragePriority};
 use crate::threads::scope;
+use crate::unsealed::{Core, FaultSubject};
 
 mod address;
 pub mod identity;
@@ -91,7 +91,7 @@ pub type Precondition<'p> = dyn Fn() -> Result<(), Failure> + Sync + 'p;
 /// An authenticated call.
 pub struct Call<'c> {
     /// The state of the unsealed server.
-    pub kms: &'c Kms,
+    pub core: &'c Core,
     /// The operation.
     pub op: &'static Op,
     /// The authenticated principal.
@@ -160,7 +160,7 @@ pub struct NotedDenial {
 impl<'c> Call<'c> {
     /// Creates a call with an empty audit trail.
     pub fn new(
-        kms: &'c Kms,
+        core: &'c Core,
         op: &'static Op,
         caller: Caller,
         region: Region,
@@ -168,9 +168,9 @@ impl<'c> Call<'c> {
         source: Source,
         input: Input<'c>,
     ) -> Self {
-        let event_id = uuid(&*kms.env.random);
+        let event_id = uuid(&*core.env.random);
         Self {
-            kms,
+            core,
             op,
             caller,
             region,
@@ -195,7 +195,7 @@ impl<'c> Call<'c> {
 
     /// Presets the key or access key that the call creates. Only a development server honours this.
     pub fn choose(&self, chosen: Chosen) {
-        if self.kms.settings.development.is_some() {
+        if self.core.settings.development.is_some() {
             // A call creates at most one key or access key.
             let _ = self.chosen.set(chosen);
         }
@@ -243,7 +243,7 @@ impl<'c> Call<'c> {
     /// Returns the attributes of the call that fault rules match on.
     pub(crate) fn fault_subject(&self) -> FaultSubject<'_> {
         FaultSubject {
-            kms: self.kms,
+            core: self.core,
             op: self.op,
             account: self.caller.account,
             callers: [&self.caller.arn, self.caller.principal_arn()],
@@ -385,7 +385,7 @@ impl<'c> Call<'c> {
     /// account can decode. Returns `None` if the caller may not learn whether the resource exists.
     pub fn encoded_denial(&self) -> Option<String> {
         let denial = self.take_denial().filter(|_| !self.is_unseen())?;
-        self.kms.records.encode_denial(denial.message)
+        self.core.records.encode_denial(denial.message)
     }
 
     /// Notes that the caller may not learn whether the named resource exists.
@@ -419,17 +419,17 @@ impl<'c> Call<'c> {
         };
         let record = self.encoded_record(time, &Outcome::Success)?;
         let mut changes = changes.put_outbox(&self.event_id, &record);
-        if let Some(watcher) = &self.kms.settings.audit_watcher {
+        if let Some(watcher) = &self.core.settings.audit_watcher {
             changes = watcher
-                .stage(self.kms, &record, self.parameters.get(), changes)
+                .stage(self.core, &record, self.parameters.get(), changes)
                 .await;
         }
         let (account, overdraft) = (self.caller.account, Overdraft::of(self.op));
-        let changes = self.kms.records.charge(account, changes, overdraft)?;
-        let changes = self.kms.records.copy_key_material(changes).await?;
+        let changes = self.core.records.charge(account, changes, overdraft)?;
+        let changes = self.core.records.copy_key_material(changes).await?;
         let _guard = guard.await?;
         self.precondition.map_or(Ok(()), |check| check())?;
-        self.kms.records.commit(changes).await?;
+        self.core.records.commit(changes).await?;
         scope::note_commit();
         self.trail().committed = true;
         Ok(())
@@ -551,7 +551,7 @@ impl<'c> Call<'c> {
         parameters: Option<Value>,
     ) -> Record {
         Record {
-            event_id: uuid(&*self.kms.env.random),
+            event_id: uuid(&*self.core.env.random),
             operation: operation.to_owned(),
             region: key.name.region.clone(),
             source_address: SELF.to_owned(),

@@ -13,13 +13,13 @@ use crate::dependents;
 use crate::failure::Failure;
 use crate::harm::{Declaration, Events};
 use crate::held_work::HeldWork;
-use crate::kms::Kms;
 use crate::operation::{Op, Service};
 use crate::request::Run;
 use crate::restriction::Activity;
 use crate::runner::{self, Routine};
 use crate::storage::records::Reencode;
 use crate::storage_priority::StoragePriority;
+use crate::unsealed::Core;
 
 /// A boxed future. Boxing makes the service's crate compile it, instead of each crate that awaits it.
 pub type Task<'k, T> = Pin<Box<dyn Future<Output = T> + Send + 'k>>;
@@ -32,17 +32,17 @@ pub struct Definition {
     /// The operations, as written by [`table!`](crate::table).
     pub tables: &'static [&'static [Row]],
     /// Migrates or creates records after unsealing, before any call is served.
-    pub prepare: fn(&Arc<Kms>) -> Task<'_, ()>,
+    pub prepare: fn(&Arc<Core>) -> Task<'_, ()>,
     /// Registers handlers for messages from other nodes. Called only in a cluster.
-    pub serve_nodes: fn(&Arc<Kms>),
+    pub serve_nodes: fn(&Arc<Core>),
     /// Background work, which [`crate::timers`] runs on every node.
     pub jobs: &'static [Job],
     /// Reports the work that waits while a restored server is on hold. If the hold is about to end,
     /// it also prepares the records for that. It may run repeatedly.
-    pub held_work: for<'k> fn(&'k Kms, &'k mut HeldWork) -> Task<'k, Result<(), Failure>>,
+    pub held_work: for<'k> fn(&'k Core, &'k mut HeldWork) -> Task<'k, Result<(), Failure>>,
     /// Returns the service's health conditions. It runs every second, so slow checks belong in a
-    /// task that posts to [`Kms::health`]. If an account is named, others may be left out.
-    pub health: fn(&Kms, Option<AccountId>) -> Result<Vec<Finding>, Failure>,
+    /// task that posts to [`Core::health`]. If an account is named, others may be left out.
+    pub health: fn(&Core, Option<AccountId>) -> Result<Vec<Finding>, Failure>,
     /// The kinds of its resources that stop working without their KMS key.
     pub dependents: &'static [dependents::Kind],
     /// Its own tables in the store.
@@ -117,7 +117,7 @@ impl Definition {
     }
 }
 
-/// Background work of a service. A job that changes records holds `kms.lead()` meanwhile.
+/// Background work of a service. A job that changes records holds `core.lead()` meanwhile.
 pub struct Job {
     /// Names the job in the log if it fails.
     pub name: &'static str,
@@ -132,8 +132,8 @@ pub(crate) enum Work {
     LongRunning(RunTask),
 }
 
-type RunTask = fn(Weak<Kms>) -> Task<'static, ()>;
-pub(crate) type RunJob = fn(&Arc<Kms>) -> Task<'_, Result<(), Failure>>;
+type RunTask = fn(Weak<Core>) -> Task<'static, ()>;
+pub(crate) type RunJob = fn(&Arc<Core>) -> Task<'_, Result<(), Failure>>;
 
 impl Job {
     /// Returns a job that waits while the server is on hold.
@@ -144,7 +144,7 @@ impl Job {
     /// Returns a job that repeats `R` in a task of its own until the records close. A hold cancels
     /// it, even during a round, and it starts again from `R::default()`.
     pub const fn routine<R: Routine + Default + 'static>(name: &'static str) -> Self {
-        Self::long_running(name, |kms| Box::pin(runner::repeat(kms, R::default())))
+        Self::long_running(name, |core| Box::pin(runner::repeat(core, R::default())))
     }
 
     /// As [`Self::routine`], for a task that has its own loop. It must end when the records close.

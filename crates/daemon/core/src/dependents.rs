@@ -23,11 +23,11 @@ use crate::access::resolve::{self, Naming, Reference};
 use crate::catalog::Task;
 use crate::failure::{Failure, skip_damage};
 use crate::identity::Caller;
-use crate::kms::Kms;
 use crate::storage::key::Key;
 use crate::storage::records::{KeyRecord, Millis, Record};
 use crate::storage::scan::RECORDS_AT_ONCE;
 use crate::threads::aside::aside;
+use crate::unsealed::Core;
 
 /// The most resources that one group names.
 const RESOURCES_MAX: usize = 100;
@@ -129,7 +129,7 @@ struct Paging {
 /// The search for one kind of dependents.
 pub struct Search<'s> {
     /// The server.
-    pub kms: &'s Kms,
+    pub core: &'s Core,
     /// The keys whose dependents are wanted.
     pub keys: &'s [&'s Key],
     /// The caller. A search without one needs no permission.
@@ -143,8 +143,8 @@ pub struct Search<'s> {
 }
 
 /// Returns all kinds of dependents, in the order of the catalog.
-pub fn kinds(kms: &Kms) -> Vec<&'static Kind> {
-    let definitions = kms.catalog.definitions();
+pub fn kinds(core: &Core) -> Vec<&'static Kind> {
+    let definitions = core.catalog.definitions();
     definitions
         .flat_map(|definition| definition.dependents)
         .collect()
@@ -153,7 +153,7 @@ pub fn kinds(kms: &Kms) -> Vec<&'static Kind> {
 /// Returns the dependents of one kind in the caller's account, from `start` on. Unlike [`find`], it
 /// names every resource, and has a gap only if it would name one that the caller may not list.
 pub async fn page(
-    kms: &Kms,
+    core: &Core,
     requester: &Requester<'_>,
     key: &Key,
     kind: &'static Kind,
@@ -161,7 +161,7 @@ pub async fn page(
 ) -> Result<Page, Failure> {
     let mut found = BTreeMap::from([(key.arn.clone(), Dependents::default())]);
     let mut search = Search {
-        kms,
+        core,
         keys: &[key],
         requester: Some(requester),
         account: Some(requester.caller.account),
@@ -187,18 +187,18 @@ pub async fn page(
 /// Returns the dependents of each of `keys`, by its ARN. It reads each resource of the caller's
 /// account once, or without a caller those of all accounts.
 pub async fn find(
-    kms: &Kms,
+    core: &Core,
     requester: Option<&Requester<'_>>,
     keys: &[Arc<Key>],
 ) -> Result<BTreeMap<String, Dependents>, Failure> {
     let account = requester.map(|requester| requester.caller.account);
-    find_in(kms, requester, account, keys).await
+    find_in(core, requester, account, keys).await
 }
 
 /// Returns whether dependents can postpone the deletion of `key`. A development server keeps the
 /// date, as AWS does.
-pub fn can_hold(kms: &Kms, key: &KeyRecord) -> bool {
-    kms.hooks().is_none()
+pub fn can_hold(core: &Core, key: &KeyRecord) -> bool {
+    core.hooks().is_none()
         && key.loss_confirmed.is_none()
         && key.deletion != Some(Millis::DELETION_BEGUN)
 }
@@ -206,11 +206,11 @@ pub fn can_hold(kms: &Kms, key: &KeyRecord) -> bool {
 /// Returns those `keys` of `account` that certainly have no live dependent there. No other account
 /// is read, so neither its data nor its damaged records can veto a deletion.
 pub(crate) async fn unneeded(
-    kms: &Kms,
+    core: &Core,
     account: AccountId,
     mut keys: Vec<Arc<Key>>,
 ) -> Result<Vec<Arc<Key>>, Failure> {
-    let found = find_in(kms, None, Some(account), &keys).await?;
+    let found = find_in(core, None, Some(account), &keys).await?;
     keys.retain(|key| {
         found
             .get(&key.arn)
@@ -220,7 +220,7 @@ pub(crate) async fn unneeded(
 }
 
 async fn find_in(
-    kms: &Kms,
+    core: &Core,
     requester: Option<&Requester<'_>>,
     account: Option<AccountId>,
     keys: &[Arc<Key>],
@@ -229,7 +229,7 @@ async fn find_in(
         .iter()
         .map(|key| (key.arn.clone(), Dependents::default()))
         .collect();
-    for kind in kinds(kms) {
+    for kind in kinds(core) {
         let keys: Vec<&Key> = keys
             .iter()
             .map(Arc::as_ref)
@@ -239,7 +239,7 @@ async fn find_in(
             continue;
         }
         let mut search = Search {
-            kms,
+            core,
             keys: &keys,
             requester,
             account,
@@ -256,7 +256,7 @@ async fn find_in(
             }
         }
     }
-    if !matches!(kms.may_lack_use(None), Ok(false)) {
+    if !matches!(core.may_lack_use(None), Ok(false)) {
         for dependents in found.values_mut() {
             dependents.gaps.insert(SILENT_STANDBY.to_owned());
         }
@@ -266,7 +266,7 @@ async fn find_in(
 
 /// Returns the key that an ID, alias or ARN means in `account` and `region`, if there is one.
 pub fn resolve_key(
-    kms: &Kms,
+    core: &Core,
     account: AccountId,
     region: &Region,
     key_id: &str,
@@ -274,10 +274,10 @@ pub fn resolve_key(
     let owner = Caller::root(account, String::new(), region);
     let key = Reference::parse(key_id, Naming::KeyOrAlias, &owner, region)
         .map_err(Failure::from)
-        .and_then(|reference| resolve::key(&kms.records, &reference));
+        .and_then(|reference| resolve::key(&core.records, &reference));
     match key {
         Err(Failure::Refused(_)) => Ok(None),
-        key => Ok(Some(kms.as_of_now(key?))),
+        key => Ok(Some(core.as_of_now(key?))),
     }
 }
 
@@ -333,7 +333,7 @@ impl Search<'_> {
         loop {
             aside().await;
             // A visit can read further records.
-            let page = self.kms.records.list_readable::<R>(
+            let page = self.core.records.list_readable::<R>(
                 table,
                 leading.as_slice(),
                 after.as_ref(),
@@ -388,7 +388,7 @@ impl Search<'_> {
         region: &Region,
         key_id: &str,
     ) -> Result<Option<Arc<Key>>, Failure> {
-        resolve_key(self.kms, account, region, key_id)
+        resolve_key(self.core, account, region, key_id)
     }
 
     /// Adds a resource, if `key_arn` is one of the keys.

@@ -31,9 +31,9 @@ use crate::audit::server_events::encoded;
 use crate::failure::{Cause, Failure};
 use crate::key_process::anchor::AnchorFile;
 use crate::key_process::{Answer, CallError, Client};
-use crate::kms::Kms;
 use crate::storage::records::{self, AccessKeyRecord, AuditKeyRecord, KeyRecord, Stored};
 use crate::storage::repository::{Changes, Readable};
+use crate::unsealed::Core;
 
 pub use distribution::staged_seals;
 
@@ -295,62 +295,62 @@ pub struct Rotation {
 
 /// Creates a new domain key and rewraps all tokens under it, while the server keeps serving. Tokens
 /// left over from an earlier rotation are rewrapped first.
-pub async fn rotate(kms: &Arc<Kms>, folder: &Folder) -> Result<Rotation, DomainError> {
+pub async fn rotate(core: &Arc<Core>, folder: &Folder) -> Result<Rotation, DomainError> {
     let mut rotation = Rotation {
-        epoch: kms.key_process.call(&GetStatus {}).await?.epoch,
+        epoch: core.key_process.call(&GetStatus {}).await?.epoch,
         ..Rotation::default()
     };
     // An unreadable record must not prevent the creation of a new domain key.
-    if let Err(error) = rewrap_all(kms, &mut rotation).await {
+    if let Err(error) = rewrap_all(core, &mut rotation).await {
         tracing::warn!(%error, "cannot rewrap all keys left over from an earlier rotation");
     }
-    let record = record_of(kms, "RotateDomain")?;
-    let change = propose(kms, || kms.key_process.call(&RotateDomain {})).await?;
-    commit_change(kms, folder, &change, &record).await?;
+    let record = record_of(core, "RotateDomain")?;
+    let change = propose(core, || core.key_process.call(&RotateDomain {})).await?;
+    commit_change(core, folder, &change, &record).await?;
     // Tokens that are being created under the old epoch must be committed before the scan.
-    kms.wait_for_tokens().await;
-    rotation.epoch = kms.key_process.call(&GetStatus {}).await?.epoch;
-    rewrap_all(kms, &mut rotation).await?;
+    core.wait_for_tokens().await;
+    rotation.epoch = core.key_process.call(&GetStatus {}).await?.epoch;
+    rewrap_all(core, &mut rotation).await?;
     Ok(rotation)
 }
 
 /// Destroys the domain key of `epoch`, unless stored tokens still use it. Anything wrapped under it
 /// in any copy of the store becomes unrecoverable.
-pub async fn retire(kms: &Kms, folder: &Folder, epoch: u32) -> Result<(), DomainError> {
-    if kms.key_process.call(&GetStatus {}).await?.epoch == epoch {
+pub async fn retire(core: &Core, folder: &Folder, epoch: u32) -> Result<(), DomainError> {
+    if core.key_process.call(&GetStatus {}).await?.epoch == epoch {
         return Err(CallError::Refused(Code::EpochRefused).into());
     }
-    if !kms.records.health().surveyed {
+    if !core.records.health().surveyed {
         return Err(DomainError::NotSurveyed);
     }
-    kms.wait_for_tokens().await;
-    let left = count_tokens(kms, epoch).await?;
+    core.wait_for_tokens().await;
+    let left = count_tokens(core, epoch).await?;
     if left > 0 {
         return Err(DomainError::EpochInUse(left));
     }
-    let record = record_of(kms, "RetireEpoch")?;
-    let change = propose(kms, || kms.key_process.call(&RetireEpoch { epoch })).await?;
-    let retired = commit_change(kms, folder, &change, &record).await;
+    let record = record_of(core, "RetireEpoch")?;
+    let change = propose(core, || core.key_process.call(&RetireEpoch { epoch })).await?;
+    let retired = commit_change(core, folder, &change, &record).await;
     // Session secrets under that epoch are now invalid, so drop the signing keys derived from them.
-    kms.signers.forget_keys();
+    core.signers.forget_keys();
     retired
 }
 
 /// Proposes a change to the key process, first abandoning any that an earlier attempt left pending.
 pub async fn propose<R: for<'b> Field<'b>>(
-    kms: &Kms,
+    core: &Core,
     ask: impl Fn() -> Answer<R>,
 ) -> Result<R, DomainError> {
-    kms.records.announce_seal_change().await?;
+    core.records.announce_seal_change().await?;
     match ask().await {
         Err(CallError::Refused(Code::ChangePending)) => {
-            let version = kms
+            let version = core
                 .key_process
                 .call(&GetStatus {})
                 .await?
                 .seal_version
                 .saturating_add(1);
-            kms.key_process.call(&Abandon { version }).await?;
+            core.key_process.call(&Abandon { version }).await?;
             Ok(ask().await?)
         }
         other => Ok(other?),
@@ -360,31 +360,31 @@ pub async fn propose<R: for<'b> Field<'b>>(
 /// Makes a pending change durable and then activates it. The folder's lock excludes other writers
 /// of `hsm.seal`.
 pub async fn commit_change(
-    kms: &Kms,
+    core: &Core,
     folder: &Folder,
     change: &PendingChange,
     record: &Record,
 ) -> Result<(), DomainError> {
-    if let Some(nodes) = kms.nodes() {
-        distribution::commit(kms, nodes, change, record).await?;
-        kms.records.flush_journal().await;
+    if let Some(nodes) = core.nodes() {
+        distribution::commit(core, nodes, change, record).await?;
+        core.records.flush_journal().await;
         return Ok(());
     }
     let version = change.version;
     if let Err(error) = folder.replace_file(SEAL_FILE, &change.seal) {
-        kms.key_process.call(&Abandon { version }).await?;
+        core.key_process.call(&Abandon { version }).await?;
         return Err(error.into());
     }
     // A durable change is audited even if its confirmation fails. It is also confirmed even if the
     // audit write fails, because the file and the key process must not disagree.
-    let recorded = append_audit_record(kms, record).await;
+    let recorded = append_audit_record(core, record).await;
     for _ in 0..CONFIRM_ATTEMPTS_MAX {
-        match kms.key_process.call(&Confirm { version }).await {
+        match core.key_process.call(&Confirm { version }).await {
             Ok(_) => {
                 // The anchor must record the new seal, so that a rollback to the old one is
                 // detected.
-                let stated = kms.records.restate().await;
-                kms.records.flush_journal().await;
+                let stated = core.records.restate().await;
+                core.records.flush_journal().await;
                 return recorded.and(stated.map_err(DomainError::NotStated));
             }
             // The command was not sent, so it is safe to retry.
@@ -396,18 +396,21 @@ pub async fn commit_change(
 }
 
 /// Durably writes the audit record of an operator's `operation` on the domain.
-pub async fn write_audit_record(kms: &Kms, operation: &str) -> Result<(), DomainError> {
-    append_audit_record(kms, &record_of(kms, operation)?).await
+pub async fn write_audit_record(core: &Core, operation: &str) -> Result<(), DomainError> {
+    append_audit_record(core, &record_of(core, operation)?).await
 }
 
-fn record_of(kms: &Kms, operation: &str) -> Result<Record, Failure> {
-    Ok(server_events::of_server(&kms.env, operation)?)
+fn record_of(core: &Core, operation: &str) -> Result<Record, Failure> {
+    Ok(server_events::of_server(&core.env, operation)?)
 }
 
 /// Appends `record` to the audit log, and waits until it is durable.
-pub async fn append_audit_record(kms: &Kms, record: &Record) -> Result<(), DomainError> {
-    let appended = kms.audit.append(encoded(record)?, Durability::Synced).await;
-    kms.wait_for_audit_copies().await;
+pub async fn append_audit_record(core: &Core, record: &Record) -> Result<(), DomainError> {
+    let appended = core
+        .audit
+        .append(encoded(record)?, Durability::Synced)
+        .await;
+    core.wait_for_audit_copies().await;
     Ok(appended.map_err(|_| Failure::Internal(Cause::Audit))?)
 }
 
@@ -416,14 +419,14 @@ fn epoch_of(token: &[u8]) -> u32 {
 }
 
 /// Rewraps every token that is not under the rotation's epoch.
-async fn rewrap_all(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
+async fn rewrap_all(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     for _ in 0..REWRAP_PASSES_MAX {
         rotation.left = 0;
-        rewrap_keys(kms, rotation).await?;
-        rewrap_access_keys(kms, rotation).await?;
-        rewrap_audit_keys(kms, rotation).await?;
-        mfa_devices::rewrap(kms, rotation).await?;
-        service_keys::rewrap(kms, rotation).await?;
+        rewrap_keys(core, rotation).await?;
+        rewrap_access_keys(core, rotation).await?;
+        rewrap_audit_keys(core, rotation).await?;
+        mfa_devices::rewrap(core, rotation).await?;
+        service_keys::rewrap(core, rotation).await?;
         if rotation.left == 0 {
             break;
         }
@@ -431,16 +434,16 @@ async fn rewrap_all(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), Domai
     Ok(())
 }
 
-async fn rewrap_keys(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
+async fn rewrap_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let mut after = None;
     loop {
-        let page = rotation.read_page::<KeyRecord>(kms, Table::Keys, after.as_ref())?;
+        let page = rotation.read_page::<KeyRecord>(core, Table::Keys, after.as_ref())?;
         let old = page
             .records
             .into_iter()
             .filter(|stored| tokens(&stored.record).any(|token| epoch_of(token) != epoch));
-        rotation.count(together(old.map(|stored| rewrap_key(Arc::clone(kms), stored))).await)?;
+        rotation.count(together(old.map(|stored| rewrap_key(Arc::clone(core), stored))).await)?;
         match page.next {
             Some(cursor) => after = Some(cursor),
             None => return Ok(()),
@@ -448,29 +451,30 @@ async fn rewrap_keys(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), Doma
     }
 }
 
-async fn rewrap_key(kms: Arc<Kms>, stored: Stored<KeyRecord>) -> Result<(), Failure> {
+async fn rewrap_key(core: Arc<Core>, stored: Stored<KeyRecord>) -> Result<(), Failure> {
     let mut record = stored.record;
     for material in &mut record.materials {
         if let Some(token) = &material.token {
-            let rewrapped = kms.key_process.call(&Rewrap { token }).await?;
+            let rewrapped = core.key_process.call(&Rewrap { token }).await?;
             material.token = Some(rewrapped.token);
         }
     }
     let changes = Changes::default().put_key(Expect::At(stored.version), &record);
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }
 
-async fn rewrap_access_keys(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
+async fn rewrap_access_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let mut after = None;
     loop {
-        let page = rotation.read_page::<AccessKeyRecord>(kms, Table::AccessKeys, after.as_ref())?;
+        let page =
+            rotation.read_page::<AccessKeyRecord>(core, Table::AccessKeys, after.as_ref())?;
         let old = page
             .records
             .into_iter()
             .filter(|stored| epoch_of(&stored.record.token) != epoch);
         rotation
-            .count(together(old.map(|stored| rewrap_access_key(Arc::clone(kms), stored))).await)?;
+            .count(together(old.map(|stored| rewrap_access_key(Arc::clone(core), stored))).await)?;
         match page.next {
             Some(cursor) => after = Some(cursor),
             None => return Ok(()),
@@ -478,40 +482,43 @@ async fn rewrap_access_keys(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(
     }
 }
 
-async fn rewrap_access_key(kms: Arc<Kms>, stored: Stored<AccessKeyRecord>) -> Result<(), Failure> {
+async fn rewrap_access_key(
+    core: Arc<Core>,
+    stored: Stored<AccessKeyRecord>,
+) -> Result<(), Failure> {
     let mut record = stored.record;
     let command = Rewrap {
         token: &record.token,
     };
-    record.token = kms.key_process.call(&command).await?.token;
+    record.token = core.key_process.call(&command).await?.token;
     let changes = Changes::default().put_access_key(Expect::At(stored.version), &record);
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }
 
 /// One page suffices, because there are at most
 /// [`AUDIT_KEYS_MAX`](crate::storage::repository::AUDIT_KEYS_MAX) keys.
-async fn rewrap_audit_keys(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
+async fn rewrap_audit_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
-    let keys = kms.records.readable_audit_keys()?;
+    let keys = core.records.readable_audit_keys()?;
     rotation.left += keys.skipped as u64;
     let listed = keys.records.into_iter();
     let old = listed.filter(|stored| has_other_epoch(&stored.record, epoch));
-    rotation.count(together(old.map(|stored| rewrap_audit_key(Arc::clone(kms), stored))).await)?;
+    rotation.count(together(old.map(|stored| rewrap_audit_key(Arc::clone(core), stored))).await)?;
     // The audit signer must load the new tokens before the old ones are refused.
-    Ok(kms.audit_keys.refresh(&kms.records)?)
+    Ok(core.audit_keys.refresh(&core.records)?)
 }
 
 fn has_other_epoch(record: &AuditKeyRecord, epoch: u32) -> bool {
     (record.token.as_ref()).is_some_and(|token| epoch_of(token) != epoch)
 }
 
-async fn rewrap_audit_key(kms: Arc<Kms>, stored: Stored<AuditKeyRecord>) -> Result<(), Failure> {
+async fn rewrap_audit_key(core: Arc<Core>, stored: Stored<AuditKeyRecord>) -> Result<(), Failure> {
     let mut record = stored.record;
     if let Some(token) = &record.token {
-        record.token = Some(kms.key_process.call(&Rewrap { token }).await?.token);
+        record.token = Some(core.key_process.call(&Rewrap { token }).await?.token);
     }
     let changes = Changes::default().put_audit_key(Expect::At(stored.version), &record);
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }
 
 /// Runs the work of one page concurrently, so that its commits share disk syncs.
@@ -531,11 +538,11 @@ impl Rotation {
     /// Reads the next records to rewrap, and counts the damaged ones as left.
     fn read_page<R: records::Record>(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         table: Table,
         after: Option<&Cursor>,
     ) -> Result<Readable<R>, Failure> {
-        let page = kms.records.list_readable(table, &[], after, PAGE)?;
+        let page = core.records.list_readable(table, &[], after, PAGE)?;
         self.left += page.skipped as u64;
         Ok(page)
     }
@@ -570,11 +577,11 @@ fn tokens(record: &KeyRecord) -> impl Iterator<Item = &[u8]> {
 }
 
 /// INVARIANT: it fails on a damaged record, which may need the epoch once it is repaired.
-async fn count_tokens(kms: &Kms, epoch: u32) -> Result<u64, DomainError> {
+async fn count_tokens(core: &Core, epoch: u32) -> Result<u64, DomainError> {
     let mut count = 0;
     let mut after = None;
     loop {
-        let page = kms.records.list_all_keys(after.as_ref(), PAGE)?;
+        let page = core.records.list_all_keys(after.as_ref(), PAGE)?;
         let all = page
             .records
             .iter()
@@ -589,7 +596,7 @@ async fn count_tokens(kms: &Kms, epoch: u32) -> Result<u64, DomainError> {
     }
     let mut after = None;
     loop {
-        let page = kms.records.list_all_access_keys(after.as_ref(), PAGE)?;
+        let page = core.records.list_all_access_keys(after.as_ref(), PAGE)?;
         let all = page
             .records
             .iter()
@@ -601,9 +608,9 @@ async fn count_tokens(kms: &Kms, epoch: u32) -> Result<u64, DomainError> {
         }
         tokio::task::yield_now().await;
     }
-    count += mfa_devices::count(kms, epoch).await?;
-    count += service_keys::count(kms, epoch)?;
-    let audit_keys = kms.records.list_audit_keys()?;
+    count += mfa_devices::count(core, epoch).await?;
+    count += service_keys::count(core, epoch)?;
+    let audit_keys = core.records.list_audit_keys()?;
     let all = audit_keys
         .iter()
         .filter_map(|stored| stored.record.token.as_deref());

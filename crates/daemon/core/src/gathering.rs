@@ -15,13 +15,13 @@ pub use metrics::{samples, series};
 pub use uses::{access_key_use, check_standbys, key_use, known_use};
 
 use crate::failure::{Failure, refuse_with};
-use crate::kms::{Kms, standbys};
+use crate::unsealed::{Core, standbys};
 
 /// Registers the handlers that answer these reads for other nodes.
-pub fn register(kms: &Arc<Kms>) {
-    metrics::register(kms);
-    uses::register(kms);
-    standbys::register(kms);
+pub fn register(core: &Arc<Core>) {
+    metrics::register(core);
+    uses::register(core);
+    standbys::register(core);
 }
 
 /// Returns the failure of a read that another node did not answer. `exception` is the service's

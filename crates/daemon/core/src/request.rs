@@ -71,14 +71,14 @@ pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
 
 async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<Vec<u8>, Failure> {
     let arrived = Instant::now();
-    let _running = call.kms.nodes().map(|nodes| nodes.count_call());
-    let result = match call.kms.records.following() {
+    let _running = call.core.nodes().map(|nodes| nodes.count_call());
+    let result = match call.core.records.following() {
         // Boxed, so that it does not enlarge the future of every call.
         Some(following) => Box::pin(standby::run(call, following, run, needs_turn)).await,
         None => admit_and_run(call, run, needs_turn).await,
     };
     // No key or plaintext leaves after `seal`. A change that was made is still reported.
-    let result = match call.kms.records.is(Restriction::Sealed)
+    let result = match call.core.records.is(Restriction::Sealed)
         && call.op.audit != AuditClass::Mutation
         && !call.is_committed()
     {
@@ -98,13 +98,13 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
     let mut result = record(call, result).await;
     // The outermost call waits, because an inner one runs under its locks.
     if needs_turn && may_have_revoked(call, &result) {
-        result = call.kms.records.copy_revocation().await.and(result);
+        result = call.core.records.copy_revocation().await.and(result);
     }
     hide(call, arrived).await;
     let took = arrived.elapsed();
     count(call, CallResult::from(&result), took);
     // A standby stores no samples.
-    if call.kms.records.following().is_none() {
+    if call.core.records.following().is_none() {
         measurements::note(call, result.as_ref().err(), took);
     }
     result
@@ -113,7 +113,7 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
 async fn admit_and_run(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<Vec<u8>, Failure> {
     match (admit(call), needs_turn) {
         (Ok(()), true) => match scheduling::start(call).await {
-            Ok(_) if call.kms.records.is(Restriction::Sealed) => Err(Restriction::Sealed.into()),
+            Ok(_) if call.core.records.is(Restriction::Sealed) => Err(Restriction::Sealed.into()),
             Ok(_place) => run(call).await,
             Err(throttled) => Err(throttled.into()),
         },
@@ -171,16 +171,16 @@ pub async fn settled<T>(
 /// Checks the quotas and free space before `call` starts. Errors: ThrottlingException, or for a
 /// change, a full disk.
 fn admit(call: &Call<'_>) -> Result<(), Failure> {
-    if let Some(quotas) = call.kms.quotas() {
+    if let Some(quotas) = call.core.quotas() {
         quotas.spend(
-            call.kms,
+            call.core,
             call.op,
             &call.input,
             (call.caller.account, &call.region),
         )?;
     }
     match call.op.audit {
-        AuditClass::Mutation => call.kms.check_room_for(call.op),
+        AuditClass::Mutation => call.core.check_room_for(call.op),
         AuditClass::Read | AuditClass::Cryptographic | AuditClass::Issue => Ok(()),
     }
 }
@@ -257,7 +257,7 @@ pub async fn run<O: Operation>(call: &Call<'_>, input: &O::Input) -> Result<O::O
         // Each attempt is authorized again, because the policies may have changed too.
         let failure = match authorize::<O>(call, input, &targets) {
             Ok(request) => {
-                if call.kms.records.following().is_some() {
+                if call.core.records.following().is_some() {
                     standby::check_keys(call, &mut request.keys())?;
                 }
                 match O::run(request).await {
@@ -279,7 +279,7 @@ pub async fn lock_and_reauthorize<'r, O: Operation>(
     resource: &(impl Hash + Sync),
 ) -> Result<(WriteGuard, Authorized<'r, O>), Failure> {
     let (call, input) = (request.call(), request.input());
-    let guard = call.kms.locks.write(class, resource).await;
+    let guard = call.core.locks.write(class, resource).await;
     call.begin_attempt();
     Ok((guard, authorize::<O>(call, input, &O::targets(input))?))
 }
@@ -294,7 +294,7 @@ pub async fn record(call: &Call<'_>, result: Result<Vec<u8>, Failure>) -> Result
     if call.op.audit == AuditClass::Mutation && result.as_ref().is_err_and(Failure::is_uncertain) {
         return result;
     }
-    let time = call.kms.env.clock.now();
+    let time = call.core.env.clock.now();
     let outcome = match &result {
         Ok(_) => Outcome::Success,
         Err(failure) => {
@@ -311,12 +311,12 @@ pub async fn record(call: &Call<'_>, result: Result<Vec<u8>, Failure>) -> Result
         scope::release();
     }
     let appended =
-        scope::waiting_for(Wait::AuditWrite, call.kms.audit.append(record, durability)).await;
+        scope::waiting_for(Wait::AuditWrite, call.core.audit.append(record, durability)).await;
     appended.map_err(|_| Failure::Internal(Cause::Audit))?;
     if result.is_ok() {
         note_use(call, time);
         if call.op.audit == AuditClass::Mutation {
-            call.kms.wait_for_audit_copies().await;
+            call.core.wait_for_audit_copies().await;
         }
     }
     result
@@ -343,15 +343,15 @@ fn note_use(call: &Call<'_>, time: UnixMillis) {
         request_id: call.request_id,
     };
     call.with_touched_keys(|keys| {
-        call.kms.last_uses.note(&call.caller.account, used, keys);
-        if call.kms.records.following().is_none() {
-            series::note_request(&call.kms.measurements, operation, keys, time);
+        call.core.last_uses.note(&call.caller.account, used, keys);
+        if call.core.records.following().is_none() {
+            series::note_request(&call.core.measurements, operation, keys, time);
         }
     });
 }
 
 fn count(call: &Call<'_>, result: CallResult, took: Duration) {
-    call.kms.metrics.note_call(call.op.number, result, took);
+    call.core.metrics.note_call(call.op.number, result, took);
     tracing::debug!(
         request_id = call.request_id,
         service = call.op.service.name,

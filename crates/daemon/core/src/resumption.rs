@@ -11,10 +11,10 @@ use crate::access::guardrails::Unchanged;
 use crate::audit::server_events::{encoded, of_server, put_hold};
 use crate::failure::{Failure, skip_damage};
 use crate::held_work::{HeldWork, Intent, Kind};
-use crate::kms::Kms;
 use crate::storage::records::lineage::Settled;
 use crate::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use crate::storage::repository::Changes;
+use crate::unsealed::Core;
 
 /// Keeps a second operator from changing records after the first has ended the hold.
 #[derive(Default)]
@@ -25,17 +25,17 @@ struct Turn(tokio::sync::Mutex<()>);
 ///
 /// The hold ends last, so a failure leaves at most some deletions postponed.
 pub async fn review(
-    kms: &Kms,
+    core: &Core,
     intent: Intent,
     settled: &[Settled],
 ) -> Result<Option<HeldWork>, Unchanged> {
-    let turn = kms.extensions.get::<Turn>();
+    let turn = core.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
-    kms.store_hold(put_hold).await?;
-    let (expect, stored) = kms.records.read_replaceable(&RestoreRecord::name())?;
+    core.store_hold(put_hold).await?;
+    let (expect, stored) = core.records.read_replaceable(&RestoreRecord::name())?;
     // A damaged record may have been that of a hold.
     let restore = stored.unwrap_or(RestoreRecord {
-        time: kms.env.clock.now().into(),
+        time: core.env.clock.now().into(),
         history: None,
         previous: None,
         cause: None,
@@ -43,41 +43,41 @@ pub async fn review(
     if expect == Expect::Absent || restore.history.is_some() {
         return Ok(None);
     }
-    let work = collect(kms, intent).await?;
+    let work = collect(core, intent).await?;
     if work.is_resuming() {
-        end_hold(kms, expect, restore, &work, settled).await?;
+        end_hold(core, expect, restore, &work, settled).await?;
     }
     Ok(Some(work))
 }
 
 /// Returns the deletions of a server that may destroy nothing, although it is not on hold. Unless they
 /// are only listed, those that are due get a new waiting period.
-pub async fn review_deletions(kms: &Kms, intent: Intent) -> Result<HeldWork, Unchanged> {
+pub async fn review_deletions(core: &Core, intent: Intent) -> Result<HeldWork, Unchanged> {
     let intent = if intent == Intent::List {
         intent
     } else {
         Intent::Release
     };
-    let mut work = collect(kms, intent).await?;
+    let mut work = collect(core, intent).await?;
     work.items.remove(&Kind::Delivery);
     Ok(work)
 }
 
-async fn collect(kms: &Kms, intent: Intent) -> Result<HeldWork, Unchanged> {
+async fn collect(core: &Core, intent: Intent) -> Result<HeldWork, Unchanged> {
     if intent != Intent::List {
-        check_clock(kms)?;
+        check_clock(core)?;
     }
-    let mut work = HeldWork::new(intent, kms.later_time());
-    for definition in kms.catalog.definitions() {
-        let result = (definition.held_work)(kms, &mut work).await;
+    let mut work = HeldWork::new(intent, core.later_time());
+    for definition in core.catalog.definitions() {
+        let result = (definition.held_work)(core, &mut work).await;
         work.skip_damage(definition.service.title, result)?;
     }
-    for record in kms.records.damaged_records() {
+    for record in core.records.damaged_records() {
         work.add(Kind::Damage, record, None);
     }
     if intent != Intent::List {
         // The review has noted the damaged records that it met.
-        check_damage(kms)?;
+        check_damage(core)?;
     }
     Ok(work)
 }
@@ -89,11 +89,11 @@ pub fn next_history(env: &Env, known: impl Iterator<Item = [u8; 8]>) -> HistoryI
 }
 
 /// Refuses a system clock that may be behind, because correcting it could end new waiting periods.
-fn check_clock(kms: &Kms) -> Result<(), Unchanged> {
-    let Some(clocks) = kms.differing_clocks() else {
+fn check_clock(core: &Core) -> Result<(), Unchanged> {
+    let Some(clocks) = core.differing_clocks() else {
         return Ok(());
     };
-    let records = if !kms.is_domain_time_known() {
+    let records = if !core.is_domain_time_known() {
         "its record of the time is damaged".to_owned()
     } else if clocks.system < clocks.domain {
         format!("its records have reached {}", iso8601(clocks.domain))
@@ -108,11 +108,11 @@ fn check_clock(kms: &Kms) -> Result<(), Unchanged> {
 }
 
 /// Refuses to resume if a deletion in a damaged record could run without a new waiting period.
-fn check_damage(kms: &Kms) -> Result<(), Unchanged> {
-    let damaged = kms.records.damaged_records().len();
-    let has_damage = damaged > kms.records.damaged_count(Table::Restores)
-        || !kms.records.health().absence_proved;
-    let reason = if kms.nodes().is_some() && has_damage {
+fn check_damage(core: &Core) -> Result<(), Unchanged> {
+    let damaged = core.records.damaged_records().len();
+    let has_damage = damaged > core.records.damaged_count(Table::Restores)
+        || !core.records.health().absence_proved;
+    let reason = if core.nodes().is_some() && has_damage {
         "the leader has damaged records, whose deletions another node could run at once; stop it so \
          that an intact node leads, or restore a backup and resume it as a single server"
     } else if damaged >= OCCURRENCES_MAX {
@@ -128,13 +128,13 @@ fn refusal(reason: &str) -> Unchanged {
 }
 
 async fn end_hold(
-    kms: &Kms,
+    core: &Core,
     expect: Expect,
     mut record: RestoreRecord,
     work: &HeldWork,
     settled: &[Settled],
 ) -> Result<(), Failure> {
-    let branch = skip_damage(kms.records.branch())?.flatten();
+    let branch = skip_damage(core.records.branch())?.flatten();
     let discarded = match record.cause {
         Some(HoldCause::Chosen { newest, .. }) => Some(newest),
         _ => None,
@@ -145,7 +145,7 @@ async fn end_hold(
         .chain(record.previous)
         .chain(discarded)
         .chain(branch.map(|branch| branch.history));
-    let history = next_history(&kms.env, known);
+    let history = next_history(&core.env, known);
     record.history = Some(history.0);
     let postponed = work.items.get(&Kind::PostponedDeletion);
     let postponed = postponed.map_or(0, |items| items.count);
@@ -155,7 +155,7 @@ async fn end_hold(
             ("historyId", history.to_string().as_str()),
             ("postponedDeletions", postponed.to_string().as_str()),
         ])),
-        ..of_server(&kms.env, "ResumeServer")?
+        ..of_server(&core.env, "ResumeServer")?
     };
     let changes = Changes::default()
         .put(RestoreRecord::name(), expect, &record)
@@ -165,7 +165,7 @@ async fn end_hold(
         journal.fork_found = None;
         journal.settle(settled);
     };
-    kms.records
+    core.records
         .commit_with_journal_record(changes.using_reserve(), begin_history)
         .await?;
     tracing::warn!(%history, postponed, "an operator resumed the restored server");

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::kms::Kms;
 use crate::restriction::Activity;
+use crate::unsealed::Core;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A failed round is followed by a pause of its own length, up to this.
@@ -28,12 +28,12 @@ pub trait Worker: Send {
 }
 
 /// Work that is done in rounds while the records are open.
-pub trait Routine<K = Kms>: Send {
+pub trait Routine<K = Core>: Send {
     /// The pause before the first round.
     const FIRST_PAUSE: Duration = Duration::ZERO;
 
-    /// Does one round. Sealing waits for `kms`, so [`release`] it before waiting for another system.
-    fn round(&mut self, kms: Arc<K>) -> impl Future<Output = Next> + Send;
+    /// Does one round. Sealing waits for `core`, so [`release`] it before waiting for another system.
+    fn round(&mut self, core: Arc<K>) -> impl Future<Output = Next> + Send;
 }
 
 /// A pause that doubles with each failure in a row.
@@ -94,40 +94,40 @@ pub async fn run(mut worker: impl Worker) {
     }
 }
 
-/// Runs rounds until `kms` is closed or one returns [`Next::Stop`]. A pause does not keep it open.
-pub async fn repeat<K: Send + Sync, R: Routine<K>>(kms: Weak<K>, routine: R) {
+/// Runs rounds until `core` is closed or one returns [`Next::Stop`]. A pause does not keep it open.
+pub async fn repeat<K: Send + Sync, R: Routine<K>>(core: Weak<K>, routine: R) {
     if !R::FIRST_PAUSE.is_zero() {
         sleep(R::FIRST_PAUSE).await;
     }
-    run(WhileOpen { kms, routine }).await;
+    run(WhileOpen { core, routine }).await;
 }
 
 struct WhileOpen<K, R> {
-    kms: Weak<K>,
+    core: Weak<K>,
     routine: R,
 }
 
 impl<K: Send + Sync, R: Routine<K>> Worker for WhileOpen<K, R> {
     async fn round(&mut self) -> Next {
-        match self.kms.upgrade() {
-            Some(kms) => self.routine.round(kms).await,
+        match self.core.upgrade() {
+            Some(core) => self.routine.round(core).await,
             None => Next::Stop,
         }
     }
 }
 
 /// Lets the records close during the rest of a round.
-pub fn release(kms: Arc<Kms>) -> Weak<Kms> {
-    let weak = Arc::downgrade(&kms);
-    drop(kms);
+pub fn release(core: Arc<Core>) -> Weak<Core> {
+    let weak = Arc::downgrade(&core);
+    drop(core);
     weak
 }
 
-/// Runs `work`, but abandons it once only the caller keeps `kms` open. The next unsealing waits for
+/// Runs `work`, but abandons it once only the caller keeps `core` open. The next unsealing waits for
 /// the last reference, so long work must not keep it.
-pub async fn unless_closed<T>(kms: &Arc<Kms>, work: impl Future<Output = T>) -> Option<T> {
+pub async fn unless_closed<T>(core: &Arc<Core>, work: impl Future<Output = T>) -> Option<T> {
     let mut work = pin!(work);
-    poll_fn(|context| match Arc::strong_count(kms) {
+    poll_fn(|context| match Arc::strong_count(core) {
         1 => Poll::Ready(None),
         _ => work.as_mut().poll(context).map(Some),
     })
@@ -137,17 +137,17 @@ pub async fn unless_closed<T>(kms: &Arc<Kms>, work: impl Future<Output = T>) -> 
 /// Runs `task` to its end, but only while the server may do `activity`. A hold cancels the task, and
 /// a new one starts when the hold ends, so that nothing read before the hold is used after it.
 pub async fn while_allowed<F: Future<Output = ()>>(
-    kms: &Weak<Kms>,
+    core: &Weak<Core>,
     activity: Activity,
     task: impl Fn() -> F,
 ) {
     let may_start = || async {
-        let kms = kms.upgrade()?;
-        kms.records.wait_for_journal_check().await;
+        let core = core.upgrade()?;
+        core.records.wait_for_journal_check().await;
         // A new node does not have the record of a hold until it is current.
-        Some(kms.is_current() && kms.may(activity))
+        Some(core.is_current() && core.may(activity))
     };
-    let is_held = || kms.upgrade().is_some_and(|kms| !kms.may(activity));
+    let is_held = || core.upgrade().is_some_and(|core| !core.may(activity));
     supervise(may_start, is_held, task).await;
 }
 

@@ -1,6 +1,6 @@
 //! The basic state of the unsealed server: clock, randomness, records, key process, domain time and
 //! metrics. It knows nothing of operations, callers or policies; code that needs those takes a
-//! `Kms`.
+//! `Core`.
 
 mod clocks;
 mod domain_time;

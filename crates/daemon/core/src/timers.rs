@@ -27,12 +27,12 @@ use crate::gathering::earlier_uses;
 use crate::keys::life_cycle::end_of_window;
 use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
-use crate::kms::{Kms, provider_keys};
 use crate::restriction::Activity;
 use crate::runner::{self, Next, Routine};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{AccountRecord, KeyRecord, KeyState, Millis, TimerKind};
 use crate::storage::repository::{AliasName, Changes};
+use crate::unsealed::{Core, provider_keys};
 use crate::usage::last_use;
 use crate::usage::series;
 use crate::usage::turns::Deadline;
@@ -55,18 +55,18 @@ const DUE_KEYS_JOB: &str = "a key with a due timer";
 
 /// Starts the long-running jobs and those of [`Schedule::Start`]: the held ones when the hold ends,
 /// and the others now.
-pub async fn start_jobs(kms: &Arc<Kms>) {
-    earlier_uses::start(kms).await;
-    for job in kms.catalog.jobs() {
-        let kms = Arc::downgrade(kms);
+pub async fn start_jobs(core: &Arc<Core>) {
+    earlier_uses::start(core).await;
+    for job in core.catalog.jobs() {
+        let core = Arc::downgrade(core);
         match (job.work, job.activity) {
-            (Work::Scheduled(Schedule::Start, _), None) => run_job(kms, job).await,
+            (Work::Scheduled(Schedule::Start, _), None) => run_job(core, job).await,
             (Work::LongRunning(task), None) => {
-                strongroom_workers::spawn(task(kms));
+                strongroom_workers::spawn(task(core));
             }
             (Work::Scheduled(Schedule::Start, _) | Work::LongRunning(_), Some(activity)) => {
                 strongroom_workers::spawn(async move {
-                    runner::while_allowed(&kms, activity, || run_job(kms.clone(), job)).await;
+                    runner::while_allowed(&core, activity, || run_job(core.clone(), job)).await;
                 });
             }
             (Work::Scheduled(..), _) => {}
@@ -75,98 +75,98 @@ pub async fn start_jobs(kms: &Arc<Kms>) {
 }
 
 /// Starts the only job that a serving standby needs: it fetches the keys of identity providers.
-pub async fn start_standby_jobs(kms: &Arc<Kms>) {
-    for job in kms
+pub async fn start_standby_jobs(core: &Arc<Core>) {
+    for job in core
         .catalog
         .jobs()
         .filter(|job| job.name == provider_keys::JOB)
     {
-        run_job(Arc::downgrade(kms), job).await;
+        run_job(Arc::downgrade(core), job).await;
     }
 }
 
-async fn run_job(kms: Weak<Kms>, job: &'static Job) {
+async fn run_job(core: Weak<Core>, job: &'static Job) {
     match job.work {
-        Work::LongRunning(task) => task(kms).await,
+        Work::LongRunning(task) => task(core).await,
         Work::Scheduled(_, run) => {
-            if let Some(kms) = kms.upgrade() {
-                note_outcome(&kms, job.name, run(&kms).await);
+            if let Some(core) = core.upgrade() {
+                note_outcome(&core, job.name, run(&core).await);
             }
         }
     }
 }
 
-/// Runs the timers of `kms` until it is closed.
-pub async fn run(kms: Weak<Kms>) {
-    runner::repeat(kms, Ticks(TICKS_PER_CLOCK_RECORD)).await;
+/// Runs the timers of `core` until it is closed.
+pub async fn run(core: Weak<Core>) {
+    runner::repeat(core, Ticks(TICKS_PER_CLOCK_RECORD)).await;
 }
 
 /// Counts the ticks since domain time was recorded.
 struct Ticks(u32);
 
 impl Routine for Ticks {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        tick(&kms, &mut self.0).await;
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        tick(&core, &mut self.0).await;
         Next::After(TICK)
     }
 }
 
-async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
+async fn tick(core: &Arc<Core>, ticks: &mut u32) {
     // On every node, because another may lead when there is room again.
-    kms.observe_deletion_grace();
-    if !kms.is_current() {
+    core.observe_deletion_grace();
+    if !core.is_current() {
         return;
     }
-    kms.records.wait_for_journal_check().await;
+    core.records.wait_for_journal_check().await;
     note_outcome(
-        kms,
+        core,
         "the restore hold",
-        kms.store_hold(server_events::put_hold).await,
+        core.store_hold(server_events::put_hold).await,
     );
-    match kms.lead() {
+    match core.lead() {
         Some(_lead) => {
             let deadline = tokio::time::Instant::now() + DUE_KEYS_TIME_MAX;
-            run_key_timers(kms, Deadline(Some(deadline))).await;
+            run_key_timers(core, Deadline(Some(deadline))).await;
             note_outcome(
-                kms,
+                core,
                 SPACE_SHARES_JOB,
-                kms.records.store_space_shares().await,
+                core.records.store_space_shares().await,
             );
         }
         None => {
-            let refreshed = kms.records.timers.refresh(&kms.records);
-            note_outcome(kms, "the timer index", refreshed);
+            let refreshed = core.records.timers.refresh(&core.records);
+            note_outcome(core, "the timer index", refreshed);
             // Withdraws what this node reported while it led.
-            note_outcome(kms, DUE_KEYS_JOB, Ok(()));
-            note_outcome(kms, SPACE_SHARES_JOB, Ok(()));
+            note_outcome(core, DUE_KEYS_JOB, Ok(()));
+            note_outcome(core, SPACE_SHARES_JOB, Ok(()));
         }
     }
-    run_jobs(kms, Schedule::Tick).await;
-    note_outcome(kms, "damaged records", handle_damage(kms).await);
+    run_jobs(core, Schedule::Tick).await;
+    note_outcome(core, "damaged records", handle_damage(core).await);
     note_outcome(
-        kms,
+        core,
         "the audit outbox",
-        outbox::empty(kms, &kms.audit, &kms.outbox).await,
+        outbox::empty(core, &core.audit, &core.outbox).await,
     );
-    flush_usage_if_due(kms).await;
+    flush_usage_if_due(core).await;
     *ticks += 1;
     if *ticks >= TICKS_PER_CLOCK_RECORD {
         note_outcome(
-            kms,
+            core,
             "the domain time record",
-            kms.record_domain_time().await,
+            core.record_domain_time().await,
         );
-        run_jobs(kms, Schedule::Minute).await;
+        run_jobs(core, Schedule::Minute).await;
         *ticks = 0;
     }
 }
 
 /// Rebuilds the damaged timers of keys, and finds the accounts of other damaged records.
-async fn handle_damage(kms: &Kms) -> Result<(), Failure> {
-    let records = &kms.records;
+async fn handle_damage(core: &Core) -> Result<(), Failure> {
+    let records = &core.records;
     for name in records.keys_with_damaged_timers().await? {
         // On hold it stays damaged, so that `resume` cannot miss it between two lists.
-        if let Some(_lead) = kms.lead().filter(|_| kms.may(Activity::RunSchedules)) {
+        if let Some(_lead) = core.lead().filter(|_| core.may(Activity::RunSchedules)) {
             skip_damage(records.rebuild_timer(&name).await)?;
         }
     }
@@ -178,10 +178,10 @@ async fn handle_damage(kms: &Kms) -> Result<(), Failure> {
 }
 
 /// Stores the last uses and metrics that are due, and records the outcomes for `job_failing`.
-pub async fn flush_usage_if_due(kms: &Kms) {
-    let signed = last_use::flush_if_due(kms, &kms.signers.uses).await;
-    let used = last_use::flush_if_due(kms, &kms.last_uses).await;
-    let measured = series::tick(kms, &kms.measurements).await;
+pub async fn flush_usage_if_due(core: &Core) {
+    let signed = last_use::flush_if_due(core, &core.signers.uses).await;
+    let used = last_use::flush_if_due(core, &core.last_uses).await;
+    let measured = series::tick(core, &core.measurements).await;
     for (job, result) in [
         ("the last-use records of access keys and roles", signed),
         ("the last-use records of keys", used),
@@ -189,42 +189,42 @@ pub async fn flush_usage_if_due(kms: &Kms) {
     ] {
         // A tick between two flushes must not count as a success.
         if !matches!(result, Ok(false)) {
-            note_outcome(kms, job, result.map(drop));
+            note_outcome(core, job, result.map(drop));
         }
     }
 }
 
 /// Returns the function of `job`, if it belongs to `schedule` and is not held.
-fn runnable(kms: &Kms, job: &Job, schedule: Schedule) -> Option<RunJob> {
+fn runnable(core: &Core, job: &Job, schedule: Schedule) -> Option<RunJob> {
     let Work::Scheduled(own, run) = job.work else {
         return None;
     };
-    (own == schedule && job.activity.is_none_or(|activity| kms.may(activity))).then_some(run)
+    (own == schedule && job.activity.is_none_or(|activity| core.may(activity))).then_some(run)
 }
 
-async fn run_jobs(kms: &Arc<Kms>, schedule: Schedule) {
-    for job in kms.catalog.jobs() {
-        if let Some(run) = runnable(kms, job, schedule) {
-            note_outcome(kms, job.name, run(kms).await);
+async fn run_jobs(core: &Arc<Core>, schedule: Schedule) {
+    for job in core.catalog.jobs() {
+        if let Some(run) = runnable(core, job, schedule) {
+            note_outcome(core, job.name, run(core).await);
         }
     }
 }
 
 /// Runs every job of `schedule`, and returns the first failure.
-async fn flush(kms: &Arc<Kms>, schedule: Schedule) -> Result<(), Failure> {
+async fn flush(core: &Arc<Core>, schedule: Schedule) -> Result<(), Failure> {
     let mut result = Ok(());
-    for job in kms.catalog.jobs() {
-        if let Some(run) = runnable(kms, job, schedule) {
-            result = result.and(run(kms).await);
+    for job in core.catalog.jobs() {
+        if let Some(run) = runnable(core, job, schedule) {
+            result = result.and(run(core).await);
         }
     }
     result
 }
 
-fn note_outcome(kms: &Kms, job: &'static str, result: Result<(), Failure>) {
-    kms.record_job(job, result.as_ref().err());
+fn note_outcome(core: &Core, job: &'static str, result: Result<(), Failure>) {
+    core.record_job(job, result.as_ref().err());
     // From then on, the condition `job_failing` is logged instead.
-    if !kms.health.has_findings(job) {
+    if !core.health.has_findings(job) {
         log_failure(job, result);
     }
 }
@@ -243,9 +243,9 @@ fn log_failure(what: &str, result: Result<(), Failure>) {
     }
 }
 
-/// Maintains the signing keys of the audit log in the folder `log` until `kms` is closed.
-pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
-    runner::repeat(kms, AuditKeys { log }).await;
+/// Maintains the signing keys of the audit log in the folder `log` until `core` is closed.
+pub async fn look_after_audit_keys(core: Weak<Core>, log: PathBuf) {
+    runner::repeat(core, AuditKeys { log }).await;
 }
 
 struct AuditKeys {
@@ -256,14 +256,15 @@ impl Routine for AuditKeys {
     // RSA key generation must not compete with the first requests.
     const FIRST_PAUSE: Duration = AUDIT_KEYS_FIRST_PAUSE;
 
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+    async fn round(&mut self, core: Arc<Core>) -> Next {
         let log = &self.log;
         let results = [
-            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, log, &kms.health).await,
-            audit::keys::look_after_digest_keys(&kms, &kms.audit_keys).await,
+            audit::keys::look_after_checkpoint_keys(&core, &core.audit_keys, log, &core.health)
+                .await,
+            audit::keys::look_after_digest_keys(&core, &core.audit_keys).await,
         ];
         let failure = results.iter().find_map(|result| result.as_ref().err());
-        kms.record_job("the audit signing keys", failure);
+        core.record_job("the audit signing keys", failure);
         for result in results {
             match result {
                 // A concurrent change, such as a domain rotation, interfered. The next round
@@ -281,28 +282,28 @@ impl Routine for AuditKeys {
 
 /// Returns the time of the next key timer in the store, or `None` if there is none or timers may
 /// not run.
-pub fn next_due(kms: &Kms) -> Result<Option<UnixMillis>, Failure> {
-    let timers = &kms.records.timers;
-    timers.refresh(&kms.records)?;
-    Ok(timers.next().filter(|_| kms.may(Activity::Destroy)))
+pub fn next_due(core: &Core) -> Result<Option<UnixMillis>, Failure> {
+    let timers = &core.records.timers;
+    timers.refresh(&core.records)?;
+    Ok(timers.next().filter(|_| core.may(Activity::Destroy)))
 }
 
 /// Runs all key timers that are due.
-pub async fn look_at_due_keys(kms: &Kms) {
-    run_key_timers(kms, Deadline::default()).await;
-    unneeded_keys::delete_due(kms).await;
+pub async fn look_at_due_keys(core: &Core) {
+    run_key_timers(core, Deadline::default()).await;
+    unneeded_keys::delete_due(core).await;
 }
 
-async fn run_key_timers(kms: &Kms, deadline: Deadline) {
-    let timers = &kms.records.timers;
-    note_outcome(kms, "the timer index", timers.refresh(&kms.records));
+async fn run_key_timers(core: &Core, deadline: Deadline) {
+    let timers = &core.records.timers;
+    note_outcome(core, "the timer index", timers.refresh(&core.records));
     // Expired material is unusable on hold too: see `State::as_of_now`.
-    if timers.is_incomplete() || !kms.may(Activity::Destroy) {
+    if timers.is_incomplete() || !core.may(Activity::Destroy) {
         return;
     }
     let mut result = Ok(());
-    for name in timers.due(kms.deletion_time()) {
-        match run_due_timer(kms, &name).await {
+    for name in timers.due(core.deletion_time()) {
+        match run_due_timer(core, &name).await {
             // The key changed concurrently, perhaps by a cancellation. The next tick checks it
             // again.
             Ok(()) | Err(Failure::Conflict) => {}
@@ -312,92 +313,92 @@ async fn run_key_timers(kms: &Kms, deadline: Deadline) {
             break;
         }
     }
-    note_outcome(kms, DUE_KEYS_JOB, result);
-    log_failure("the timer index", timers.refresh(&kms.records));
+    note_outcome(core, DUE_KEYS_JOB, result);
+    log_failure("the timer index", timers.refresh(&core.records));
 }
 
 /// Rereads the key and runs its next timer, if that is still due.
-async fn run_due_timer(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
-    let key = kms.records.key(name)?;
+async fn run_due_timer(core: &Core, name: &KeyName) -> Result<(), Failure> {
+    let key = core.records.key(name)?;
     let next = key.as_ref().and_then(|key| key.record.next_due());
     let (Some(key), Some((due, kind))) = (key, next) else {
         return Ok(());
     };
-    if UnixMillis::from(due) > kms.deletion_time() || !kms.may(Activity::Destroy) {
+    if UnixMillis::from(due) > core.deletion_time() || !core.may(Activity::Destroy) {
         return Ok(());
     }
     match kind {
-        TimerKind::Deletion => match kms.extended_deadline(due) {
-            Some(deadline) => postpone_deletion(kms, &key, deadline).await,
+        TimerKind::Deletion => match core.extended_deadline(due) {
+            Some(deadline) => postpone_deletion(core, &key, deadline).await,
             // Left to `unneeded_keys`.
-            None if dependents::can_hold(kms, &key.record) => expire_overdue(kms, &key).await,
-            None => delete(kms, &key).await,
+            None if dependents::can_hold(core, &key.record) => expire_overdue(core, &key).await,
+            None => delete(core, &key).await,
         },
-        TimerKind::Rotation => rotation::rotate_by_plan(kms, &key).await,
-        TimerKind::Expiry => imports::expire(kms, &key, due).await,
+        TimerKind::Rotation => rotation::rotate_by_plan(core, &key).await,
+        TimerKind::Expiry => imports::expire(core, &key, due).await,
     }
 }
 
 /// Expires the material of a key that outlasts its deletion date, which hides later timers.
-async fn expire_overdue(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
+async fn expire_overdue(core: &Core, key: &Arc<Key>) -> Result<(), Failure> {
     match key.record.expiration().flatten() {
-        Some(due) if UnixMillis::from(due) <= kms.deletion_time() => {
-            imports::expire(kms, key, due).await
+        Some(due) if UnixMillis::from(due) <= core.deletion_time() => {
+            imports::expire(core, key, due).await
         }
         _ => Ok(()),
     }
 }
 
-async fn postpone_deletion(kms: &Kms, key: &Key, deadline: Millis) -> Result<(), Failure> {
+async fn postpone_deletion(core: &Core, key: &Key, deadline: Millis) -> Result<(), Failure> {
     let mut record = key.record.clone();
     record.deletion = Some(deadline);
-    let changes = kms.records.change_key(Changes::default(), key, &record)?;
-    kms.records.commit(changes).await?;
+    let changes = core.records.change_key(Changes::default(), key, &record)?;
+    core.records.commit(changes).await?;
     tracing::warn!(key = %key.arn, until = iso8601(deadline.into()), "deletion postponed because the store was full");
     Ok(())
 }
 
-async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
-    let _guard = kms.locks.write(grants::GRANTS_LOCK, &key.name).await;
+async fn delete(core: &Core, key: &Arc<Key>) -> Result<(), Failure> {
+    let _guard = core.locks.write(grants::GRANTS_LOCK, &key.name).await;
     // The decision to delete it holds only for the version that was examined.
-    let current = kms.records.key(&key.name)?;
+    let current = core.records.key(&key.name)?;
     let mut key = current
         .filter(|current| current.version == key.version)
         .ok_or(Failure::Conflict)?;
     // Grants and aliases may not fit in one commit, so they are removed in batches. After a crash,
     // the next tick continues.
-    while let Some(part) = remove_some(kms, &key.name)? {
+    while let Some(part) = remove_some(core, &key.name)? {
         // Each batch also writes the key. A concurrent cancellation then conflicts and is evaluated
         // again, instead of restoring a partly deleted key.
         let mut record = key.record.clone();
         record.deletion = Some(Millis::DELETION_BEGUN);
-        let part = kms.records.change_key(part, &key, &record)?;
-        kms.records.commit(part).await?;
-        key = kms.records.key(&key.name)?.ok_or(Failure::Conflict)?;
+        let part = core.records.change_key(part, &key, &record)?;
+        core.records.commit(part).await?;
+        key = core.records.key(&key.name)?.ok_or(Failure::Conflict)?;
     }
     let details = recorded::key_id(key.name.id.as_str());
-    let mut record = server_events::of_key_with(&kms.env, "DeleteKey", &key, details);
+    let mut record = server_events::of_key_with(&core.env, "DeleteKey", &key, details);
     let in_store = key.record.key_store.as_ref().map(recorded::key_store);
     record.additional = in_store.map(Value::Object);
-    let changes = leave_related(kms, removal(kms, &key)?, &key)?;
+    let changes = leave_related(core, removal(core, &key)?, &key)?;
     let changes = changes.put_outbox(&record.event_id, &encoded(&record)?);
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     tracing::info!(key = %key.arn, "key deleted");
     Ok(())
 }
 
 /// Returns the changes that remove the next batch of a key's grants, or else its aliases. Returns
 /// `None` if neither are left.
-fn remove_some(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
-    match grants::remove_some(kms, key)? {
+fn remove_some(core: &Core, key: &KeyName) -> Result<Option<Changes>, Failure> {
+    match grants::remove_some(core, key)? {
         Some(changes) => Ok(Some(changes)),
-        None => remove_aliases(kms, key),
+        None => remove_aliases(core, key),
     }
 }
 
 /// Returns the changes that remove the aliases of a key, of which there are at most 50.
-fn remove_aliases(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
-    let listed = kms.records.list_key_aliases(key, None, PAGE)?.records;
+fn remove_aliases(core: &Core, key: &KeyName) -> Result<Option<Changes>, Failure> {
+    let listed = core.records.list_key_aliases(key, None, PAGE)?.records;
     if listed.is_empty() {
         return Ok(None);
     }
@@ -408,7 +409,7 @@ fn remove_aliases(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> 
             region: key.region.clone(),
             name: listed.name,
         };
-        if let Some(alias) = kms.records.alias(&name)? {
+        if let Some(alias) = core.records.alias(&name)? {
             changes = changes.delete_alias(&name, alias.version);
         }
         changes = changes.delete_key_alias(key, &name.name);
@@ -418,68 +419,68 @@ fn remove_aliases(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> 
 
 /// Returns the changes that remove a key and its records, except grants and aliases. They fit in
 /// one commit: one write for each material, and a few more.
-fn removal(kms: &Kms, key: &Key) -> Result<Changes, Failure> {
+fn removal(core: &Core, key: &Key) -> Result<Changes, Failure> {
     let changes = Changes::default()
         .delete_key(key)
         .leave_key_store(&key.record);
-    let changes = grants::remove_count(&kms.records, &key.name, changes)?;
-    let changes = kms.records.remove_expiry(changes, &key.record)?;
-    let mut changes = last_use::remove(kms, &key.name, changes)?;
+    let changes = grants::remove_count(&core.records, &key.name, changes)?;
+    let changes = core.records.remove_expiry(changes, &key.record)?;
+    let mut changes = last_use::remove(core, &key.name, changes)?;
     for material in &key.record.materials {
         changes = changes.delete_material_owner(&key.name.region, &material.id);
     }
-    if let Some(policy) = kms.records.policy(&key.name)? {
+    if let Some(policy) = core.records.policy(&key.name)? {
         changes = changes.delete_policy(&key.name, policy.version);
     }
-    if let Some(timer) = kms.records.timer(&key.name)? {
+    if let Some(timer) = core.records.timer(&key.name)? {
         changes = changes.delete_timer(&key.name, timer.version);
     }
     Ok(changes)
 }
 
 /// Removes a replica from the Region lists of its related keys.
-fn leave_related(kms: &Kms, changes: Changes, key: &Arc<Key>) -> Result<Changes, Failure> {
+fn leave_related(core: &Core, changes: Changes, key: &Arc<Key>) -> Result<Changes, Failure> {
     if !key.is_replica() {
         return Ok(changes);
     }
-    let mut others = multi_region::related(&kms.records, key)?;
+    let mut others = multi_region::related(&core.records, key)?;
     others.retain(|other| other.name != key.name);
     let mut left: Vec<KeyRecord> = others.iter().map(|other| other.record.clone()).collect();
     for record in &mut left {
         let regions = record.multi_region.take();
         record.multi_region = regions.map(|regions| regions.without_replica(&key.name.region));
-        begin_window_after_last_replica(kms, record);
+        begin_window_after_last_replica(core, record);
     }
     // This replica may have been the only one whose import the others were waiting for.
     imports::settle_pending(&mut left);
-    multi_region::put_related(&kms.records, changes, others.iter().zip(&left))
+    multi_region::put_related(&core.records, changes, others.iter().zip(&left))
 }
 
 /// KMS developer guide, deleting multi-Region keys: a primary's window begins when its last replica is
 /// gone. The tokens of both states are the same.
-fn begin_window_after_last_replica(kms: &Kms, record: &mut KeyRecord) {
+fn begin_window_after_last_replica(core: &Core, record: &mut KeyRecord) {
     let has_replicas = (record.multi_region.as_ref()).is_some_and(|one| !one.replicas.is_empty());
     if has_replicas || record.state != KeyState::PendingReplicaDeletion {
         return;
     }
     if let Some(days) = record.pending_window_days.take() {
         record.state = KeyState::PendingDeletion;
-        record.deletion = Some(end_of_window(kms, days));
+        record.deletion = Some(end_of_window(core, days));
     }
 }
 
 /// Flushes the state that ticks store periodically, whether or not it is due. It deletes no keys.
-pub async fn settle(kms: &Arc<Kms>) -> Result<(), Failure> {
-    settle_until(kms, Deadline::default()).await
+pub async fn settle(core: &Arc<Core>) -> Result<(), Failure> {
+    settle_until(core, Deadline::default()).await
 }
 
 /// As [`settle`], but stops storing usage data at `deadline`.
-pub async fn settle_until(kms: &Arc<Kms>, deadline: Deadline) -> Result<(), Failure> {
-    let recorded = flush(kms, Schedule::LocalFlush).await;
-    let flushed = match kms.nodes() {
-        None => flush_shared(kms).await,
-        Some(_) if !kms.is_current() => Err(StoreError::NotLeader.into()),
-        Some(_) => tokio::time::timeout(NODE_FLUSH_TIME_MAX, flush_shared(kms))
+pub async fn settle_until(core: &Arc<Core>, deadline: Deadline) -> Result<(), Failure> {
+    let recorded = flush(core, Schedule::LocalFlush).await;
+    let flushed = match core.nodes() {
+        None => flush_shared(core).await,
+        Some(_) if !core.is_current() => Err(StoreError::NotLeader.into()),
+        Some(_) => tokio::time::timeout(NODE_FLUSH_TIME_MAX, flush_shared(core))
             .await
             .unwrap_or(Err(StoreError::NotLeader.into())),
     };
@@ -487,11 +488,11 @@ pub async fn settle_until(kms: &Arc<Kms>, deadline: Deadline) -> Result<(), Fail
     let used = match &flushed {
         Err(failure) if failure.is_not_leader() => Ok(()),
         _ => {
-            let signed = last_use::flush(kms, &kms.signers.uses, deadline).await;
-            signed.and(last_use::flush(kms, &kms.last_uses, deadline).await)
+            let signed = last_use::flush(core, &core.signers.uses, deadline).await;
+            signed.and(last_use::flush(core, &core.last_uses, deadline).await)
         }
     };
-    let measured = series::flushing::flush_until(kms, &kms.measurements, deadline).await;
+    let measured = series::flushing::flush_until(core, &core.measurements, deadline).await;
     if deadline.has_passed() {
         tracing::warn!("no time is left to store further last uses and metrics");
     }
@@ -499,9 +500,9 @@ pub async fn settle_until(kms: &Arc<Kms>, deadline: Deadline) -> Result<(), Fail
 }
 
 /// Stores what a node can only store through the leader.
-async fn flush_shared(kms: &Arc<Kms>) -> Result<(), Failure> {
-    let emptied = outbox::empty(kms, &kms.audit, &kms.outbox).await;
-    let accessed = flush(kms, Schedule::StoreFlush).await;
-    kms.record_domain_time().await?;
+async fn flush_shared(core: &Arc<Core>) -> Result<(), Failure> {
+    let emptied = outbox::empty(core, &core.audit, &core.outbox).await;
+    let accessed = flush(core, Schedule::StoreFlush).await;
+    core.record_domain_time().await?;
     emptied.and(accessed)
 }

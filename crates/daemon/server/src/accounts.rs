@@ -9,10 +9,10 @@ use strongroom_core::failure::Failure;
 use strongroom_core::identity::access_key_ids;
 use strongroom_core::identity::accounts::{LONG_TERM_PREFIX, new_secret};
 use strongroom_core::key_process::{CallError, KeyProcess};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::Message;
 use strongroom_core::storage::records::{AccessKeyRecord, AccountRecord};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::key::TokenHeader;
@@ -97,50 +97,50 @@ pub fn parse_user_name(text: &str) -> Result<String, &'static str> {
 
 /// Creates an account and an access key for its root user. Fails with [`Failure::Conflict`] if the
 /// account exists.
-pub async fn create(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
-    kms.check_room()?;
-    let _making = kms.making_token();
-    let account = NewAccount::draft(&kms.env, &kms.key_process, id).await?;
-    insert(kms, &account.drafted()).await?;
+pub async fn create(core: &Core, id: AccountId) -> Result<NewAccount, Failure> {
+    core.check_room()?;
+    let _making = core.making_token();
+    let account = NewAccount::draft(&core.env, &core.key_process, id).await?;
+    insert(core, &account.drafted()).await?;
     Ok(account)
 }
 
 /// Generates the credentials of an account, so that they can be shown before [`store`]. Fails with
 /// [`Failure::Conflict`] if the account exists.
-pub async fn draft(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
-    kms.check_room()?;
-    if kms.records.account(&id)?.is_some() {
+pub async fn draft(core: &Core, id: AccountId) -> Result<NewAccount, Failure> {
+    core.check_room()?;
+    if core.records.account(&id)?.is_some() {
         return Err(Failure::Conflict);
     }
-    NewAccount::draft(&kms.env, &kms.key_process, id).await
+    NewAccount::draft(&core.env, &core.key_process, id).await
 }
 
 /// Stores a drafted account. Fails with [`Failure::Conflict`] if it exists, and with
 /// [`Failure::Stale`] if the domain key has been rotated since the draft.
-pub async fn store(kms: &Kms, account: &NewAccount) -> Result<(), Failure> {
-    store_drafted(kms, &account.drafted()).await
+pub async fn store(core: &Core, account: &NewAccount) -> Result<(), Failure> {
+    store_drafted(core, &account.drafted()).await
 }
 
 /// As [`store`], for an account that another node may have drafted.
-pub async fn store_drafted(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
-    kms.check_room()?;
-    let _making = kms.making_token();
+pub async fn store_drafted(core: &Core, account: &Drafted) -> Result<(), Failure> {
+    core.check_room()?;
+    let _making = core.making_token();
     // The rotation did not see the token, and its epoch may be retired.
-    if !has_current_epoch(kms, &account.token).await? {
+    if !has_current_epoch(core, &account.token).await? {
         return Err(CallError::Refused(Code::TokenRefused).into());
     }
-    insert(kms, account).await
+    insert(core, account).await
 }
 
 /// Returns whether the current domain key encrypts `token`.
-pub async fn has_current_epoch(kms: &Kms, token: &[u8]) -> Result<bool, Failure> {
-    let epoch = kms.key_process.call(&GetStatus {}).await?.epoch;
+pub async fn has_current_epoch(core: &Core, token: &[u8]) -> Result<bool, Failure> {
+    let epoch = core.key_process.call(&GetStatus {}).await?.epoch;
     Ok(TokenHeader::read(token).is_ok_and(|header| header.epoch == epoch))
 }
 
-async fn insert(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
+async fn insert(core: &Core, account: &Drafted) -> Result<(), Failure> {
     let id = account.id;
-    let created = kms.env.clock.now().into();
+    let created = core.env.clock.now().into();
     let record = AccountRecord::new(id, created);
     let mut access_key = AccessKeyRecord {
         id: account.access_key_id.clone(),
@@ -150,10 +150,10 @@ async fn insert(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
         inactive: false,
         created: Some(created),
     };
-    let mut event = server_events::of_account(&kms.env, "CreateAccount", &id)?;
+    let mut event = server_events::of_account(&core.env, "CreateAccount", &id)?;
     let mut changes = Changes::default().put_account(Expect::Absent, &record);
     if let Some(name) = &account.administrator {
-        let user = administrator::owner_of(&kms.env, name, &mut access_key);
+        let user = administrator::owner_of(&core.env, name, &mut access_key);
         changes = changes.create_entity(&user);
         event.details = Some(Value::texts([
             ("administrator", name.as_str()),
@@ -163,6 +163,6 @@ async fn insert(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
     let changes = changes
         .put_access_key(Expect::Absent, &access_key)
         .put_outbox(&event.event_id, &server_events::encoded(&event)?);
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     Ok(())
 }

@@ -19,10 +19,10 @@ use serde::de::DeserializeOwned;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::{FaultSubject, Hooks, Kms, SeenAlias};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::GrantId;
 use strongroom_core::storage::repository::AliasName;
+use strongroom_core::unsealed::{Core, FaultSubject, Hooks, SeenAlias};
 use strongroom_core::usage::quotas::Quotas;
 
 use crate::server::Server;
@@ -140,16 +140,16 @@ impl Hooks for Development {
 
     fn prepare<'k>(
         &'k self,
-        kms: &'k Arc<Kms>,
+        core: &'k Arc<Core>,
     ) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send + 'k>> {
         Box::pin(async move {
             // The seed's calls neither trigger faults nor count towards them.
             self.faults.store(None);
             let seeded = match &self.seed {
-                Some(seed) => seeds::apply(kms, seed).await,
+                Some(seed) => seeds::apply(core, seed).await,
                 None => Ok(()),
             };
-            self.restore_faults(&kms.env);
+            self.restore_faults(&core.env);
             seeded.map_err(|error| error.to_string())
         })
     }
@@ -160,7 +160,7 @@ pub(crate) struct ControlRequest<'r> {
     /// The server, or `None` in tests that run without one.
     pub server: Option<&'r Server>,
     /// The state of the unsealed server.
-    pub kms: &'r Arc<Kms>,
+    pub core: &'r Arc<Core>,
     /// The development state.
     pub development: &'r Development,
     /// The body.

@@ -15,9 +15,9 @@ use strongroom_core::domain::{self, NewSeal};
 use strongroom_core::identity::oidc::{Providers, Registration, Unverified};
 use strongroom_core::key_process::anchor::{self, ANCHOR_FILE};
 use strongroom_core::key_process::{Client, KeyProcess};
-use strongroom_core::kms::{Kms, Settings};
 use strongroom_core::state::AccountRule;
 use strongroom_core::storage::records::{self, Reencode};
+use strongroom_core::unsealed::{Core, Settings};
 use strongroom_key_protocol::command::GetStoreKeys;
 use strongroom_service_certificates::{acm, acm_pca};
 use strongroom_service_cloudhsm as cloudhsm;
@@ -33,7 +33,7 @@ use crate::services::CATALOG;
 
 /// An unsealed service with a new domain. It has no listeners or timers, and accepts every
 /// development account.
-pub struct World(Kms);
+pub struct World(Core);
 
 /// An error from [`World::open`].
 pub type NoWorld = Box<dyn std::error::Error + Send + Sync>;
@@ -73,7 +73,7 @@ impl World {
             identity_providers: Arc::new(Arc::new(providers).into()),
             ..Settings::new(AccountRule::Every)
         };
-        let kms = Kms::open(
+        let core = Core::open(
             &CATALOG,
             env,
             settings,
@@ -82,9 +82,9 @@ impl World {
             audit,
             Arc::default(),
         );
-        let indexed = kms.records.index_grantees().await;
+        let indexed = core.records.index_grantees().await;
         indexed.map_err(|failure| format!("{failure:?}"))?;
-        Ok(Self(kms))
+        Ok(Self(core))
     }
 
     /// Answers a request as a server does.

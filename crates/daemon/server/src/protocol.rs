@@ -39,13 +39,13 @@ use strongroom_base::memory;
 use strongroom_core::call::{Call, Source};
 use strongroom_core::catalog::Row;
 use strongroom_core::failure::{Failure, log_failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::operation::{ErrorForm, Input, Service as AwsService};
 use strongroom_core::request;
 use strongroom_core::restriction::Activity;
 use strongroom_core::threads::queue::{Throttled, body};
 use strongroom_core::threads::uncopied;
+use strongroom_core::unsealed::Core;
 use strongroom_service_s3::messages;
 
 use crate::server::Server;
@@ -224,24 +224,33 @@ impl Parsed<'_> {
 /// Answers a request.
 pub async fn answer(server: &Server, request: Request) -> Reply {
     let request_id = uuid(&*server.env.random);
-    let kms = server.answering();
+    let core = server.answering();
     if let Channel::Service(principal) = &request.peer.channel
         && **principal == *s3::PRINCIPAL
         && request.uri.path().starts_with(messages::PREFIX)
     {
         // Boxed, so that it does not enlarge the future of every API call.
-        return Box::pin(answer_gateway(server, kms.as_deref(), &request, request_id)).await;
+        return Box::pin(answer_gateway(
+            server,
+            core.as_deref(),
+            &request,
+            request_id,
+        ))
+        .await;
     }
     if let Some((account, files)) = kmip::heartbeat(&request) {
         server.kmip_gateways.record(account, files);
-        kmip::note_region(kms.as_deref(), &request, account);
+        kmip::note_region(core.as_deref(), &request, account);
         return reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id);
     }
-    if let Some(following) = kms.as_ref().and_then(|kms| kms.records.following()) {
+    if let Some(following) = core.as_ref().and_then(|core| core.records.following()) {
         // Boxed, so that it does not enlarge the future of every API call.
         Box::pin(following.wait_after_pause()).await;
     }
-    if let Some(Err(restriction)) = kms.as_ref().map(|kms| kms.records.check(Activity::Serve)) {
+    if let Some(Err(restriction)) = core
+        .as_ref()
+        .map(|core| core.records.check(Activity::Serve))
+    {
         return forwarding::refuse(server, restriction, &request, request_id);
     }
     if kmip::is_probe(&request) {
@@ -251,13 +260,13 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         };
     }
     let ((form, answer), is_uncopied) =
-        uncopied::watch(pin!(answer_with(kms.as_deref(), &request, &request_id))).await;
+        uncopied::watch(pin!(answer_with(core.as_deref(), &request, &request_id))).await;
     match answer {
         Err(Unanswered::ForLeader) => {
-            drop(kms);
+            drop(core);
             Box::pin(forwarding::to_leader(server, &request, &form, request_id)).await
         }
-        _ if kms.is_none() && server.is_node() => {
+        _ if core.is_none() && server.is_node() => {
             forwarding::closing(reply(server, &form, answer, request_id))
         }
         _ => reply(server, &form, answer, request_id).noting_uncopied(is_uncopied),
@@ -278,13 +287,13 @@ fn form_of(request: &Request) -> ReplyForm {
 /// Answers a message from the S3 gateway.
 async fn answer_gateway(
     server: &Server,
-    kms: Option<&Kms>,
+    core: Option<&Core>,
     request: &Request,
     request_id: String,
 ) -> Reply {
     let refuse =
         |text: &str| messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text));
-    let (status, body) = match kms {
+    let (status, body) = match core {
         _ if request.uri.path() == LoadedFiles::PATH => {
             record_report(&request.body, |it| server.gateway_health.record_files(it))
         }
@@ -294,19 +303,19 @@ async fn answer_gateway(
         _ if request.uri.path() == StoreFault::PATH => record_report(&request.body, |it| {
             server.gateway_health.record_store_fault(it)
         }),
-        Some(kms) if let Some(following) = kms.records.following() => {
+        Some(core) if let Some(following) = core.records.following() => {
             refuse(&text::for_main_site(&following.options.main_site))
         }
-        Some(kms) if !kms.is_current() => refuse(text::NO_LEASE),
-        Some(kms)
-            if let Err(restriction) = kms.records.check(Activity::Serve)
+        Some(core) if !core.is_current() => refuse(text::NO_LEASE),
+        Some(core)
+            if let Err(restriction) = core.records.check(Activity::Serve)
                 && messages::begins_request(request.uri.path()) =>
         {
             refuse(restriction.client_message())
         }
-        Some(kms) => {
+        Some(core) => {
             let head = (request.uri.path(), &request.headers);
-            messages::handle(kms, head, &request.body).await
+            messages::handle(core, head, &request.body).await
         }
         None => refuse(text::SEALED),
     };
@@ -348,14 +357,14 @@ pub(crate) fn reply(
 /// Answers a request as [`answer`] does, but without a server. Rejections are neither counted nor
 /// logged.
 #[cfg(any(test, debug_assertions))]
-pub(crate) async fn answer_alone(kms: &Kms, request: &Request) -> Reply {
-    let request_id = uuid(&*kms.env.random);
-    let (form, answer) = answer_with(Some(kms), request, &request_id).await;
+pub(crate) async fn answer_alone(core: &Core, request: &Request) -> Reply {
+    let request_id = uuid(&*core.env.random);
+    let (form, answer) = answer_with(Some(core), request, &request_id).await;
     form.reply(answer, request_id)
 }
 
 async fn answer_with(
-    kms: Option<&Kms>,
+    core: Option<&Core>,
     request: &Request,
     request_id: &str,
 ) -> (ReplyForm, Result<Vec<u8>, Unanswered>) {
@@ -363,7 +372,7 @@ async fn answer_with(
     let mut decompressed = None;
     if compression::is_compressed(request) {
         // Boxed, so that it does not enlarge the future of every API call.
-        match Box::pin(compression::decompress(kms, request)).await {
+        match Box::pin(compression::decompress(core, request)).await {
             Ok(content) => decompressed = content,
             Err(error) => return (compression::reply_form(protocol), Err(error)),
         }
@@ -374,12 +383,14 @@ async fn answer_with(
         .map_or(protocol.default_service(), Parsed::service);
     let growth = growth.max(0).unsigned_abs();
     body::grow(growth);
-    let answer = match (kms, parsed) {
-        (Some(kms), Ok(parsed)) if growth > body::UNCOUNTED_BYTES_MAX && decompressed.is_none() => {
+    let answer = match (core, parsed) {
+        (Some(core), Ok(parsed))
+            if growth > body::UNCOUNTED_BYTES_MAX && decompressed.is_none() =>
+        {
             // Boxed, so that it does not enlarge the future of every API call.
-            Box::pin(answer_large(kms, request, parsed, growth, request_id)).await
+            Box::pin(answer_large(core, request, parsed, growth, request_id)).await
         }
-        (Some(kms), Ok(parsed)) => answer_open(kms, request, parsed, request_id).await,
+        (Some(core), Ok(parsed)) => answer_open(core, request, parsed, request_id).await,
         (Some(_), Err(unreadable)) => Err(unreadable),
         (None, _) => Err(sealed()),
     };
@@ -389,7 +400,7 @@ async fn answer_with(
 /// Answers a request whose parsed form takes `bytes`. Verifying a signature can wait for the key
 /// process, until one correct signature has cached its key. Only the body is kept during that wait.
 async fn answer_large(
-    kms: &Kms,
+    core: &Core,
     request: &Request,
     parsed: Parsed<'_>,
     bytes: usize,
@@ -404,16 +415,16 @@ async fn answer_large(
     };
     let needs_no_signature = sent.op.is_some_and(callers::is_unsigned);
     if needs_no_signature || matches!(request.peer.channel, Channel::Service(_)) {
-        return answer_open(kms, request, parsed, request_id).await;
+        return answer_open(core, request, parsed, request_id).await;
     }
     if !request.headers.contains_key(http::header::AUTHORIZATION) {
         body::hold_unverified(bytes)?;
-        return answer_open(kms, request, parsed, request_id).await;
+        return answer_open(core, request, parsed, request_id).await;
     }
     drop(parsed);
-    sent.caller(kms).await?;
+    sent.caller(core).await?;
     let parsed = parse(request, None, Protocol::of(request))?;
-    answer_open(kms, request, parsed, request_id).await
+    answer_open(core, request, parsed, request_id).await
 }
 
 /// Returns the error of a sealed server.
@@ -540,7 +551,7 @@ impl From<AuthFailure> for Unanswered {
 }
 
 async fn answer_open(
-    kms: &Kms,
+    core: &Core,
     request: &Request,
     parsed: Parsed<'_>,
     request_id: &str,
@@ -562,8 +573,8 @@ async fn answer_open(
     };
     // The lead is taken before the caller's records are read, but a failure to take it is reported
     // only after authentication.
-    let lead = row.map_or(Ok(None), |row| forwarding::lead_for(kms, &row.op));
-    let (caller, region) = sent.caller(kms).await?;
+    let lead = row.map_or(Ok(None), |row| forwarding::lead_for(core, &row.op));
+    let (caller, region) = sent.caller(core).await?;
     let Some(Row { op, run, .. }) = row else {
         return Err(parsed.into_unknown());
     };
@@ -573,7 +584,7 @@ async fn answer_open(
         Parsed::Query { form, .. } => Input::Form(form),
     };
     let source = source(request)?;
-    let call = Call::new(kms, op, caller, region, request_id, source, input);
+    let call = Call::new(core, op, caller, region, request_id, source, input);
     request::assign_body(&call)?;
     let lead = lead?;
     let run = request_tokens::check(&call, &request.headers).unwrap_or(*run);
@@ -582,15 +593,15 @@ async fn answer_open(
     if request::is_left_to_leader(&call, &answered) {
         return Err(Unanswered::ForLeader);
     }
-    if let Some(nodes) = kms.nodes().filter(|_| !op.audit.is_read_only()) {
+    if let Some(nodes) = core.nodes().filter(|_| !op.audit.is_read_only()) {
         Box::pin(forwarding::settle(nodes, op)).await;
     }
-    let may_store = answered.is_ok() && kms.records.following().is_none();
+    let may_store = answered.is_ok() && core.records.following().is_none();
     if may_store && call.source.via.is_some() {
         strongroom_service_s3::dependents::remember_key_of(&call).await;
     } else if may_store && let Some(used) = strongroom_service_governance::clients::used_key(&call)
     {
-        used.remember(kms).await;
+        used.remember(core).await;
     }
     if call.is_answer_lost() {
         return Err(Unanswered::Lost);

@@ -52,13 +52,13 @@ use strongroom_core::key_process::{
     CallError, Client, Connections, ExitWatch, KeyProcess, KeyProcesses, Launched, Program,
     is_open, warn_without_secret_memory,
 };
-use strongroom_core::kms::{Hooks, Kms, Settings, added_providers};
 use strongroom_core::metrics::Metrics;
 use strongroom_core::nodes::{NodeOptions, Nodes};
 use strongroom_core::restriction::Restriction;
 use strongroom_core::runner::Backoff;
 use strongroom_core::state::hold;
 use strongroom_core::threads::workers::Workers;
+use strongroom_core::unsealed::{Core, Hooks, Settings, added_providers};
 use strongroom_core::usage::turns::Deadline;
 use strongroom_core::{domain, timers};
 use strongroom_crypto::random::BackendRandom;
@@ -293,9 +293,9 @@ pub struct Server {
     /// The mismatch between store and anchor that the last comparison found, if any.
     mismatch: ArcSwapOption<Mismatch>,
     metrics: Arc<Metrics>,
-    open: ArcSwapOption<Kms>,
+    open: ArcSwapOption<Core>,
     /// The most recently opened records. The reference expires once nothing uses them.
-    previous: std::sync::Mutex<Weak<Kms>>,
+    previous: std::sync::Mutex<Weak<Core>>,
     /// Held while the domain is unsealed or changed, and while the key process is replaced.
     changing: Mutex<()>,
     /// Set once shutdown has written everything. From then on, a key process that exits is not
@@ -304,8 +304,8 @@ pub struct Server {
 }
 
 /// Flushes the records that are pending in memory, and gives up on key usage after `time`.
-async fn settle_within(kms: &Arc<Kms>, time: Duration) -> Result<(), Failure> {
-    timers::settle_until(kms, Deadline(Some(tokio::time::Instant::now() + time))).await
+async fn settle_within(core: &Arc<Core>, time: Duration) -> Result<(), Failure> {
+    timers::settle_until(core, Deadline(Some(tokio::time::Instant::now() + time))).await
 }
 
 impl Server {
@@ -454,7 +454,7 @@ impl Server {
     }
 
     /// Returns the state of the unsealed server, or `None` while its records are closed.
-    pub fn kms(&self) -> Option<Arc<Kms>> {
+    pub fn core(&self) -> Option<Arc<Core>> {
         self.open.load_full()
     }
 
@@ -532,7 +532,7 @@ impl Server {
     pub async fn show_anchor(&self) -> Result<Mismatch, AnchorError> {
         let _changing = self.changing.lock().await;
         let client = self.client()?;
-        if self.kms().is_some() {
+        if self.core().is_some() {
             self.store_anchor.tell(&client).await
         } else {
             self.store_anchor.show(&client).await
@@ -549,7 +549,7 @@ impl Server {
         let server = Arc::clone(self);
         let accepting = strongroom_workers::spawn(operator::inherit(async move {
             let _changing = server.changing.lock().await;
-            if server.kms().is_some() {
+            if server.core().is_some() {
                 return Err(StartError::Anchor(AnchorError::Fits));
             }
             if server.is_standby() {
@@ -605,9 +605,9 @@ impl Server {
         let server = Arc::clone(self);
         let rotating = strongroom_workers::spawn(operator::inherit(async move {
             let _changing = server.changing.lock().await;
-            let kms = server.kms().ok_or(DomainError::Sealed)?;
-            kms.check_room()?;
-            domain::rotate(&kms, &server.folder).await
+            let core = server.core().ok_or(DomainError::Sealed)?;
+            core.check_room()?;
+            domain::rotate(&core, &server.folder).await
         }));
         rotating
             .await
@@ -620,8 +620,8 @@ impl Server {
         let server = Arc::clone(self);
         let retiring = strongroom_workers::spawn(operator::inherit(async move {
             let _changing = server.changing.lock().await;
-            let kms = server.kms().ok_or(DomainError::Sealed)?;
-            domain::retire(&kms, &server.folder, epoch).await
+            let core = server.core().ok_or(DomainError::Sealed)?;
+            domain::retire(&core, &server.folder, epoch).await
         }));
         retiring
             .await
@@ -632,11 +632,11 @@ impl Server {
     /// the seeded resources. Running calls fail, unless they change nothing.
     pub(crate) async fn reset(&self) -> Result<(), StartError> {
         let _changing = self.changing.lock().await;
-        let Some(kms) = self.kms() else {
+        let Some(core) = self.core() else {
             return Err(StartError::Domain(DomainError::Sealed));
         };
         let store = self.sealed_store().await?;
-        let next = kms.begin_again(store).await;
+        let next = core.begin_again(store).await;
         let next = Arc::new(next.map_err(StartError::Records)?);
         let prepared = self.prepare(&next).await;
         self.publish(next).await;
@@ -647,8 +647,8 @@ impl Server {
     pub async fn close(&self) {
         self.backups.stop_removals().await;
         self.save_standby_uses().await;
-        if let Some(kms) = self.kms()
-            && let Err(failure) = settle_within(&kms, STOP_FLUSH_TIME_MAX).await
+        if let Some(core) = self.core()
+            && let Err(failure) = settle_within(&core, STOP_FLUSH_TIME_MAX).await
         {
             tracing::warn!(
                 %failure,
@@ -658,10 +658,10 @@ impl Server {
             // A sealing may still be storing them, and must finish before the process exits.
             drop(tokio::time::timeout(STOP_FLUSH_TIME_MAX, self.changing.lock()).await);
         }
-        if let Some(kms) = self.kms() {
-            self.deliver_before_stop(&kms).await;
-            copies::hand_over(&kms).await;
-            kms.records.flush_journal().await;
+        if let Some(core) = self.core() {
+            self.deliver_before_stop(&core).await;
+            copies::hand_over(&core).await;
+            core.records.flush_journal().await;
         }
         self.leave_cluster().await;
         // If this fails, the next checkpoint covers the same records.
@@ -707,7 +707,7 @@ impl Server {
         // The key process must not be replaced while the records are being opened or accepted with
         // the old one. They would be open, but not anchored with the new process.
         let _changing = self.changing.lock().await;
-        if self.kms().is_some() {
+        if self.core().is_some() {
             self.attach_again(&client).await?;
         }
         let of_workers = self
@@ -724,7 +724,7 @@ impl Server {
                 opened => opened?,
             }
         }
-        if let (Some(hosting), None) = (&self.hosting, self.kms())
+        if let (Some(hosting), None) = (&self.hosting, self.core())
             && self.unsealing.needs_operators()
         {
             hsm_hosting::remove_stale_sockets(&hosting.folder);
@@ -827,7 +827,7 @@ impl Server {
             Some(options) => self.open_node(options).await.map(|it| (Some(it.0), it.1))?,
             None => (None, store),
         };
-        let kms = Arc::new(Kms::open(
+        let core = Arc::new(Core::open(
             &CATALOG,
             self.env.clone(),
             self.settings.clone(),
@@ -836,21 +836,21 @@ impl Server {
             Arc::clone(&self.audit),
             self.metrics(),
         ));
-        kms.records.set_pending_end(opening.pending_end);
-        self.backups.restrict_opened(&kms);
-        self.open_local_records(&kms).await?;
+        core.records.set_pending_end(opening.pending_end);
+        self.backups.restrict_opened(&core);
+        self.open_local_records(&core).await?;
         match &nodes {
-            Some(nodes) => self.start_node(&kms, nodes),
+            Some(nodes) => self.start_node(&core, nodes),
             None => {
-                if let Err(failure) = kms.records.store_pending_end().await {
+                if let Err(failure) = core.records.store_pending_end().await {
                     tracing::warn!(%failure, "cannot store where the last run ended; the next change does");
                 }
                 // Services create keys while they prepare, for which the journal's writer must run.
-                *self.previous() = Arc::downgrade(&kms);
-                self.prepare(&kms).await?;
+                *self.previous() = Arc::downgrade(&core);
+                self.prepare(&core).await?;
             }
         }
-        self.publish(kms).await;
+        self.publish(core).await;
         // The key process may have exited before the records were published. In that case, they
         // must be closed again.
         if !self.key_process.is_connected() {
@@ -871,16 +871,16 @@ impl Server {
 
     /// Upgrades records of earlier versions, and creates the missing resources of a development
     /// server's seed.
-    async fn prepare(&self, kms: &Arc<Kms>) -> Result<(), StartError> {
-        if let Err(failure) = kms.records.initialize_version().await {
+    async fn prepare(&self, core: &Arc<Core>) -> Result<(), StartError> {
+        if let Err(failure) = core.records.initialize_version().await {
             tracing::warn!(%failure, "cannot initialize the stored version; see `strongroom status`");
         }
         // The marker file keeps the server on hold meanwhile, and the timers retry.
-        if let Err(failure) = kms.store_hold(server_events::put_hold).await {
+        if let Err(failure) = core.store_hold(server_events::put_hold).await {
             tracing::warn!(%failure, "cannot record the restore hold; retrying");
         }
-        let indexed = kms.records.index_grantees().await;
-        health::record_grant_index(kms, indexed.as_ref().err());
+        let indexed = core.records.index_grantees().await;
+        health::record_grant_index(core, indexed.as_ref().err());
         if let Err(failure) = indexed {
             tracing::error!(
                 %failure,
@@ -888,64 +888,65 @@ impl Server {
             );
         }
         for definition in CATALOG.definitions() {
-            (definition.prepare)(kms).await;
+            (definition.prepare)(core).await;
         }
         match self.hooks() {
-            Some(hooks) => hooks.prepare(kms).await.map_err(StartError::Seed),
+            Some(hooks) => hooks.prepare(core).await.map_err(StartError::Seed),
             None => Ok(()),
         }
     }
 
-    /// Makes `kms` answer requests from now on, and starts its background jobs and HSMs.
-    async fn publish(&self, kms: Arc<Kms>) {
+    /// Makes `core` answer requests from now on, and starts its background jobs and HSMs.
+    async fn publish(&self, core: Arc<Core>) {
         let log = audit_folder(self.folder.path());
         if let Err(failure) =
-            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log, &kms.health).await
+            audit::keys::look_after_checkpoint_keys(&core, &core.audit_keys, &log, &core.health)
+                .await
         {
             tracing::error!(
                 %failure,
                 "cannot create the checkpoint signing key; the audit log is unsigned until it exists"
             );
         }
-        let signer = audit::keys::Checkpoints::new(Arc::clone(&kms.audit_keys));
+        let signer = audit::keys::Checkpoints::new(Arc::clone(&core.audit_keys));
         self.audit.set_signer(Arc::new(signer));
         if let Some(reads) = self.standby_reads() {
-            added_providers::hand_over(&reads, &kms);
+            added_providers::hand_over(&reads, &core);
         }
         if self.runs_jobs {
-            self.start_jobs(&kms, log).await;
+            self.start_jobs(&core, log).await;
         }
         // The HSMs of a node stop with their leases instead.
-        let is_behind = !self.is_node() && kms.records.is(Restriction::Behind);
+        let is_behind = !self.is_node() && core.records.is(Restriction::Behind);
         if let Some(hosting) = self.hosting.as_ref().filter(|_| !is_behind) {
             let standby = self.standby_hsms.take_all();
-            hsm_hosting::start(&kms, self.itself.clone(), hosting, standby);
+            hsm_hosting::start(&core, self.itself.clone(), hosting, standby);
         }
-        self.known_damage().recall(&kms);
-        self.share_health(&kms);
-        self.share_status(&kms);
-        *self.previous() = Arc::downgrade(&kms);
-        self.open.store(Some(Arc::clone(&kms)));
+        self.known_damage().recall(&core);
+        self.share_health(&core);
+        self.share_status(&core);
+        *self.previous() = Arc::downgrade(&core);
+        self.open.store(Some(Arc::clone(&core)));
         // The calls that a promoted standby has begun still finish.
         if let Some(reads) = self.role.reads.swap(None)
             && let Some(uses) = self.backups.save_uses(reads).await
         {
-            uses.note(&kms);
+            uses.note(&core);
         }
     }
 
-    async fn start_jobs(&self, kms: &Arc<Kms>, log: PathBuf) {
-        strongroom_workers::spawn(timers::run(Arc::downgrade(kms)));
-        let audit_keys = timers::look_after_audit_keys(Arc::downgrade(kms), log.clone());
+    async fn start_jobs(&self, core: &Arc<Core>, log: PathBuf) {
+        strongroom_workers::spawn(timers::run(Arc::downgrade(core)));
+        let audit_keys = timers::look_after_audit_keys(Arc::downgrade(core), log.clone());
         strongroom_workers::spawn(audit_keys);
         if let Some(delivery) = &self.delivery {
-            let (kms, delivery) = (Arc::downgrade(kms), Arc::clone(delivery));
-            strongroom_workers::spawn(delivery::run(kms, delivery, log));
+            let (core, delivery) = (Arc::downgrade(core), Arc::clone(delivery));
+            strongroom_workers::spawn(delivery::run(core, delivery, log));
         }
         if self.delivery.as_ref().is_none_or(|it| it.sink.is_none()) {
-            strongroom_workers::spawn(delivery::stranded::watch(Arc::downgrade(kms)));
+            strongroom_workers::spawn(delivery::stranded::watch(Arc::downgrade(core)));
         }
-        timers::start_jobs(kms).await;
+        timers::start_jobs(core).await;
     }
 
     /// Waits until the records from before the last sealing are closed. The new caches would miss a
@@ -962,7 +963,7 @@ impl Server {
         Ok(())
     }
 
-    fn previous(&self) -> MutexGuard<'_, Weak<Kms>> {
+    fn previous(&self) -> MutexGuard<'_, Weak<Core>> {
         self.previous.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -20,10 +20,10 @@ use http::request::Parts;
 use strongroom_audit::Tls;
 use strongroom_aws::sigv4::{self, AuthFailure};
 use strongroom_base::Secret;
-use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::restriction::Activity;
 use strongroom_core::threads::log_limit::LogLimit;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_xks::{self as xks, ErrorName, ErrorResponse, Operation, RequestMetadata, Target};
 
@@ -142,8 +142,8 @@ impl Proxy {
 impl Authenticated {
     /// Executes the request and writes its audit record.
     pub(crate) async fn answer(&self, server: &Server, request_id: &str) -> Outcome {
-        let outcome = match server.kms() {
-            Some(kms) if kms.may(Activity::Serve) => self.answer_open(&kms, request_id).await,
+        let outcome = match server.core() {
+            Some(core) if core.may(Activity::Serve) => self.answer_open(&core, request_id).await,
             Some(_) => Err(errors::no_lease()),
             None => Err(errors::sealed()),
         };
@@ -152,12 +152,12 @@ impl Authenticated {
         outcome
     }
 
-    async fn answer_open(&self, kms: &Kms, request_id: &str) -> Outcome {
-        let login = Login::of(kms, &self.key_store);
+    async fn answer_open(&self, core: &Core, request_id: &str) -> Outcome {
+        let login = Login::of(core, &self.key_store);
         let body = &self.received.body;
         let (metadata, outcome) = match xks::Request::decode(self.operation, body) {
             Ok(request) => {
-                let outcome = self.execute(kms, &login, &request).await;
+                let outcome = self.execute(core, &login, &request).await;
                 (Some(request.metadata), outcome)
             }
             Err(invalid) => {
@@ -173,13 +173,13 @@ impl Authenticated {
             error: outcome.as_ref().err(),
         };
         // INVARIANT: no result leaves before its audit record is written.
-        event.write(kms).await?;
+        event.write(core).await?;
         outcome
     }
 
     async fn execute(
         &self,
-        kms: &Kms,
+        core: &Core,
         login: &Result<Arc<Login>, ErrorResponse>,
         request: &xks::Request,
     ) -> Outcome {
@@ -190,7 +190,7 @@ impl Authenticated {
             return Err(ErrorResponse::new(ErrorName::AccessDenied, message));
         }
         let login = login.as_ref().map_err(ErrorResponse::clone)?;
-        let executing = operations::execute(kms, login, &self.key_id, &request.action);
+        let executing = operations::execute(core, login, &self.key_id, &request.action);
         let outcome = tokio::time::timeout(HSM_TIMEOUT, executing).await;
         outcome.unwrap_or_else(|_| Err(errors::no_hsm()))
     }

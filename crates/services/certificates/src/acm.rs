@@ -13,11 +13,11 @@ use strongroom_core::access::needs::Needs;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::Failure;
 use strongroom_core::harm;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::table;
 use strongroom_core::threads::locks::LockClass;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::acme::payload;
 
 use super::acm_pca::records::ResourceName;
@@ -60,9 +60,9 @@ pub static DEFINITION: Definition = Definition {
     jobs: &[
         Job::routine::<certificates::timers::Renewals>("the renewal of certificates")
             .even_on_hold(),
-        Job::new("ACME cleanup", Schedule::Tick, |kms| Box::pin(tick(kms))).even_on_hold(),
+        Job::new("ACME cleanup", Schedule::Tick, |core| Box::pin(tick(core))).even_on_hold(),
     ],
-    held_work: |kms, work| Box::pin(certificates::timers::review_held_work(kms, work)),
+    held_work: |core, work| Box::pin(certificates::timers::review_held_work(core, work)),
     needs: Needs {
         actions: &[
             "acm:ExportCertificate",
@@ -238,28 +238,34 @@ const LIMITS: &[Limit] = &[
 ];
 
 /// On the leader, deletes expired orders and the records of deleted endpoints.
-pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
-    let Some(_lead) = kms.lead() else {
+pub(crate) async fn tick(core: &Core) -> Result<(), Failure> {
+    let Some(_lead) = core.lead() else {
         return Ok(());
     };
-    sweep::step(kms, |_, it: &ManagedRecord| Ok(Some(it.name.account))).await?;
-    sweep::step(kms, |_, it: &EndpointRecord| Ok(Some(it.name.account))).await?;
-    sweep::step(kms, |kms, it: &OrderRecord| {
-        match kms.deletion_time() > it.expires.into() {
+    sweep::step(core, |_, it: &ManagedRecord| Ok(Some(it.name.account))).await?;
+    sweep::step(core, |_, it: &EndpointRecord| Ok(Some(it.name.account))).await?;
+    sweep::step(core, |core, it: &OrderRecord| {
+        match core.deletion_time() > it.expires.into() {
             true => Ok(None),
-            false => owner(kms, &it.endpoint),
+            false => owner(core, &it.endpoint),
         }
     })
     .await?;
-    sweep::step(kms, |kms, it: &DomainRecord| owner(kms, &it.endpoint)).await?;
-    sweep::step(kms, |kms, it: &BindingRecord| owner(kms, &it.endpoint)).await?;
-    sweep::step(kms, |kms, it: &AcmeAccountRecord| owner(kms, &it.endpoint)).await?;
-    sweep::step(kms, |kms, it: &AccountKeyRecord| owner(kms, &it.endpoint)).await
+    sweep::step(core, |core, it: &DomainRecord| owner(core, &it.endpoint)).await?;
+    sweep::step(core, |core, it: &BindingRecord| owner(core, &it.endpoint)).await?;
+    sweep::step(core, |core, it: &AcmeAccountRecord| {
+        owner(core, &it.endpoint)
+    })
+    .await?;
+    sweep::step(core, |core, it: &AccountKeyRecord| {
+        owner(core, &it.endpoint)
+    })
+    .await
 }
 
 /// Returns the account of `endpoint`, unless the endpoint is deleted.
-fn owner(kms: &Kms, endpoint: &ResourceName) -> Result<Option<AccountId>, Failure> {
-    Ok((!is_orphan(kms, endpoint)?).then_some(endpoint.account))
+fn owner(core: &Core, endpoint: &ResourceName) -> Result<Option<AccountId>, Failure> {
+    Ok((!is_orphan(core, endpoint)?).then_some(endpoint.account))
 }
 
 fn invalid(message: impl Into<String>) -> Refusal {

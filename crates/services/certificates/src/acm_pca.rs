@@ -12,10 +12,10 @@ use strongroom_core::access::needs::{Needs, Unrecorded};
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::harm;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::each_protocol;
 use strongroom_core::table;
+use strongroom_core::unsealed::Core;
 
 use strongroom_pki as pki;
 
@@ -54,12 +54,12 @@ const CA: &str = "the certificate authority";
 pub static DEFINITION: Definition = Definition {
     jobs: &[
         Job::routine::<timers::Upkeep>("the CRLs").even_on_hold(),
-        Job::new("certificate authority timers", Schedule::Tick, |kms| {
-            Box::pin(timers::tick(kms))
+        Job::new("certificate authority timers", Schedule::Tick, |core| {
+            Box::pin(timers::tick(core))
         })
         .even_on_hold(),
     ],
-    held_work: |kms, work| Box::pin(timers::review_held_work(kms, work)),
+    held_work: |core, work| Box::pin(timers::review_held_work(core, work)),
     dependents: &[dependents::AUTHORITIES],
     needs: Needs {
         unrecorded: &[Unrecorded {
@@ -164,15 +164,15 @@ const LIMITS: &[Limit] = &[
 
 /// Returns the time by which certificates and revocations are forgotten. Verifiers follow the system
 /// clock, so domain time counts only if it is not ahead, even on a development server.
-fn retention_time(kms: &Kms) -> UnixMillis {
-    kms.deletion_time().min(kms.env.clock.now())
+fn retention_time(core: &Core) -> UnixMillis {
+    core.deletion_time().min(core.env.clock.now())
 }
 
 /// Returns the time by which a certificate counts as expired: never before it could be forgotten.
-pub(crate) fn expiry_time(kms: &Kms) -> UnixMillis {
-    match kms.settings.development {
-        Some(_) => kms.later_time(),
-        None => kms.env.clock.now(),
+pub(crate) fn expiry_time(core: &Core) -> UnixMillis {
+    match core.settings.development {
+        Some(_) => core.later_time(),
+        None => core.env.clock.now(),
     }
 }
 

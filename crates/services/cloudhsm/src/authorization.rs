@@ -21,7 +21,7 @@ fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
     if reference.starts_with("arn:") && reference != arn {
         return look_up_foreign(call, reference);
     }
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let tags = match name.id.starts_with("backup-") {
         true => records.hsm_backup(&name)?.map(|stored| stored.record.tags),
         false => records.hsm_cluster(&name)?.map(|stored| stored.record.tags),
@@ -42,7 +42,7 @@ fn look_up_foreign(call: &Call<'_>, arn: &str) -> Result<NamedResource, Failure>
         shared: None,
     };
     if let Some(name) = ResourceName::of_arn(arn).filter(|name| name.region == call.region)
-        && let Some(backup) = call.kms.records.hsm_backup(&name)?
+        && let Some(backup) = call.core.records.hsm_backup(&name)?
         && let Some(policy) = backup.record.sharing_policy()
     {
         resource.shared = Some((name.account, compile(policy, Grammar::Key)?));

@@ -106,7 +106,7 @@ impl Operation for DescribeBackups {
 
 fn all(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
     let own = call
-        .kms
+        .core
         .records
         .hsm_backups(&call.caller.account, &call.region)?;
     Ok(own.into_iter().map(|stored| stored.record).collect())
@@ -116,7 +116,7 @@ fn all(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
 fn shared(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
     let requester = Requester::of_call(call)?;
     let mut all = Vec::new();
-    for Stored { record, .. } in call.kms.records.all_hsm_backups()?.records {
+    for Stored { record, .. } in call.core.records.all_hsm_backups()?.records {
         let is_foreign = record.account != call.caller.account && record.region == call.region;
         let Some(policy) = record.sharing_policy().filter(|_| is_foreign) else {
             continue;
@@ -181,7 +181,7 @@ impl Operation for CopyBackupToRegion {
         let region: Option<Region> = input.destination_region.as_str().parse().ok();
         let region = region.filter(|region| *region != call.region);
         let region = region.ok_or_else(|| invalid(text::SAME_REGION))?;
-        let env = &call.kms.env;
+        let env = &call.core.env;
         let copy = HsmBackupRecord {
             region,
             id: ids::new(env, IdKind::Backup),
@@ -247,7 +247,7 @@ impl Operation for DeleteBackup {
         let stored = backup(request.call(), request.input().backup_id.as_str())?;
         require_ready(&stored.record)?;
         let purge_at = request
-            .kms()
+            .core()
             .later_time()
             .plus(HsmBackupRecord::RECOVERY_WINDOW);
         let response = |backup| DeleteBackupResponse {
@@ -276,10 +276,10 @@ impl Operation for RestoreBackup {
         let stored = backup(request.call(), request.input().backup_id.as_str())?;
         require(&stored.record, BackupState::PendingDeletion)?;
         // After the recovery window, its parts may already be gone.
-        if (stored.record.purge_at).is_none_or(|end| request.kms().is_window_over(end)) {
+        if (stored.record.purge_at).is_none_or(|end| request.core().is_window_over(end)) {
             return Err(not_found("Backup", &stored.record.id));
         }
-        let now = request.kms().later_time();
+        let now = request.core().later_time();
         let response = |backup| RestoreBackupResponse {
             backup: Some(backup),
         };

@@ -92,35 +92,35 @@ impl Operation for CreateCluster {
         };
         let original = source.as_ref().map(|source| source.record.cluster.clone());
         let record = new_cluster(call, input, source.map(|source| source.record));
-        if record.enforces_fips.is_some() && call.kms.records.version()? < StoreVersion::V2 {
+        if record.enforces_fips.is_some() && call.core.records.version()? < StoreVersion::V2 {
             return Err(invalid(FIPS_NEEDS_UPGRADE).into());
         }
         let label = match original {
-            Some(original) => labels::inherit(&call.kms.records, &record.id, &original)?,
+            Some(original) => labels::inherit(&call.core.records, &record.id, &original)?,
             None => Changes::default(),
         };
         let changes = label.put_hsm_cluster(Expect::Absent, &record);
         let created = Cluster {
             state: Some(ClusterState::CreateInProgress),
-            ..responses::cluster(call.kms, &record)?
+            ..responses::cluster(call.core, &record)?
         };
         let response = CreateClusterResponse {
             cluster: Some(created),
         };
         call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).request_reconcile();
+        HsmRegistry::of(call.core).request_reconcile();
         Ok(response)
     }
 }
 
 /// Checks that the account may create another cluster. Errors: CloudHsmServiceException.
 fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
-    let all = call.kms.records.all_hsm_clusters()?.records;
+    let all = call.core.records.all_hsm_clusters()?.records;
     let own = all
         .iter()
         .filter(|stored| stored.record.account == call.caller.account);
-    let in_region = CloudHsmQuotas::of(call.kms).clusters_per_region();
+    let in_region = CloudHsmQuotas::of(call.core).clusters_per_region();
     let text = if clusters(call)?.len() >= in_region {
         text::too_many("clusters", in_region)
     } else if own.count() >= CLUSTERS_PER_ACCOUNT_MAX {
@@ -134,7 +134,7 @@ fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
 /// Returns the clusters in the caller's account and Region.
 fn clusters(call: &Call<'_>) -> Result<Vec<HsmClusterRecord>, Failure> {
     let (account, region) = (&call.caller.account, &call.region);
-    let listed = (call.kms.records).list_hsm_clusters(account, region, LISTED_MAX)?;
+    let listed = (call.core.records).list_hsm_clusters(account, region, LISTED_MAX)?;
     let mut clusters = listed.records;
     // The built-in cluster of a development server belongs to no account.
     clusters.retain(|cluster| cluster.id.contains('-'));
@@ -149,7 +149,7 @@ fn source(
     mode: Option<ClusterMode>,
 ) -> Result<Stored<HsmBackupRecord>, Failure> {
     let backup = match ResourceName::of_arn(reference) {
-        Some(name) => call.kms.records.hsm_backup(&name)?.filter(|stored| {
+        Some(name) => call.core.records.hsm_backup(&name)?.filter(|stored| {
             let is_own = name.account == call.caller.account;
             name.region == call.region && (is_own || stored.record.sharing_policy().is_some())
         }),
@@ -169,7 +169,7 @@ fn new_cluster(
     input: &CreateClusterRequest,
     source: Option<HsmBackupRecord>,
 ) -> HsmClusterRecord {
-    let env = &call.kms.env;
+    let env = &call.core.env;
     let retention = retention_days(input.backup_retention_policy.as_ref());
     let is_fips = input.mode != Some(ClusterMode::NonFips);
     HsmClusterRecord {
@@ -190,7 +190,7 @@ fn new_cluster(
         },
         enforces_fips: match &source {
             Some(source) => source.enforces_fips,
-            None => (is_fips && call.kms.settings.enforces_fips_mode).then_some(true),
+            None => (is_fips && call.core.settings.enforces_fips_mode).then_some(true),
         },
         is_dualstack: input.network_type == Some(NetworkType::Dualstack),
         subnets: subnets(&call.region, &input.subnet_ids),
@@ -252,7 +252,7 @@ impl Operation for DescribeClusters {
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeClustersResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        health::refresh(call.kms).await;
+        health::refresh(call.core).await;
         let filters = input.filters.as_ref();
         let mut stored = Vec::new();
         for record in clusters(call)? {
@@ -263,7 +263,7 @@ impl Operation for DescribeClusters {
             if !is_match {
                 continue;
             }
-            let state = responses::state(call.kms, &record)?;
+            let state = responses::state(call.core, &record)?;
             if pagination::filter_matches(filters, "states", |name| {
                 name.eq_ignore_ascii_case(state.as_str())
             }) {
@@ -285,7 +285,7 @@ impl Operation for DescribeClusters {
         let described = page
             .items
             .iter()
-            .map(|item| responses::cluster(call.kms, item));
+            .map(|item| responses::cluster(call.core, item));
         Ok(DescribeClustersResponse {
             clusters: Some(Clusters(described.collect::<Result<_, _>>()?)),
             next_token: page.next,
@@ -308,7 +308,7 @@ impl Operation for InitializeCluster {
         let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
         let mut stored = cluster(call, input.cluster_id.as_str())?;
-        let state = responses::state(call.kms, &stored.record)?;
+        let state = responses::state(call.core, &stored.record)?;
         let identity = stored.record.identity.as_mut();
         let identity = identity.filter(|_| state == ClusterState::Uninitialized);
         let identity = identity.ok_or_else(|| {
@@ -331,7 +331,7 @@ impl Operation for InitializeCluster {
         };
         call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).request_reconcile();
+        HsmRegistry::of(call.core).request_reconcile();
         Ok(response)
     }
 }
@@ -359,7 +359,7 @@ impl Operation for ModifyCluster {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ModifyClusterResponse, Failure> {
-        health::refresh(request.call().kms).await;
+        health::refresh(request.call().core).await;
         let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
         let mut stored = cluster(call, input.cluster_id.as_str())?;
@@ -384,11 +384,11 @@ impl Operation for ModifyCluster {
         let changes =
             Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
         let response = ModifyClusterResponse {
-            cluster: Some(responses::cluster(call.kms, &stored.record)?),
+            cluster: Some(responses::cluster(call.core, &stored.record)?),
         };
         call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).request_reconcile();
+        HsmRegistry::of(call.core).request_reconcile();
         Ok(response)
     }
 }
@@ -415,11 +415,11 @@ impl Operation for DeleteCluster {
         let changes =
             Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
         let response = DeleteClusterResponse {
-            cluster: Some(responses::cluster(call.kms, &stored.record)?),
+            cluster: Some(responses::cluster(call.core, &stored.record)?),
         };
         call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).request_reconcile();
+        HsmRegistry::of(call.core).request_reconcile();
         Ok(response)
     }
 }

@@ -10,8 +10,8 @@ mod session;
 use std::sync::Arc;
 
 use strongroom_base::Secret;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::SecretText;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::application::Command;
 use strongroom_key_protocol::wire::{Field, decode};
 use strongroom_workers::BoxFuture;
@@ -68,54 +68,54 @@ impl CryptoUser {
     /// is `Send` if its type depends on the lifetime of [`Command`].
     pub fn call<'a, 's, C: Command<'a>>(
         &'s self,
-        kms: &'s Kms,
+        core: &'s Core,
         command: &C,
     ) -> BoxFuture<'s, Result<C::Reply, UserError>>
     where
         C::Reply: 'static,
     {
-        Box::pin(self.send(kms, Request::of(command)))
+        Box::pin(self.send(core, Request::of(command)))
     }
 
     /// Executes a command on every HSM that serves, and returns all replies.
     pub fn call_each<'a, 's, C: Command<'a>>(
         &'s self,
-        kms: &'s Kms,
+        core: &'s Core,
         command: &C,
     ) -> BoxFuture<'s, Result<Vec<C::Reply>, UserError>>
     where
         C::Reply: Send + 'static,
     {
-        Box::pin(self.send_to_each(kms, Request::of(command)))
+        Box::pin(self.send_to_each(core, Request::of(command)))
     }
 
     async fn send<R: for<'b> Field<'b>>(
         &self,
-        kms: &Kms,
+        core: &Core,
         request: Request,
     ) -> Result<R, UserError> {
-        read(&self.execute(kms, &request).await?)
+        read(&self.execute(core, &request).await?)
     }
 
     async fn send_to_each<R: for<'b> Field<'b>>(
         &self,
-        kms: &Kms,
+        core: &Core,
         request: Request,
     ) -> Result<Vec<R>, UserError> {
-        let mut bodies = self.session.execute_on_each(kms, &request).await?;
-        bodies.extend(forwarding::execute_on_each(kms, &self.session, &request).await?);
+        let mut bodies = self.session.execute_on_each(core, &request).await?;
+        bodies.extend(forwarding::execute_on_each(core, &self.session, &request).await?);
         match bodies.is_empty() {
             true => Err(UserError::Unavailable),
             false => bodies.iter().map(read).collect(),
         }
     }
 
-    async fn execute(&self, kms: &Kms, request: &Request) -> Result<Secret<Vec<u8>>, UserError> {
-        if let Some(body) = self.session.execute(kms, request).await? {
+    async fn execute(&self, core: &Core, request: &Request) -> Result<Secret<Vec<u8>>, UserError> {
+        if let Some(body) = self.session.execute(core, request).await? {
             return Ok(body);
         }
         // Boxed, so that it does not enlarge the future of every call.
-        Box::pin(self.forwarder.execute(kms, &self.session, request)).await
+        Box::pin(self.forwarder.execute(core, &self.session, request)).await
     }
 }
 

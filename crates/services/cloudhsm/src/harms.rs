@@ -103,7 +103,10 @@ const QUORUM_CHANGED: Declaration = Declaration::new(Reachable, |subject| {
 
 fn shared_backup(subject: &Subject<'_>) -> Option<Description> {
     let arn = subject.parameter("resourceArn")?;
-    let backup = subject.kms?.records.hsm_backup(&ResourceName::of_arn(arn)?);
+    let backup = subject
+        .core?
+        .records
+        .hsm_backup(&ResourceName::of_arn(arn)?);
     let former = backup
         .ok()
         .flatten()

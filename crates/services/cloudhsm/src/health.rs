@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, NodeId};
+use strongroom_core::unsealed::Core;
 
 use super::placement;
 use super::records::{HostedHsmRecord, HsmClusterRecord, HsmStage};
@@ -56,26 +56,26 @@ impl Reports {
 }
 
 /// Answers the other nodes' requests for the health of this node's HSMs.
-pub(crate) fn serve(kms: &Arc<Kms>) {
-    kms.handle(|kms, ReportHsms| async move { report(&kms) });
+pub(crate) fn serve(core: &Arc<Core>) {
+    core.handle(|core, ReportHsms| async move { report(&core) });
 }
 
 /// Asks the other nodes for the health of their HSMs.
-pub(super) async fn refresh(kms: &Kms) {
-    let Some(nodes) = kms.nodes() else {
+pub(super) async fn refresh(core: &Core) {
+    let Some(nodes) = core.nodes() else {
         return;
     };
     let replies = nodes.ask_others(&ReportHsms, REPORT_TIMEOUT).await;
     let reports = replies
         .into_iter()
         .filter_map(|(node, reply)| Some((node, reply.ok()??)));
-    *kms.extensions.get::<Reports>().lock() = reports.collect();
+    *core.extensions.get::<Reports>().lock() = reports.collect();
 }
 
 /// Returns the health of an HSM. For another node's HSM, it is as old as the last [`refresh`].
-pub(super) fn of(kms: &Kms, hsm: &HostedHsmRecord) -> Health {
-    let Some(nodes) = kms.nodes().filter(|_| !placement::is_local(kms, hsm)) else {
-        let state = HsmRegistry::of(kms).state(&hsm.id);
+pub(super) fn of(core: &Core, hsm: &HostedHsmRecord) -> Health {
+    let Some(nodes) = core.nodes().filter(|_| !placement::is_local(core, hsm)) else {
+        let state = HsmRegistry::of(core).state(&hsm.id);
         return state.map_or(Health::Starting, Health::from);
     };
     let Some(node) = placement::node_of(nodes, hsm) else {
@@ -84,7 +84,7 @@ pub(super) fn of(kms: &Kms, hsm: &HostedHsmRecord) -> Health {
             hsm.zone
         ));
     };
-    match kms.extensions.get::<Reports>().lock().get(&node.id) {
+    match core.extensions.get::<Reports>().lock().get(&node.id) {
         Some(report) => report.get(&hsm.id).cloned().unwrap_or(Health::Starting),
         None => Health::Failing(format!(
             "The HSM's node, {}, is sealed or unreachable. Run `strongroom status --all`.",
@@ -94,18 +94,18 @@ pub(super) fn of(kms: &Kms, hsm: &HostedHsmRecord) -> Health {
 }
 
 /// Counts the Availability Zones in which an HSM of `cluster` serves now.
-pub async fn serving_zones(kms: &Kms, cluster: &HsmClusterRecord) -> usize {
-    refresh(kms).await;
+pub async fn serving_zones(core: &Core, cluster: &HsmClusterRecord) -> usize {
+    refresh(core).await;
     let hsms = cluster.hsms.iter();
     let serving =
-        hsms.filter(|hsm| hsm.stage != HsmStage::Deleting && of(kms, hsm) == Health::Serving);
+        hsms.filter(|hsm| hsm.stage != HsmStage::Deleting && of(core, hsm) == Health::Serving);
     serving.map(|hsm| &hsm.zone).collect::<BTreeSet<_>>().len()
 }
 
-fn report(kms: &Kms) -> Option<Report> {
-    let hsms = HsmRegistry::of(kms).all().into_iter();
+fn report(core: &Core) -> Option<Report> {
+    let hsms = HsmRegistry::of(core).all().into_iter();
     let report = hsms.map(|(id, entry)| (id, entry.state.into())).collect();
-    kms.nodes()?.check_lease().then_some(report)
+    core.nodes()?.check_lease().then_some(report)
 }
 
 impl From<RunState> for Health {

@@ -52,12 +52,12 @@ impl Operation for CreateHsm {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateHsmResponse, Failure> {
-        health::refresh(request.call().kms).await;
+        health::refresh(request.call().core).await;
         let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
         let mut stored = cluster(call, input.cluster_id.as_str())?;
         require_accepts_hsms(call, &stored.record)?;
-        let all = call.kms.records.all_hsm_clusters()?.records;
+        let all = call.core.records.all_hsm_clusters()?.records;
         let node = choose_node(call, &all, &stored.record, input.availability_zone.as_str())?;
         check_quotas(call, &all, node.as_deref())?;
         let hsm = HostedHsmRecord {
@@ -65,9 +65,9 @@ impl Operation for CreateHsm {
             ..new_hsm(call, input, &stored.record)?
         };
         let response = CreateHsmResponse {
-            hsm: Some(responses::hsm(call.kms, &stored.record, &hsm)),
+            hsm: Some(responses::hsm(call.core, &stored.record, &hsm)),
         };
-        let (id, is_local) = (hsm.id.clone(), placement::is_local(call.kms, &hsm));
+        let (id, is_local) = (hsm.id.clone(), placement::is_local(call.core, &hsm));
         stored.record.hsms.push(hsm);
         let changes =
             Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
@@ -75,9 +75,9 @@ impl Operation for CreateHsm {
         request.commit(changes).await?;
         // A `strongroom unseal` that follows at once must wait for the new HSM.
         if is_local {
-            HsmRegistry::of(call.kms).register(&id, &stored.record.id, RunState::Starting);
+            HsmRegistry::of(call.core).register(&id, &stored.record.id, RunState::Starting);
         }
-        HsmRegistry::of(call.kms).request_reconcile();
+        HsmRegistry::of(call.core).request_reconcile();
         Ok(response)
     }
 }
@@ -90,11 +90,11 @@ fn choose_node(
     cluster: &HsmClusterRecord,
     zone: &str,
 ) -> Result<Option<String>, Refusal> {
-    let Some(nodes) = call.kms.nodes() else {
+    let Some(nodes) = call.core.nodes() else {
         return Ok(None);
     };
     subnet(cluster, zone)?;
-    let hsms_max = CloudHsmQuotas::of(call.kms).hsms_per_server();
+    let hsms_max = CloudHsmQuotas::of(call.core).hsms_per_server();
     let node = placement::choose(
         &placement::candidates(nodes),
         (all, hsms_max),
@@ -118,7 +118,7 @@ fn check_quotas(
             of_account += stored.record.hsms.len();
         }
     }
-    let quotas = CloudHsmQuotas::of(call.kms);
+    let quotas = CloudHsmQuotas::of(call.core);
     let account_max = quotas.hsms_per_account();
     let server_max = quotas.hsms_per_server();
     let text = if of_account >= account_max {
@@ -140,7 +140,7 @@ fn require_accepts_hsms(call: &Call<'_>, record: &HsmClusterRecord) -> Result<()
     ) {
         return Ok(());
     }
-    let state = responses::state(call.kms, record)?;
+    let state = responses::state(call.core, record)?;
     let expected = "UNINITIALIZED, INITIALIZED or ACTIVE";
     Err(invalid(text::wrong_state(&record.id, state.as_str(), expected)).into())
 }
@@ -152,7 +152,7 @@ fn new_hsm(
 ) -> Result<HostedHsmRecord, Refusal> {
     let zone = input.availability_zone.as_str();
     let subnet = subnet(cluster, zone)?;
-    let id = ids::new(&call.kms.env, IdKind::Hsm);
+    let id = ids::new(&call.core.env, IdKind::Hsm);
     let in_use: BTreeSet<&str> = cluster
         .hsms
         .iter()
@@ -232,7 +232,7 @@ impl Operation for DeleteHsm {
             Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
         call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).request_reconcile();
+        HsmRegistry::of(call.core).request_reconcile();
         Ok(response)
     }
 }

@@ -15,12 +15,12 @@ use strongroom_core::call::Call;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::harm;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::{self, each_protocol};
 use strongroom_core::storage::records::Stored;
 use strongroom_core::table;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
+use strongroom_core::unsealed::Core;
 use strongroom_health::Condition;
 
 mod authorization;
@@ -58,9 +58,9 @@ const RESOURCE: &str = "the cluster or backup";
 
 /// The operations and background work of CloudHSM.
 pub static DEFINITION: Definition = Definition {
-    prepare: |kms| {
+    prepare: |core| {
         Box::pin(async {
-            if let Err(failure) = sharing::migrate(kms).await {
+            if let Err(failure) = sharing::migrate(core).await {
                 tracing::error!(%failure, "cannot migrate HSM backup policies; policies created by earlier versions have no effect until the next start");
                 let finding = Condition::JobFailing.found(
                     format!("HSM backup policies of earlier versions have no effect: {failure}"),
@@ -68,21 +68,21 @@ pub static DEFINITION: Definition = Definition {
                 );
                 // The next leader migrates them.
                 let finding = (!failure.is_not_leader()).then_some(finding);
-                kms.health.post("HSM backup policies", finding);
+                core.health.post("HSM backup policies", finding);
             }
         })
     },
     jobs: &[
-        Job::new("closing idle HSM sessions", Schedule::Minute, |kms| {
+        Job::new("closing idle HSM sessions", Schedule::Minute, |core| {
             Box::pin(async {
-                crypto_user::close_idle_sessions(kms);
+                crypto_user::close_idle_sessions(core);
                 Ok(())
             })
         })
         .even_on_hold(),
     ],
-    health: |kms, _| hsm_hosting::conditions::findings(kms),
-    held_work: |kms, work| Box::pin(hsm_hosting::review_held_work(kms, work)),
+    health: |core, _| hsm_hosting::conditions::findings(core),
+    held_work: |core, work| Box::pin(hsm_hosting::review_held_work(core, work)),
     events: harms::EVENTS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
@@ -157,8 +157,8 @@ const LIMITS: &[Limit] = &[Limit(
 )];
 
 /// Returns whether a cluster is ACTIVE.
-pub fn is_active(kms: &Kms, cluster: &HsmClusterRecord) -> Result<bool, Failure> {
-    Ok(responses::state(kms, cluster)? == wire::ClusterState::Active)
+pub fn is_active(core: &Core, cluster: &HsmClusterRecord) -> Result<bool, Failure> {
+    Ok(responses::state(core, cluster)? == wire::ClusterState::Active)
 }
 
 /// Returns the targets of an operation on one cluster.
@@ -181,13 +181,13 @@ fn name(call: &Call<'_>, id: &str) -> ResourceName {
 
 /// Reads the caller's cluster. Errors: CloudHsmResourceNotFoundException.
 fn cluster(call: &Call<'_>, id: &str) -> Result<Stored<HsmClusterRecord>, Failure> {
-    let stored = call.kms.records.hsm_cluster(&name(call, id))?;
+    let stored = call.core.records.hsm_cluster(&name(call, id))?;
     stored.ok_or_else(|| not_found("Cluster", id))
 }
 
 /// Reads the caller's backup. Errors: CloudHsmResourceNotFoundException.
 fn backup(call: &Call<'_>, id: &str) -> Result<Stored<HsmBackupRecord>, Failure> {
-    let stored = call.kms.records.hsm_backup(&name(call, id))?;
+    let stored = call.core.records.hsm_backup(&name(call, id))?;
     stored.ok_or_else(|| not_found("Backup", id))
 }
 

@@ -1,10 +1,10 @@
 //! Assigns HSMs to nodes by Availability Zone. On a single machine, every HSM is local.
 
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Member, MemberState, Nodes};
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Readable;
+use strongroom_core::unsealed::Core;
 
 use super::records::{HostedHsmRecord, HsmClusterRecord};
 use crate::queries::HsmQueries;
@@ -36,16 +36,16 @@ pub(crate) fn node_of(nodes: &Nodes, hsm: &HostedHsmRecord) -> Option<Member> {
 }
 
 /// Returns whether an HSM runs on this machine.
-pub(crate) fn is_local(kms: &Kms, hsm: &HostedHsmRecord) -> bool {
-    kms.nodes()
+pub(crate) fn is_local(core: &Core, hsm: &HostedHsmRecord) -> bool {
+    core.nodes()
         .is_none_or(|nodes| node_of(nodes, hsm).is_some_and(|node| node.id == nodes.id()))
 }
 
 /// Returns all clusters, each with only the HSMs of this machine. Never store the result.
-pub(crate) fn local_clusters(kms: &Kms) -> Result<Readable<HsmClusterRecord>, Failure> {
-    let mut clusters = kms.records.all_hsm_clusters()?;
+pub(crate) fn local_clusters(core: &Core) -> Result<Readable<HsmClusterRecord>, Failure> {
+    let mut clusters = core.records.all_hsm_clusters()?;
     for cluster in &mut clusters.records {
-        cluster.record.hsms.retain(|hsm| is_local(kms, hsm));
+        cluster.record.hsms.retain(|hsm| is_local(core, hsm));
     }
     Ok(clusters)
 }

@@ -74,7 +74,7 @@ impl Operation for PutResourcePolicy {
         let mut stored = backup(request.call(), input.resource_arn.as_ref())?;
         require_ready(&stored.record)?;
         let policy = input.policy.as_ref().map_or("", |policy| policy.as_str());
-        if let Some(unknown) = sharing::attach(request.kms(), &mut stored.record, policy)? {
+        if let Some(unknown) = sharing::attach(request.core(), &mut stored.record, policy)? {
             return Err(invalid(text::unknown_principal(&unknown)).into());
         }
         let changes = Changes::default().put_hsm_backup(Expect::At(stored.version), &stored.record);
@@ -104,7 +104,7 @@ impl Operation for GetResourcePolicy {
     async fn run(request: Authorized<'_, Self>) -> Result<GetResourcePolicyResponse, Failure> {
         let stored = backup(request.call(), request.input().resource_arn.as_ref())?;
         Ok(GetResourcePolicyResponse {
-            policy: sharing::document(request.kms(), &stored.record)?.map(Into::into),
+            policy: sharing::document(request.core(), &stored.record)?.map(Into::into),
         })
     }
 }
@@ -128,7 +128,7 @@ impl Operation for DeleteResourcePolicy {
         let (_guard, request) = lock_clusters(request).await?;
         let input = request.input();
         let mut stored = backup(request.call(), input.resource_arn.as_ref())?;
-        let policy = sharing::document(request.kms(), &stored.record)?;
+        let policy = sharing::document(request.core(), &stored.record)?;
         (stored.record.policy, stored.record.written_policy) = (None, None);
         let changes = Changes::default().put_hsm_backup(Expect::At(stored.version), &stored.record);
         request.commit(changes).await?;

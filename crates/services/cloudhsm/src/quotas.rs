@@ -2,7 +2,7 @@
 //! without configuration, because each HSM is a process that locks memory.
 
 use serde::{Deserialize, Serialize};
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 
 /// AWS's default quotas.
 const CLUSTERS_DEFAULT: usize = 4;
@@ -31,8 +31,8 @@ pub struct CloudHsmQuotas {
 
 impl CloudHsmQuotas {
     /// Returns the quotas in force.
-    pub(crate) fn of(kms: &Kms) -> Self {
-        (kms.quotas()).map_or_else(Self::default, |quotas| quotas.section())
+    pub(crate) fn of(core: &Core) -> Self {
+        (core.quotas()).map_or_else(Self::default, |quotas| quotas.section())
     }
 
     /// Fails if a quota exceeds its maximum.

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use strongroom_base::UnixMillis;
 use strongroom_core::key_process::failures::Failures;
 use strongroom_core::key_process::{CallError, Client};
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::UnsealProgress;
 use strongroom_key_protocol::status::Status;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -131,8 +131,8 @@ pub struct HsmRegistry {
 
 impl HsmRegistry {
     /// Returns the registry of an open server.
-    pub fn of(kms: &Kms) -> Arc<Self> {
-        kms.extensions.get()
+    pub fn of(core: &Core) -> Arc<Self> {
+        core.extensions.get()
     }
 
     /// Asks the reconciler for another pass, after a change to the stored clusters.

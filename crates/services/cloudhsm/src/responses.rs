@@ -9,8 +9,8 @@ use strongroom_aws::cloudhsm::{
 };
 use strongroom_base::hex;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::TagRecord;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 
 use super::certificates;
@@ -28,8 +28,8 @@ const CLUSTER_ZEROIZED: &str = "All HSMs zeroized themselves, and the cluster's 
 const HSM_SEALED: &str = "The HSM is sealed. Run `strongroom unseal`.";
 
 /// Describes a cluster.
-pub(super) fn cluster(kms: &Kms, record: &HsmClusterRecord) -> Result<Cluster, Failure> {
-    let state = state(kms, record)?;
+pub(super) fn cluster(core: &Core, record: &HsmClusterRecord) -> Result<Cluster, Failure> {
+    let state = state(core, record)?;
     let message = (state == ClusterState::Degraded).then(|| CLUSTER_ZEROIZED.into());
     let identity = record.identity.as_ref();
     Ok(Cluster {
@@ -42,7 +42,7 @@ pub(super) fn cluster(kms: &Kms, record: &HsmClusterRecord) -> Result<Cluster, F
         create_timestamp: Some(Timestamp(record.created.into())),
         hsms: Some(Hsms(
             (record.hsms.iter())
-                .map(|item| hsm(kms, record, item))
+                .map(|item| hsm(core, record, item))
                 .collect(),
         )),
         hsm_type: Some(record.hsm_type.as_str().into()),
@@ -68,7 +68,7 @@ pub(super) fn cluster(kms: &Kms, record: &HsmClusterRecord) -> Result<Cluster, F
 }
 
 /// Derives the state of a cluster from its records and its running HSMs.
-pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState, Failure> {
+pub(super) fn state(core: &Core, record: &HsmClusterRecord) -> Result<ClusterState, Failure> {
     let has_certificate =
         (record.identity.as_ref()).is_some_and(|identity| !identity.certificate.is_empty());
     Ok(match record.stage {
@@ -78,9 +78,9 @@ pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState
         ClusterStage::Available if !has_certificate => ClusterState::Uninitialized,
         // Activation creates the first record, which is the admin.
         ClusterStage::Available => {
-            let first = kms.records.list_hsm_records(&record.storage_id, None, 1)?;
+            let first = core.records.list_hsm_records(&record.storage_id, None, 1)?;
             match first.records.is_empty() {
-                true if !is_serving(kms, record) => ClusterState::InitializeInProgress,
+                true if !is_serving(core, record) => ClusterState::InitializeInProgress,
                 true => ClusterState::Initialized,
                 false => ClusterState::Active,
             }
@@ -89,9 +89,9 @@ pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState
 }
 
 /// Returns whether at least one HSM serves applications, or the cluster has no HSMs.
-fn is_serving(kms: &Kms, record: &HsmClusterRecord) -> bool {
+fn is_serving(core: &Core, record: &HsmClusterRecord) -> bool {
     let mut hsms = record.hsms.iter();
-    record.hsms.is_empty() || hsms.any(|hsm| health::of(kms, hsm) == Health::Serving)
+    record.hsms.is_empty() || hsms.any(|hsm| health::of(core, hsm) == Health::Serving)
 }
 
 /// AWS CloudHSM API, Certificates: the CSR and the hardware chain before initialization, and the
@@ -115,8 +115,8 @@ fn cluster_certificates(identity: &HsmIdentityRecord) -> Certificates {
 }
 
 /// Describes an HSM.
-pub(super) fn hsm(kms: &Kms, cluster: &HsmClusterRecord, record: &HostedHsmRecord) -> Hsm {
-    let (state, message) = hsm_state(kms, cluster, record);
+pub(super) fn hsm(core: &Core, cluster: &HsmClusterRecord, record: &HostedHsmRecord) -> Hsm {
+    let (state, message) = hsm_state(core, cluster, record);
     Hsm {
         availability_zone: Some(record.zone.as_str().into()),
         cluster_id: Some(cluster.id.as_str().into()),
@@ -140,7 +140,7 @@ fn ipv6_address(record: &HostedHsmRecord) -> Ipv6Addr {
 }
 
 fn hsm_state(
-    kms: &Kms,
+    core: &Core,
     cluster: &HsmClusterRecord,
     record: &HostedHsmRecord,
 ) -> (HsmState, Option<String>) {
@@ -150,7 +150,7 @@ fn hsm_state(
         HsmStage::New => HsmState::CreateInProgress,
         HsmStage::Started => HsmState::Degraded,
     };
-    match health::of(kms, record) {
+    match health::of(core, record) {
         Health::Starting => (HsmState::CreateInProgress, None),
         // The record was read before the HSM stored its certificates.
         Health::Uninitialized if cluster.identity.is_none() => (HsmState::CreateInProgress, None),

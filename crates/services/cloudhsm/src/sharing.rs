@@ -3,9 +3,9 @@
 
 use strongroom_core::failure::{Cause, Failure, Unreadable, skip_damage};
 use strongroom_core::identity::{self, Bound};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{Grammar, Policy, Principal};
 use strongroom_store::Expect;
 
@@ -18,19 +18,19 @@ const ABSENT_PRINCIPAL: &str = "ABSENTPRINCIPAL000000";
 
 /// Sets the policy of a backup. Returns a user or role in it that does not exist, if there is one.
 pub(super) fn attach(
-    kms: &Kms,
+    core: &Core,
     backup: &mut HsmBackupRecord,
     document: &str,
 ) -> Result<Option<String>, Failure> {
     let policy = parse(document)?;
-    kms.records
+    core.records
         .require_storable(&policy, |text| crate::invalid(text).into())?;
     let (mut absent, mut failed) = (None, None);
     let bound = policy.map_principals(|member, value| {
         let Principal::Identity { .. } = Principal::parse(member, value)? else {
             return None;
         };
-        match identity::bound(kms, member, value, backup.region.partition()) {
+        match identity::bound(core, member, value, backup.region.partition()) {
             Ok(Bound::AsWritten) => return None,
             Ok(Bound::ById(_, id)) => return Some(id),
             Ok(Bound::Absent) => absent = Some(value.to_owned()),
@@ -54,12 +54,12 @@ pub(super) fn attach(
 
 /// Returns the policy of a backup as it was written, except that renamed principals have their
 /// current ARN and deleted ones their unique id.
-pub(super) fn document(kms: &Kms, backup: &HsmBackupRecord) -> Result<Option<String>, Failure> {
+pub(super) fn document(core: &Core, backup: &HsmBackupRecord) -> Result<Option<String>, Failure> {
     let (Some(bound), Some(written)) = (&backup.policy, &backup.written_policy) else {
         return Ok(backup.policy.clone());
     };
     let current =
-        identity::show(&kms.records, &parse(bound)?, backup.region.partition())?.to_pretty();
+        identity::show(&core.records, &parse(bound)?, backup.region.partition())?.to_pretty();
     Ok(Some(match current == parse(written)?.to_pretty() {
         true => written.clone(),
         false => current,
@@ -67,16 +67,16 @@ pub(super) fn document(kms: &Kms, backup: &HsmBackupRecord) -> Result<Option<Str
 }
 
 /// Binds the policies that earlier versions stored with ARNs. Runs before the first request.
-pub(crate) async fn migrate(kms: &Kms) -> Result<(), Failure> {
+pub(crate) async fn migrate(core: &Core) -> Result<(), Failure> {
     for Stored {
         version,
         mut record,
-    } in kms.records.all_hsm_backups()?.records
+    } in core.records.all_hsm_backups()?.records
     {
         let (Some(document), None) = (record.policy.clone(), &record.written_policy) else {
             continue;
         };
-        let Some(absent) = skip_damage(attach(kms, &mut record, &document))? else {
+        let Some(absent) = skip_damage(attach(core, &mut record, &document))? else {
             continue;
         };
         if let Some(principal) = absent {
@@ -87,7 +87,7 @@ pub(crate) async fn migrate(kms: &Kms) -> Result<(), Failure> {
             );
         }
         let changes = Changes::default().put_hsm_backup(Expect::At(version), &record);
-        kms.records.commit(changes).await?;
+        core.records.commit(changes).await?;
     }
     Ok(())
 }

@@ -55,7 +55,7 @@ impl Bench {
             region: HOME.parse().unwrap(),
             id: BACKUP.into(),
             cluster: "cluster-abcdefghijk".into(),
-            created: self.kms.env.clock.now().into(),
+            created: self.core.env.clock.now().into(),
             content: BackupContentRecord {
                 id: [1; 16],
                 parts: 0,
@@ -79,7 +79,7 @@ impl Bench {
             restored_at: None,
         };
         let changes = Changes::default().put_hsm_backup(Expect::Absent, &backup);
-        self.kms.records.commit(changes).await.unwrap();
+        self.core.records.commit(changes).await.unwrap();
     }
 }
 

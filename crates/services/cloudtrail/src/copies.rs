@@ -15,7 +15,7 @@ mod upkeep;
 use std::io;
 use std::sync::Arc;
 
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 
 pub use forks::note_longer_copy;
 pub(crate) use health::announce_gap;
@@ -25,19 +25,19 @@ pub use upkeep::{accept_gaps, hand_over, serve_again};
 /// The ID of a log.
 pub type LogId = [u8; 16];
 
-pub(crate) fn register(kms: &Arc<Kms>) {
-    upkeep::refuse_calls(kms);
-    shipping::register(kms);
-    sources::register(kms);
-    forks::register(kms);
+pub(crate) fn register(core: &Arc<Core>) {
+    upkeep::refuse_calls(core);
+    shipping::register(core);
+    sources::register(core);
+    forks::register(core);
 }
 
 /// Waits briefly until the other nodes have all that this one has written.
-pub(crate) async fn flush(kms: &Kms) {
-    if kms.nodes().is_some_and(|nodes| nodes.copies_audit_log()) {
+pub(crate) async fn flush(core: &Core) {
+    if core.nodes().is_some_and(|nodes| nodes.copies_audit_log()) {
         // After a failure, the durable part is still sent.
-        let _ = kms.audit.settle().await;
-        kms.wait_for_audit_copies().await;
+        let _ = core.audit.settle().await;
+        core.wait_for_audit_copies().await;
     }
 }
 

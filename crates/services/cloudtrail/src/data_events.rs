@@ -13,10 +13,10 @@ use strongroom_core::call::identity::person_member;
 use strongroom_core::call::{Source, audit_identity};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::buckets::Bucket;
 use strongroom_core::storage::records::Strictness;
 use strongroom_core::storage::repository::TrailName;
+use strongroom_core::unsealed::Core;
 
 /// Maximum number of events that one call queues at a time. The log's queue is bounded and shared,
 /// and DeleteObjects can have a thousand events.
@@ -43,14 +43,14 @@ pub struct ObjectCall<'c> {
 }
 
 /// Returns the event for `call` if a trail selects it.
-pub fn select(kms: &Kms, call: &ObjectCall<'_>) -> Result<Option<DataEvent>, Failure> {
+pub fn select(core: &Core, call: &ObjectCall<'_>) -> Result<Option<DataEvent>, Failure> {
     let (owner, caller) = (call.bucket.record.account, call.caller.account);
-    let owner_trails = kms.records.data_trails(&owner)?;
-    let caller_trails = kms.records.data_trails(&caller)?;
+    let owner_trails = core.records.data_trails(&owner)?;
+    let caller_trails = core.records.data_trails(&caller)?;
     if owner_trails.is_empty() && caller_trails.is_empty() {
         return Ok(None);
     }
-    let mut record = Box::new(call.record(kms));
+    let mut record = Box::new(call.record(core));
     let mut selecting = Vec::new();
     for event in cloudtrail::events(&record) {
         let trails = match event.recipient == owner {
@@ -65,7 +65,7 @@ pub fn select(kms: &Kms, call: &ObjectCall<'_>) -> Result<Option<DataEvent>, Fai
         return Ok(None);
     }
     record.details = Some(call.details(&selecting));
-    let durability = match strictness::of_accounts(kms, [owner, caller]) {
+    let durability = match strictness::of_accounts(core, [owner, caller]) {
         Strictness::Strict => Durability::Synced,
         Strictness::Usual => Durability::Written,
     };
@@ -73,31 +73,31 @@ pub fn select(kms: &Kms, call: &ObjectCall<'_>) -> Result<Option<DataEvent>, Fai
 }
 
 /// Appends `events` to the audit log. If this fails, the request must fail too.
-pub async fn write_all(kms: &Kms, events: Vec<(DataEvent, Outcome)>) -> Result<(), Failure> {
+pub async fn write_all(core: &Core, events: Vec<(DataEvent, Outcome)>) -> Result<(), Failure> {
     let mut events = events.into_iter();
     while !events.as_slice().is_empty() {
         let mut records = Vec::new();
         for (mut event, outcome) in events.by_ref().take(BATCH_MAX) {
             event.record.outcome = outcome;
-            event.record.time = kms.env.clock.now();
+            event.record.time = core.env.clock.now();
             records.push((event.record.encode()?, event.durability));
         }
-        let appended = kms.audit.append_batch(records).await;
+        let appended = core.audit.append_batch(records).await;
         appended.map_err(|_| Failure::Internal(Cause::Audit))?;
     }
     Ok(())
 }
 
 impl ObjectCall<'_> {
-    fn record(&self, kms: &Kms) -> Record {
+    fn record(&self, core: &Core) -> Record {
         let parameters = self.recorded_parameters();
         let path = self.key.or_else(|| parameters.get("prefix")?.as_text());
         let bucket_arn = self.bucket.arn();
         let object_arn = format!("{bucket_arn}/{}", path.unwrap_or_default());
         Record {
-            event_id: uuid(&*kms.env.random),
+            event_id: uuid(&*core.env.random),
             request_id: String::new(),
-            time: kms.env.clock.now(),
+            time: core.env.clock.now(),
             service: SIGNING_NAME.to_owned(),
             operation: self.operation.to_owned(),
             region: self.bucket.record.region.clone(),

@@ -26,9 +26,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{self, Backoff};
+use strongroom_core::unsealed::Core;
 
 pub use drain::drain;
 use sink::Sink;
@@ -53,15 +53,15 @@ pub struct Delivery {
     pub digest_interval: Duration,
 }
 
-/// Delivers the audit log in the folder `log` until `kms` is closed. Pauses while it is on hold.
-pub async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
+/// Delivers the audit log in the folder `log` until `core` is closed. Pauses while it is on hold.
+pub async fn run(core: Weak<Core>, delivery: Arc<Delivery>, log: PathBuf) {
     let deliver = || async {
-        let files = rounds::run(kms.clone(), Arc::clone(&delivery), log.clone());
-        let copies = takeover::run(kms.clone(), Arc::clone(&delivery));
-        let messages = stream::run(kms.clone(), Arc::clone(&delivery), log.clone());
+        let files = rounds::run(core.clone(), Arc::clone(&delivery), log.clone());
+        let copies = takeover::run(core.clone(), Arc::clone(&delivery));
+        let messages = stream::run(core.clone(), Arc::clone(&delivery), log.clone());
         tokio::join!(files, copies, messages);
     };
-    runner::while_allowed(&kms, Activity::RunSchedules, deliver).await;
+    runner::while_allowed(&core, Activity::RunSchedules, deliver).await;
 }
 
 /// The backoff between failed attempts. It grows with each failure, up to a maximum.

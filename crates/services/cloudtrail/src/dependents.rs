@@ -8,10 +8,10 @@ use strongroom_core::dependents::moving::{Move, Progress, Remedy};
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::request::direct::{Request, require_unchanged};
 use strongroom_core::storage::records::{KeySpec, TrailRecord};
 use strongroom_core::storage::repository::TrailName;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Table;
 
 const LIST: &str = "cloudtrail:DescribeTrails";
@@ -36,14 +36,14 @@ pub(crate) const TRAILS: Kind = Kind {
 };
 
 /// Remembers the present keys, under which an earlier version may have delivered files.
-pub(crate) fn remember_present_keys(kms: &Kms) -> Result<(), Failure> {
-    for stored in kms
+pub(crate) fn remember_present_keys(core: &Core) -> Result<(), Failure> {
+    for stored in core
         .records
         .all_readable::<TrailRecord>(Table::Trails)?
         .records
     {
         if let Some(key_arn) = &stored.record.kms_key {
-            used_key(&stored.record, key_arn).enqueue(kms);
+            used_key(&stored.record, key_arn).enqueue(core);
         }
     }
     Ok(())
@@ -80,7 +80,7 @@ fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Fa
     if !search.may(LIST, &Thing::OwnIn(&name.home))? || !search.wants(&used.key_arn) {
         return Ok(());
     }
-    let note = match search.kms.records.trail(&name)? {
+    let note = match search.core.records.trail(&name)? {
         Some(trail) if trail.record.kms_key.as_ref() == Some(&used.key_arn) => return Ok(()),
         Some(_) => "may have log files under this key",
         None => "deleted, but its log files can remain",
@@ -101,7 +101,7 @@ async fn redirect(step: Move<'_>) -> Result<Progress, Failure> {
         return Ok(Progress::finished(0));
     };
     let has_source = || {
-        let trail = step.call.kms.records.trail(&name)?;
+        let trail = step.call.core.records.trail(&name)?;
         Ok(trail.is_some_and(|trail| trail.record.kms_key.as_ref() == Some(&step.source.arn)))
     };
     if has_source()? {

@@ -14,11 +14,11 @@ use strongroom_core::access::resolve::{Naming, Reference};
 use strongroom_core::call::{Call, Source, Via};
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::request;
 use strongroom_core::storage::records::TrailRecord;
 use strongroom_core::storage::repository::TrailName;
+use strongroom_core::unsealed::Core;
 use strongroom_envelope::{Context, DataKey};
 use zeroize::Zeroizing;
 
@@ -40,14 +40,14 @@ pub(crate) struct GeneratedKey {
 /// Applies the KmsKeyId of a request to `trail`, after checking that CloudTrail can use the key.
 /// An empty string removes the key.
 pub(super) async fn set_key(
-    kms: &Kms,
+    core: &Core,
     trail: &mut TrailRecord,
     key_id: Option<&Text>,
 ) -> Result<(), Failure> {
     trail.kms_key = match key_id.map(Text::as_str) {
         None => return Ok(()),
         Some("") => None,
-        Some(key_id) => Some(usable_key_arn(kms, trail, key_id).await?),
+        Some(key_id) => Some(usable_key_arn(core, trail, key_id).await?),
     };
     Ok(())
 }
@@ -64,12 +64,12 @@ pub(crate) fn context(trail: &TrailRecord, object_key: &str) -> Context {
 
 /// Calls GenerateDataKey on behalf of `trail`. Errors: those of KMS.
 pub(crate) async fn generate_data_key(
-    kms: &Kms,
+    core: &Core,
     trail: &TrailRecord,
     key_id: &str,
     context: &Context,
 ) -> Result<GeneratedKey, Failure> {
-    let row = kms
+    let row = core
         .catalog
         .find(&strongroom_service_kms::SERVICE, "GenerateDataKey")
         .ok_or(Cause::Invariant("KMS has no GenerateDataKey"))?;
@@ -83,8 +83,8 @@ pub(crate) async fn generate_data_key(
     ]));
     let caller = Caller::service(PRINCIPAL, trail.account);
     let (region, source) = (key_region(trail, key_id), source(trail));
-    let request_id = uuid(&*kms.env.random);
-    let call = Call::new(kms, &row.op, caller, region, &request_id, source, input);
+    let request_id = uuid(&*core.env.random);
+    let call = Call::new(core, &row.op, caller, region, &request_id, source, input);
     let body = Zeroizing::new(request::answer(&call, row.run).await?);
     Ok(parse_response(&body).ok_or(Cause::Encoding("the data key of a trail"))?)
 }
@@ -98,7 +98,7 @@ fn parse_response(body: &[u8]) -> Option<GeneratedKey> {
     })
 }
 
-async fn usable_key_arn(kms: &Kms, trail: &TrailRecord, key_id: &str) -> Result<String, Failure> {
+async fn usable_key_arn(core: &Core, trail: &TrailRecord, key_id: &str) -> Result<String, Failure> {
     let caller = Caller::service(PRINCIPAL, trail.account);
     let region = key_region(trail, key_id);
     let reference =
@@ -109,7 +109,7 @@ async fn usable_key_arn(kms: &Kms, trail: &TrailRecord, key_id: &str) -> Result<
             )
         })?;
     let context = context(trail, &trail.folder());
-    let refusal = match generate_data_key(kms, trail, key_id, &context).await {
+    let refusal = match generate_data_key(core, trail, key_id, &context).await {
         Ok(generated) => return Ok(generated.key_arn),
         Err(Failure::Refused(refusal)) => refusal,
         Err(failure) => return Err(failure),

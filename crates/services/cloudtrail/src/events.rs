@@ -89,11 +89,11 @@ impl Operation for LookupEvents {
 
     async fn run(request: Authorized<'_, Self>) -> Result<LookupEventsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let lookups = call.kms.extensions.get::<Lookups>();
+        let lookups = call.core.extensions.get::<Lookups>();
         let (account, region) = (&call.caller.account, &call.region);
         let now = request.env().clock.monotonic();
         lookups.admit(account, region, now).map_err(not_read)?;
-        match gathering::is_needed(call.kms) {
+        match gathering::is_needed(call.core) {
             true => of_all_nodes(call, input, limit(input)).await,
             false => of_own_log(call, input, limit(input)).await,
         }
@@ -112,8 +112,8 @@ async fn of_own_log(
     }
     // Events are long texts.
     aside().await;
-    let lookups = call.kms.extensions.get::<Lookups>();
-    let folder = call.kms.audit.folder().to_owned();
+    let lookups = call.core.extensions.get::<Lookups>();
+    let folder = call.core.audit.folder().to_owned();
     let page = lookups.read(folder, query(call, input), cursor, limit);
     Ok(answer(call, input, page.await.map_err(not_read)?))
 }
@@ -126,13 +126,13 @@ async fn of_all_nodes(
     let asked = asked(call, input);
     let cursors = match &input.next_token {
         Some(token) => Cursors::of_token(token.as_str(), &asked).ok_or_else(invalid_token)?,
-        None => Cursors::start(call.kms),
+        None => Cursors::start(call.core),
     };
     if input.event_category == Some(EventCategory::Insight) {
         return Ok(answer(call, input, Page::default()));
     }
     aside().await;
-    let page = gathering::events(call.kms, query(call, input), cursors, limit).await;
+    let page = gathering::events(call.core, query(call, input), cursors, limit).await;
     let Merged { found, next, .. } = page.map_err(not_read)?;
     Ok(LookupEventsResponse {
         events: Some(EventsList(found.into_iter().map(shown).collect())),
@@ -172,7 +172,7 @@ pub(crate) fn check_attribute(attribute: Option<&LookupAttribute>) -> Result<(),
 /// Returns the time at which the event history begins.
 pub fn oldest_event_time(call: &Call<'_>) -> UnixMillis {
     let history = i64::try_from(HISTORY.as_millis()).unwrap_or(i64::MAX);
-    UnixMillis(call.kms.env.clock.now().0.saturating_sub(history))
+    UnixMillis(call.core.env.clock.now().0.saturating_sub(history))
 }
 
 fn query(call: &Call<'_>, input: &LookupEventsRequest) -> Query {

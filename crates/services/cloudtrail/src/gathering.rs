@@ -14,9 +14,9 @@ use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::failure::Cause;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, NodeId, Nodes};
 use strongroom_core::storage::records::{Millis, text};
+use strongroom_core::unsealed::Core;
 
 use crate::copies::LogId;
 use crate::copies::registry::{Coverage, EXPIRED, Log, Registry};
@@ -113,23 +113,23 @@ impl Message for ReadCopy {
 }
 
 impl ReadCopy {
-    async fn run(self, kms: &Kms) -> Option<Page> {
-        let folder = copy_folder(kms.audit.folder(), &self.log);
-        let page = read_log(kms, folder, self.read, self.filter).await?;
+    async fn run(self, core: &Core) -> Option<Page> {
+        let folder = copy_folder(core.audit.folder(), &self.log);
+        let page = read_log(core, folder, self.read, self.filter).await?;
         if page.damaged.is_some() {
-            sources::note_damage(kms, self.log).await;
+            sources::note_damage(core, self.log).await;
         }
         Some(page)
     }
 
     /// Reads from `source`. If that copy is damaged, the next best replaces it.
-    async fn run_at_best(self, kms: &Kms, source: &mut Source) -> Result<Page, NotRead> {
-        let mut page = self.clone().run_at(kms, source).await?;
+    async fn run_at_best(self, core: &Core, source: &mut Source) -> Result<Page, NotRead> {
+        let mut page = self.clone().run_at(core, source).await?;
         if page.damaged.is_some()
-            && let Some(next) = sources::locate(kms, vec![source.log.clone()]).await.pop()
+            && let Some(next) = sources::locate(core, vec![source.log.clone()]).await.pop()
         {
             if next.holder != source.holder {
-                page = self.run_at(kms, &next).await?;
+                page = self.run_at(core, &next).await?;
             }
             *source = next;
         }
@@ -143,10 +143,10 @@ impl ReadCopy {
         Ok(page)
     }
 
-    async fn run_at(self, kms: &Kms, source: &Source) -> Result<Page, NotRead> {
-        let page = match kms.nodes().zip(source.holder) {
+    async fn run_at(self, core: &Core, source: &Source) -> Result<Page, NotRead> {
+        let page = match core.nodes().zip(source.holder) {
             Some((nodes, holder)) => nodes.ask(holder, &self, READ_TIMEOUT).await,
-            None => Ok(self.run(kms).await),
+            None => Ok(self.run(core).await),
         };
         page.map_err(|_| NotRead::Failed(Cause::SilentNode))?
             .ok_or(NotRead::TooMany)
@@ -155,12 +155,12 @@ impl ReadCopy {
 
 impl Cursors {
     /// Returns the ends of all logs.
-    pub(crate) fn start(kms: &Kms) -> Self {
-        let present = kms.nodes().map_or(vec![SINGLE], |nodes| nodes.present());
-        let registry = Registry::read(kms).unwrap_or_default();
-        let others = registry.logs.iter().filter(|log| log.id != kms.audit.id());
+    pub(crate) fn start(core: &Core) -> Self {
+        let present = core.nodes().map_or(vec![SINGLE], |nodes| nodes.present());
+        let registry = Registry::read(core).unwrap_or_default();
+        let others = registry.logs.iter().filter(|log| log.id != core.audit.id());
         let keys = others
-            .map(|log| cursor_key(kms, &registry, log))
+            .map(|log| cursor_key(core, &registry, log))
             .chain(present);
         Self(keys.map(|key| (key, None)).collect())
     }
@@ -176,45 +176,51 @@ impl Cursors {
     }
 }
 
-pub(crate) fn register(kms: &Arc<Kms>) {
-    kms.handle(|kms, read: Read| async move {
-        read_log(&kms, kms.audit.folder().to_owned(), read, None).await
+pub(crate) fn register(core: &Arc<Core>) {
+    core.handle(|core, read: Read| async move {
+        read_log(&core, core.audit.folder().to_owned(), read, None).await
     });
-    kms.handle(|kms, search: Search| async move {
+    core.handle(|core, search: Search| async move {
         if search.read.cursor.is_none() {
-            log_recent_changes(&kms).await;
+            log_recent_changes(&core).await;
         }
         read_log(
-            &kms,
-            kms.audit.folder().to_owned(),
+            &core,
+            core.audit.folder().to_owned(),
             search.read,
             Some(search.filter),
         )
         .await
     });
-    kms.handle(|kms, copy: ReadCopy| async move { copy.run(&kms).await });
+    core.handle(|core, copy: ReadCopy| async move { copy.run(&core).await });
 }
 
 /// Returns whether events are in several logs: on a node, and on a server that was one or has
 /// replaced its log.
-pub(crate) fn is_needed(kms: &Kms) -> bool {
+pub(crate) fn is_needed(core: &Core) -> bool {
     // An expired log still limits the period that is complete.
-    let is_other = |log: &Log| log.id != kms.audit.id();
-    kms.nodes().is_some() || Registry::read(kms).map_or(true, |list| list.logs.iter().any(is_other))
+    let is_other = |log: &Log| log.id != core.audit.id();
+    core.nodes().is_some()
+        || Registry::read(core).map_or(true, |list| list.logs.iter().any(is_other))
 }
 
 /// Returns the key of the cursor in `log`. A node's number stays valid if the node returns or is
 /// removed between two pages.
-fn cursor_key(kms: &Kms, registry: &Registry, log: &Log) -> NodeId {
+fn cursor_key(core: &Core, registry: &Registry, log: &Log) -> NodeId {
     let is_same_node = |other: &&Log| (other.history, other.node) == (log.history, log.node);
     let is_latest = registry.logs.iter().rfind(is_same_node) == Some(log);
-    let node = kms.nodes().and_then(|nodes| log.node_in(nodes));
+    let node = core.nodes().and_then(|nodes| log.node_in(nodes));
     let [a, b, c, d, ..] = log.id;
     node.filter(|_| is_latest)
         .unwrap_or(FORMER | NodeId::from_be_bytes([a, b, c, d]))
 }
 
-async fn read_log(kms: &Kms, folder: PathBuf, read: Read, filter: Option<Filter>) -> Option<Page> {
+async fn read_log(
+    core: &Core,
+    folder: PathBuf,
+    read: Read,
+    filter: Option<Filter>,
+) -> Option<Page> {
     let attribute = match read.attribute {
         Some((key, value)) => Some((LookupAttributeKey::named(&key)?, value)),
         None => None,
@@ -227,7 +233,7 @@ async fn read_log(kms: &Kms, folder: PathBuf, read: Read, filter: Option<Filter>
         start: read.start.into(),
         end: read.end.into(),
     };
-    let page = kms
+    let page = core
         .extensions
         .get::<Lookups>()
         .read(folder, query, read.cursor, read.limit)
@@ -241,7 +247,7 @@ async fn read_log(kms: &Kms, folder: PathBuf, read: Read, filter: Option<Filter>
 /// Returns at most `limit` events from `cursors` on, newest first, and where the rest is. Fails if a
 /// present node does not answer.
 pub(crate) async fn events(
-    kms: &Kms,
+    core: &Core,
     query: Query,
     cursors: Cursors,
     limit: usize,
@@ -259,24 +265,24 @@ pub(crate) async fn events(
         cursor,
         ..read.clone()
     };
-    let present = kms.nodes().map_or(vec![SINGLE], |nodes| nodes.present());
+    let present = core.nodes().map_or(vec![SINGLE], |nodes| nodes.present());
     let (asked, mut absent): (BTreeMap<_, _>, _) = cursors
         .0
         .into_iter()
         .partition(|(id, _)| present.contains(id));
     let reads = asked.into_iter().map(|(id, at)| (id, read_from(at)));
-    let mut pages = match kms.nodes() {
+    let mut pages = match core.nodes() {
         Some(nodes) => ask_nodes(nodes, reads.collect(), query.filter.clone()).await?,
-        None => read_single(kms, reads.collect(), query.filter.clone()).await?,
+        None => read_single(core, reads.collect(), query.filter.clone()).await?,
     };
 
-    let registry = Registry::read(kms);
-    let missing = kms
+    let registry = Registry::read(core);
+    let missing = core
         .nodes()
         .map_or_else(Vec::new, |nodes| nodes.missing_members());
     let mut is_incomplete = registry.is_err() || !missing.is_empty();
     let registry = registry.unwrap_or_default();
-    is_incomplete |= kms.nodes().is_some()
+    is_incomplete |= core.nodes().is_some()
         && registry
             .logs
             .iter()
@@ -284,13 +290,13 @@ pub(crate) async fn events(
     let mut logs = registry.logs.clone();
     logs.retain(|log| {
         let is_asked =
-            log.id == kms.audit.id() || present.contains(&cursor_key(kms, &registry, log));
+            log.id == core.audit.id() || present.contains(&cursor_key(core, &registry, log));
         !is_asked && log.first != EXPIRED && log.ended.is_none_or(|ended| ended >= read.start)
     });
     let expired = registry.logs.iter().filter(|log| log.first == EXPIRED);
     let mut lost_before = expired.filter_map(|log| log.ended).max();
-    for mut source in sources::locate(kms, logs).await {
-        let key = cursor_key(kms, &registry, &source.log);
+    for mut source in sources::locate(core, logs).await {
+        let key = cursor_key(core, &registry, &source.log);
         if source.extent.is_some()
             && let Some(cursor) = absent.remove(&key)
         {
@@ -299,7 +305,7 @@ pub(crate) async fn events(
                 read: read_from(cursor),
                 filter: query.filter.clone(),
             };
-            let mut page = copy.run_at_best(kms, &mut source).await?;
+            let mut page = copy.run_at_best(core, &mut source).await?;
             // A standby begins with a backup, and lacks none of its own calls.
             page.restored = page.restored.filter(|_| source.log.standby.is_none());
             pages.insert(key, page);
@@ -337,7 +343,7 @@ pub(crate) async fn events(
 
 /// Reads a single server's own log, unless it is exhausted.
 async fn read_single(
-    kms: &Kms,
+    core: &Core,
     mut reads: Vec<(NodeId, Read)>,
     filter: Option<Filter>,
 ) -> Result<BTreeMap<NodeId, Page>, NotRead> {
@@ -345,9 +351,9 @@ async fn read_single(
         return Ok(BTreeMap::new());
     };
     if filter.is_some() && read.cursor.is_none() {
-        log_recent_changes(kms).await;
+        log_recent_changes(core).await;
     }
-    let page = read_log(kms, kms.audit.folder().to_owned(), read, filter).await;
+    let page = read_log(core, core.audit.folder().to_owned(), read, filter).await;
     Ok(BTreeMap::from([(key, page.ok_or(NotRead::TooMany)?)]))
 }
 
@@ -383,18 +389,18 @@ async fn ask_nodes(
 }
 
 /// Returns the newest event that `query` asks for, on a single server or in a cluster.
-pub async fn event(kms: &Kms, query: Query) -> Result<Option<Found>, NotRead> {
-    let (mut cursor, mut cursors) = (None, is_needed(kms).then(|| Cursors::start(kms)));
+pub async fn event(core: &Core, query: Query) -> Result<Option<Found>, NotRead> {
+    let (mut cursor, mut cursors) = (None, is_needed(core).then(|| Cursors::start(core)));
     for _ in 0..PAGES_MAX {
         let (found, has_more) = match cursors.as_mut() {
             Some(cursors) => {
-                let mut page = events(kms, query.clone(), take(cursors), 1).await?;
+                let mut page = events(core, query.clone(), take(cursors), 1).await?;
                 *cursors = page.next;
                 (page.found.pop(), !cursors.0.is_empty())
             }
             None => {
-                let folder = kms.audit.folder().to_owned();
-                let mut page = kms
+                let folder = core.audit.folder().to_owned();
+                let mut page = core
                     .extensions
                     .get::<Lookups>()
                     .read(folder, query.clone(), cursor, 1)

@@ -51,28 +51,28 @@ pub(crate) mod trails;
 
 /// The operations of CloudTrail.
 pub static DEFINITION: Definition = Definition {
-    serve_nodes: |kms| {
-        gathering::register(kms);
-        copies::register(kms);
+    serve_nodes: |core| {
+        gathering::register(core);
+        copies::register(core);
     },
     jobs: &[
-        Job::new("the search for recent changes", Schedule::Start, |kms| {
-            recent_changes::register(kms);
+        Job::new("the search for recent changes", Schedule::Start, |core| {
+            recent_changes::register(core);
             Box::pin(async { Ok(()) })
         })
         .even_on_hold(),
-        Job::new("the present keys of trails", Schedule::Start, |kms| {
-            Box::pin(async { dependents::remember_present_keys(kms) })
+        Job::new("the present keys of trails", Schedule::Start, |core| {
+            Box::pin(async { dependents::remember_present_keys(core) })
         })
         .even_on_hold(),
         Job::routine::<delivery::standby_events::Notifier>("the events of standbys"),
-        Job::long_running("the copies of audit logs", |kms| {
-            let check = |kms: std::sync::Arc<_>| async move { replace_log_if_due(&kms).await };
-            Box::pin(copies::run(kms, check))
+        Job::long_running("the copies of audit logs", |core| {
+            let check = |core: std::sync::Arc<_>| async move { replace_log_if_due(&core).await };
+            Box::pin(copies::run(core, check))
         })
         .even_on_hold(),
     ],
-    held_work: |kms, work| Box::pin(delivery::held_work::review(kms, work)),
+    held_work: |core, work| Box::pin(delivery::held_work::review(core, work)),
     dependents: &[dependents::TRAILS],
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
@@ -230,7 +230,7 @@ fn found(call: &Call<'_>, reference: &Text) -> Result<Stored<TrailRecord>, Failu
     let account = &call.caller.account;
     let name = TrailName::parse(reference.as_str(), account, &call.region)?;
     let trail = match name.account == *account {
-        true => call.kms.records.trail(&name)?,
+        true => call.core.records.trail(&name)?,
         false => None,
     };
     trail.ok_or_else(|| {
@@ -252,7 +252,7 @@ fn changeable(call: &Call<'_>, reference: &Text) -> Result<Stored<TrailRecord>, 
 
 /// Every trail of the caller's account, by home Region and name.
 fn all(call: &Call<'_>) -> Result<Vec<TrailRecord>, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let listed = records.list_trails(&call.caller.account, None, TRAILS_PER_ACCOUNT_MAX)?;
     let mut trails = listed.records;
     trails.sort_by_key(TrailName::of);

@@ -114,14 +114,14 @@ impl Operation for GetTrailStatus {
         let trail = found(request.call(), &request.input().name)?.record;
         let mut delivered = Delivered::of(request.call(), &trail)?;
         if trail.started.is_some() && delivered.error.is_none() {
-            let gaps = sources::gaps(request.kms(), trail.created.into()).await;
+            let gaps = sources::gaps(request.core(), trail.created.into()).await;
             let now = request.env().clock.now();
-            let lacks_standby = archived::server_lacks_standby(request.kms(), now, now)?;
+            let lacks_standby = archived::server_lacks_standby(request.core(), now, now)?;
             if lacks_standby || !gaps.is_ok_and(|gaps| gaps.is_empty()) {
                 delivered.error = Some("AuditLogIncomplete".to_owned());
             }
         }
-        if trail.is_logging && !request.kms().may(Activity::RunSchedules) {
+        if trail.is_logging && !request.core().may(Activity::RunSchedules) {
             delivered.error = Some("ServerOnHold".to_owned());
         }
         Ok(GetTrailStatusResponse {
@@ -155,7 +155,7 @@ struct Delivered {
 
 impl Delivered {
     fn of(call: &Call<'_>, trail: &TrailRecord) -> Result<Self, Failure> {
-        let (records, name) = (&call.kms.records, TrailName::of(trail));
+        let (records, name) = (&call.core.records, TrailName::of(trail));
         let (mut all, mut after) = (Self::default(), None);
         loop {
             let page = records.list_trail_deliveries(&name, after.as_ref(), DELIVERIES_AT_ONCE)?;

@@ -29,7 +29,7 @@ impl Operation for ListPublicKeys {
         if start > end {
             return Err(invalid_range().into());
         }
-        let keys = request.kms().audit_keys.public_keys(start, end);
+        let keys = request.core().audit_keys.public_keys(start, end);
         Ok(ListPublicKeysResponse {
             public_key_list: Some(PublicKeyList(keys.into_iter().map(shown).collect())),
             next_token: None,

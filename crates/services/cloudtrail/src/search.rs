@@ -79,11 +79,11 @@ pub async fn page(
     current: CurrentSynonyms,
 ) -> Result<SearchEventsResponse, Failure> {
     // Its log lacks all calls of the main site, so every permission would look unused.
-    if let Some(following) = call.kms.records.following() {
+    if let Some(following) = call.core.records.following() {
         return Err(standby::refusal(following));
     }
-    let lookups = call.kms.extensions.get::<Lookups>();
-    let now = call.kms.env.clock.monotonic();
+    let lookups = call.core.extensions.get::<Lookups>();
+    let now = call.core.env.clock.monotonic();
     lookups
         .admit_search(&call.caller.account, now)
         .map_err(not_read)?;
@@ -96,11 +96,11 @@ pub async fn page(
         uses: Uses::default(),
     };
     let Query { start, end, .. } = search.query(input);
-    let lacks_standby = archived::server_lacks_standby(call.kms, start, end)?;
+    let lacks_standby = archived::server_lacks_standby(call.core, start, end)?;
     search
         .gaps
         .extend(lacks_standby.then_some(Gap::ServingStandby));
-    let logs = Registry::read(call.kms).unwrap_or_default().logs;
+    let logs = Registry::read(call.core).unwrap_or_default().logs;
     let notes = logs.iter().filter_map(|log| log.last_seconds(start, end));
     let notes = Some(TextList(notes.map(Into::into).collect())).filter(|list| !list.0.is_empty());
     let position = match &input.marker {
@@ -289,14 +289,14 @@ impl Search<'_> {
         position: Option<&str>,
         limit: usize,
     ) -> Result<(Vec<Found>, Option<String>), Failure> {
-        let (kms, asked) = (self.call.kms, &self.asked);
+        let (core, asked) = (self.call.core, &self.asked);
         aside().await;
-        let (found, next, has_gap, pruned_before) = if gathering::is_needed(kms) {
+        let (found, next, has_gap, pruned_before) = if gathering::is_needed(core) {
             let cursors = match position {
                 Some(token) => Cursors::of_token(token, asked).ok_or_else(invalid_marker)?,
-                None => Cursors::start(kms),
+                None => Cursors::start(core),
             };
-            let page = gathering::events(kms, query, cursors, limit)
+            let page = gathering::events(core, query, cursors, limit)
                 .await
                 .map_err(not_read)?;
             for uses in page.uses {
@@ -314,17 +314,17 @@ impl Search<'_> {
                 .map(|token| Cursor::of_token(token, asked).ok_or_else(invalid_marker))
                 .transpose()?;
             if cursor.is_none() {
-                log_recent_changes(kms).await;
+                log_recent_changes(core).await;
             }
             let (lookups, folder) = (
-                kms.extensions.get::<Lookups>(),
-                kms.audit.folder().to_owned(),
+                core.extensions.get::<Lookups>(),
+                core.audit.folder().to_owned(),
             );
             let page = lookups
                 .read(folder, query, cursor, limit)
                 .await
                 .map_err(not_read)?;
-            let lost_before = page.lost_before(&Registry::read(kms).unwrap_or_default());
+            let lost_before = page.lost_before(&Registry::read(core).unwrap_or_default());
             if let Some(uses) = page.uses {
                 self.uses.merge(uses);
             }
@@ -334,7 +334,7 @@ impl Search<'_> {
             (found, next, page.damaged.is_some(), lost_before)
         };
         // The list of logs has a lost end only once the log is replaced, which a full disk can delay.
-        let has_gap = has_gap || kms.audit.status().has_lost_end;
+        let has_gap = has_gap || core.audit.status().has_lost_end;
         self.gaps.extend(has_gap.then_some(Gap::MissingRecords));
         let pruned_before = pruned_before
             .map(UnixMillis::from)
@@ -347,10 +347,10 @@ impl Search<'_> {
         let uses = take(&mut self.uses);
         let log_start = uses
             .log_start
-            .map_or(self.call.kms.env.clock.now(), UnixMillis::from);
+            .map_or(self.call.core.env.clock.now(), UnixMillis::from);
         let start = self
             .pruned_before
-            .max(lost_in_restores(self.call.kms))
+            .max(lost_in_restores(self.call.core))
             .max(Some(log_start));
         let last = uses.last.into_iter().map(|(used, time)| ResourceUse {
             principal: used.principal.into(),
@@ -410,7 +410,7 @@ impl Search<'_> {
                 .map(SessionCount),
             history_start: self
                 .pruned_before
-                .max(lost_in_restores(self.call.kms))
+                .max(lost_in_restores(self.call.core))
                 .max(Some(oldest_event_time(self.call)))
                 .map(EventTime),
         }

@@ -53,7 +53,7 @@ impl Bench {
 
     /// responseElements of the newest event of `operation`.
     async fn answer_told(&self, operation: &str) -> Value {
-        timers::settle(&self.kms).await.unwrap();
+        timers::settle(&self.core).await.unwrap();
         let attribute = json!({"AttributeKey": "EventName", "AttributeValue": operation});
         let query = json!({"LookupAttributes": [attribute]});
         let found = self.look_up_all(&self.root(), HOME, &query).await.0;
@@ -508,7 +508,7 @@ async fn deliver(bench: &Bench, region: &str, told: (Option<i64>, i64, Option<&s
         logs: None,
     };
     let changes = Changes::default().put_trail_delivery(Expect::Absent, &record);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
 }
 
 #[tokio::test]
@@ -519,7 +519,7 @@ async fn what_is_known_of_a_delivery_goes_with_its_trail() {
         deliver(&bench, region, (None, 1, None)).await;
     }
     let name = TrailName::parse(ARN, &ACCOUNT.parse().unwrap(), &HOME.parse().unwrap()).unwrap();
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let count = || {
         records
             .list_trail_deliveries(&name, None, 10)
@@ -607,7 +607,7 @@ async fn with_history() -> Bench {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let key = &made["KeyMetadata"]["KeyId"];
-    timers::settle(&bench.kms).await.unwrap();
+    timers::settle(&bench.core).await.unwrap();
     let plain = json!({"KeyId": key, "Plaintext": "QUJD"});
     for _ in 0..3 {
         bench.clock.run(Duration::from_secs(60));
@@ -848,6 +848,6 @@ async fn keys_of_a_period_are_listed() {
         .trail("ListPublicKeys", json!({"NextToken": "anything"}))
         .await;
     let keys = listed.unwrap()["PublicKeyList"].as_array().unwrap().len();
-    let now = bench.kms.env.clock.now();
-    assert_eq!(keys, bench.kms.audit_keys.public_keys(now, now).len());
+    let now = bench.core.env.clock.now();
+    assert_eq!(keys, bench.core.audit_keys.public_keys(now, now).len());
 }

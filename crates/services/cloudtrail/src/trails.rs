@@ -58,7 +58,7 @@ impl Operation for CreateTrail {
         let call = request.call();
         let mut record = new_trail(call, request.input());
         require_room(call, &record.name)?;
-        encryption::set_key(call.kms, &mut record, request.input().kms_key_id.as_ref()).await?;
+        encryption::set_key(call.core, &mut record, request.input().kms_key_id.as_ref()).await?;
         let changes = Changes::default().put_trail(Expect::Absent, &record);
         // What an earlier trail of this name left behind is not this one's.
         let changes = forget_delivery(call, &TrailName::of(&record), changes).await?;
@@ -74,7 +74,7 @@ fn new_trail(call: &Call<'_>, input: &CreateTrailRequest) -> TrailRecord {
         account: call.caller.account,
         home: call.region.clone(),
         name: input.name.as_str().to_owned(),
-        created: call.kms.env.clock.now().into(),
+        created: call.core.env.clock.now().into(),
         bucket: input.s3_bucket_name.as_str().to_owned(),
         prefix: input.s3_key_prefix.as_ref().and_then(inputs::prefix),
         is_multi_region: is_set(input.is_multi_region_trail, false),
@@ -94,7 +94,7 @@ fn new_trail(call: &Call<'_>, input: &CreateTrailRequest) -> TrailRecord {
 /// Refuses a name that is taken, and one trail too many. Errors: TrailAlreadyExistsException,
 /// MaximumNumberOfTrailsExceededException.
 fn require_room(call: &Call<'_>, name: &str) -> Result<(), Failure> {
-    let (records, account) = (&call.kms.records, &call.caller.account);
+    let (records, account) = (&call.core.records, &call.caller.account);
     let of_region = records
         .list_trails_of_region(account, &call.region, TRAILS_PER_REGION_MAX)?
         .records;
@@ -140,7 +140,7 @@ impl Operation for UpdateTrail {
         let mut record = updated(old.record, request.input());
         check_regions(record.is_multi_region, record.includes_global_events)?;
         let key = request.input().kms_key_id.as_ref();
-        encryption::set_key(request.kms(), &mut record, key).await?;
+        encryption::set_key(request.core(), &mut record, key).await?;
         let changes = Changes::default().put_trail(Expect::At(old.version), &record);
         let answer = shown(&record);
         request.call().note_response(recorded::output(&answer));
@@ -204,7 +204,7 @@ async fn forget_delivery(
     trail: &TrailName,
     changes: Changes,
 ) -> Result<Changes, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     loop {
         let listed = records.list_trail_deliveries(trail, None, DELIVERIES_AT_ONCE)?;
         let forget = |changes: Changes| {

@@ -4,9 +4,9 @@ use strongroom_aws::cloudwatch::{Dimension, Dimensions, Metric, StandardUnit, te
 use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{CustomName, DimensionRecord, MetricDimension, MetricKind};
 use strongroom_core::storage::repository::{OWN_NAMESPACE, Series};
+use strongroom_core::unsealed::Core;
 
 use crate::tables::CloudWatchQueries;
 
@@ -21,7 +21,7 @@ pub(super) type Home<'h> = (AccountId, &'h Region);
 
 /// Returns the series of `metric` and its unit, unless it cannot have data in the `wanted` unit.
 pub(super) fn find(
-    kms: &Kms,
+    core: &Core,
     home: Home<'_>,
     metric: &Metric,
     wanted: Option<StandardUnit>,
@@ -35,7 +35,7 @@ pub(super) fn find(
         true => built_in(home, namespace, name, dimensions),
         false => {
             let series = custom(home, custom_name(namespace, name, dimensions));
-            let known = kms.records.custom_metric(&series)?;
+            let known = core.records.custom_metric(&series)?;
             let unit = known.and_then(|known| StandardUnit::named(&known.record.unit));
             unit.map(|unit| (series, unit))
         }

@@ -13,7 +13,6 @@ use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::records::{Sample, Stored};
 use strongroom_core::storage::repository::{Changes, ROW_BYTES, Series};
@@ -21,6 +20,7 @@ use strongroom_core::storage_priority::Overdraft;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::threads::locks::LockClass;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::{self, Minute};
 use strongroom_store::{Expect, Name};
 
@@ -95,11 +95,11 @@ impl Operation for PutMetricData {
         let batch = Batch::of(request.call(), request.input())?;
         let account = request.caller().account;
         let (_guard, request) = lock_and_reauthorize(request, METRICS_LOCK, &account).await?;
-        let kms = request.kms();
-        let registrations = registrations(kms, batch.units)?;
+        let core = request.core();
+        let registrations = registrations(core, batch.units)?;
         // A refused request must neither register a part of its metrics nor use up the volume.
         QUOTA.add(
-            &kms.records,
+            &core.records,
             Changes::default(),
             account,
             count_new(&registrations),
@@ -108,28 +108,28 @@ impl Operation for PutMetricData {
         let bytes = samples.map(stored_bytes).sum();
         // Samples stay on this node, so only the registry takes etcd's space.
         let rows = registrations.iter().map(|write| write.bytes + ROW_BYTES);
-        let space = kms
+        let space = core
             .records
             .reserve(account, rows.sum(), Overdraft::Refused)?;
-        spend(kms, account, bytes)?;
-        register(kms, account, registrations).await?;
+        spend(core, account, bytes)?;
+        register(core, account, registrations).await?;
         space.spend();
-        series::store_directly(kms, &kms.measurements, &account, batch.samples).await?;
+        series::store_directly(core, &core.measurements, &account, batch.samples).await?;
         Ok(NoOutput)
     }
 }
 
 /// Removes a metric from the registry if all its samples have expired.
-pub(super) async fn expire(kms: &Kms, stored: Stored<CustomMetricRecord>) -> Result<(), Failure> {
+pub(super) async fn expire(core: &Core, stored: Stored<CustomMetricRecord>) -> Result<(), Failure> {
     let Stored { version, record } = stored;
-    if Minute::of(kms.deletion_time()).day() <= record.last_day.saturating_add(REGISTERED_DAYS) {
+    if Minute::of(core.deletion_time()).day() <= record.last_day.saturating_add(REGISTERED_DAYS) {
         return Ok(());
     }
-    let _guard = kms.locks.write(METRICS_LOCK, &record.account).await;
+    let _guard = core.locks.write(METRICS_LOCK, &record.account).await;
     let series = catalog::custom((record.account, &record.region), record.name);
     let changes = Changes::default().delete(tables::custom_metric(&series), version);
-    let changes = QUOTA.add(&kms.records, changes, record.account, -1)?;
-    kms.records.commit(changes).await
+    let changes = QUOTA.add(&core.records, changes, record.account, -1)?;
+    core.records.commit(changes).await
 }
 
 /// The content of a request.
@@ -141,7 +141,7 @@ struct Batch {
 
 impl Batch {
     fn of(call: &Call<'_>, input: &PutMetricDataInput) -> Result<Self, Refusal> {
-        let (mut batch, now) = (Self::default(), call.kms.env.clock.now());
+        let (mut batch, now) = (Self::default(), call.core.env.clock.now());
         let data = input.metric_data.iter().flat_map(|data| &data.0);
         for (number, item) in (1_usize..).zip(data) {
             let (minute, sample) = datum::read(&format!("MetricData.member.{number}"), item, now)?;
@@ -171,10 +171,10 @@ fn stored_bytes(sample: &Sample) -> usize {
 }
 
 /// Counts `bytes` against the account's daily volume. Errors: LimitExceeded.
-fn spend(kms: &Kms, account: AccountId, bytes: usize) -> Result<(), Refusal> {
+fn spend(core: &Core, account: AccountId, bytes: usize) -> Result<(), Refusal> {
     let (volumes, today) = (
-        kms.extensions.get::<Volumes>(),
-        Minute::of(kms.later_time()).day(),
+        core.extensions.get::<Volumes>(),
+        Minute::of(core.later_time()).day(),
     );
     let mut volumes = locked(&volumes.0);
     if volumes.0 != today {
@@ -202,13 +202,13 @@ struct Registration {
 
 /// Returns the writes for the metrics that are new, or were last published before today.
 fn registrations(
-    kms: &Kms,
+    core: &Core,
     units: BTreeMap<Series, StandardUnit>,
 ) -> Result<Vec<Registration>, Failure> {
-    let today = Minute::of(kms.later_time()).day();
+    let today = Minute::of(core.later_time()).day();
     let mut registrations = Vec::new();
     for (series, unit) in units {
-        let old = kms.records.custom_metric(&series)?;
+        let old = core.records.custom_metric(&series)?;
         if let Some(old) = &old {
             require_unit(&series, &old.record.unit, unit)?;
         }
@@ -237,15 +237,15 @@ fn count_new(registrations: &[Registration]) -> isize {
     registrations.iter().map(is_new).sum()
 }
 
-async fn register(kms: &Kms, account: AccountId, all: Vec<Registration>) -> Result<(), Failure> {
+async fn register(core: &Core, account: AccountId, all: Vec<Registration>) -> Result<(), Failure> {
     let largest = all.iter().map(|it| it.bytes).max().unwrap_or(0).max(1);
     let part_size = (REGISTRATION_BYTES_PER_COMMIT / largest).clamp(1, REGISTRATIONS_PER_COMMIT);
     for part in all.chunks(part_size) {
-        let mut changes = QUOTA.add(&kms.records, Changes::default(), account, count_new(part))?;
+        let mut changes = QUOTA.add(&core.records, Changes::default(), account, count_new(part))?;
         for write in part {
             changes = changes.put(write.name.clone(), write.expect, &write.record);
         }
-        kms.records.commit(changes).await?;
+        core.records.commit(changes).await?;
     }
     Ok(())
 }

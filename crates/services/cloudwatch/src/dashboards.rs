@@ -97,7 +97,7 @@ impl Operation for GetDashboard {
     async fn run(request: Authorized<'_, Self>) -> Result<GetDashboardOutput, Failure> {
         let (call, name) = (request.call(), request.input().dashboard_name.as_str());
         let body = dashboard_name(call, Table::DashboardBodies, name);
-        let Some(stored) = call.kms.records.read::<DashboardBodyRecord>(&body)? else {
+        let Some(stored) = call.core.records.read::<DashboardBodyRecord>(&body)? else {
             let text = format!("Dashboard {name} does not exist");
             return Err(refuse_with(QueryException::DashboardNotFound, text));
         };
@@ -142,7 +142,7 @@ impl Operation for ListDashboards {
         });
         let page = SortedPage::new(call, asked, input.next_token.as_ref(), PAGE_SIZE);
         let mut page = page.ok_or_else(|| invalid_value(text::INVALID_NEXT_TOKEN))?;
-        let (records, scope) = (&call.kms.records, resources::dashboard_scope(call));
+        let (records, scope) = (&call.core.records, resources::dashboard_scope(call));
         let read =
             |after: Option<&Cursor>, limit| records.list(Table::Dashboards, &scope, after, limit);
         let offer = |record: DashboardRecord| {
@@ -184,7 +184,7 @@ impl Operation for DeleteDashboards {
     async fn run(request: Authorized<'_, Self>) -> Result<DeleteDashboardsOutput, Failure> {
         aside().await;
         let (_guard, request) = resources::lock(request).await?;
-        let (call, records) = (request.call(), &request.kms().records);
+        let (call, records) = (request.call(), &request.core().records);
         let names: BTreeSet<&DashboardName> = request.input().dashboard_names.0.iter().collect();
         let (mut changes, mut difference) = (Changes::default(), 0);
         for name in names {
@@ -205,7 +205,7 @@ impl Operation for DeleteDashboards {
 }
 
 fn put(call: &Call<'_>, input: &PutDashboardInput) -> Result<Changes, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let (name, body) = (input.dashboard_name.as_str(), input.dashboard_body.as_str());
     let entry_name = dashboard_name(call, Table::Dashboards, name);
     let body_name = dashboard_name(call, Table::DashboardBodies, name);
@@ -213,7 +213,7 @@ fn put(call: &Call<'_>, input: &PutDashboardInput) -> Result<Changes, Failure> {
     let old_body = records.read::<DashboardBodyRecord>(&body_name)?;
     let mut entry = DashboardRecord {
         name: name.to_owned(),
-        modified: call.kms.env.clock.now().into(),
+        modified: call.core.env.clock.now().into(),
         body_bytes: body.len(),
         tags: (old_entry.as_ref()).map_or_else(Vec::new, |old| old.record.tags.clone()),
     };

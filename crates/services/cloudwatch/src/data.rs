@@ -168,8 +168,8 @@ impl Page {
         let (call, input, index) = (request.call(), request.input(), self.place.query);
         let home = (call.caller.account, &call.region);
         let window = Window::new(input.start_time, input.end_time, queries.period(index)?);
-        let window = window.rounded(call.kms.env.clock.now());
-        let reading = queries.read(call.kms, home, index, window).await?;
+        let window = window.rounded(call.core.env.clock.now());
+        let reading = queries.read(call.core, home, index, window).await?;
         self.records_left = self.records_left.saturating_sub(reading.cost);
         let complete = match queries.is_own(index, home.0) {
             true => StatusCode::Complete,

@@ -21,7 +21,7 @@ pub(crate) const SILENCED: Declaration = Declaration::new(Unusable, |subject| {
 });
 
 fn disabled(subject: &Subject<'_>, names: Vec<&str>) -> Option<Description> {
-    subject.kms?;
+    subject.core?;
     // As JSON, a name that begins with a hyphen or with `file://` stays a name.
     let list = inline_policy(&serde_json::to_string(&names).ok()?);
     let undo =

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 
 use crate::alarms::failed_topics;
@@ -12,14 +12,14 @@ use crate::schedule::Health;
 const LAG_MINUTES_MAX: u64 = 5;
 
 /// Returns the conditions of webhooks and of alarm evaluation.
-pub(crate) fn findings(kms: &Kms) -> Vec<Finding> {
-    let mut findings = failed_topics::findings(kms);
-    findings.extend(lag(kms));
+pub(crate) fn findings(core: &Core) -> Vec<Finding> {
+    let mut findings = failed_topics::findings(core);
+    findings.extend(lag(core));
     findings
 }
 
-fn lag(kms: &Kms) -> Option<Finding> {
-    let health = kms.extensions.get::<Health>();
+fn lag(core: &Core) -> Option<Finding> {
+    let health = core.extensions.get::<Health>();
     let is_lagging = health.lag_minutes.load(Ordering::Relaxed) > LAG_MINUTES_MAX;
     is_lagging.then(|| {
         Condition::JobFailing.found(

@@ -47,11 +47,11 @@ pub static DEFINITION: Definition = Definition {
     jobs: &[
         Job::routine::<timers::Evaluation>("the states of alarms").even_on_hold(),
         Job::routine::<timers::Sweep>("expired CloudWatch records"),
-        Job::new("alarm notifications", Schedule::Tick, |kms| {
-            Box::pin(async { timers::dispatch(kms) })
+        Job::new("alarm notifications", Schedule::Tick, |core| {
+            Box::pin(async { timers::dispatch(core) })
         }),
     ],
-    health: |kms, _| Ok(health::findings(kms)),
+    health: |core, _| Ok(health::findings(core)),
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -51,7 +51,7 @@ impl Operation for ListMetrics {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListMetricsOutput, Failure> {
         let from = Place::asked(&request)?;
-        let (found, next) = match (from, request.kms().earlier_records()) {
+        let (found, next) = match (from, request.core().earlier_records()) {
             (Place::Stored(after), Some(_)) => gathered(&request, after).await?,
             (from, _) => own(&request, from).await?,
         };
@@ -125,7 +125,7 @@ async fn gathered(
 ) -> Result<Page, Failure> {
     let call = request.call();
     let home = (call.caller.account, &call.region);
-    let page = gathering::series(call.kms, home, after, PAGE).await?;
+    let page = gathering::series(call.core, home, after, PAGE).await?;
     let oldest = oldest(request);
     let records = page.records.iter();
     let recent = records.filter(|record| UnixMillis::from(record.last) > oldest);
@@ -136,7 +136,7 @@ async fn gathered(
 /// A page of the series of a single server.
 async fn own(request: &Authorized<'_, ListMetrics>, from: Place) -> Result<Page, Failure> {
     let account = &request.caller().account;
-    let _reading = request.kms().measurements.reading(account).await;
+    let _reading = request.core().measurements.reading(account).await;
     match from {
         Place::Stored(after) => stored(request, after).await,
         Place::Noted(from) => noted(request, &from).await,
@@ -147,10 +147,10 @@ async fn stored(
     request: &Authorized<'_, ListMetrics>,
     after: Option<Cursor>,
 ) -> Result<Page, Failure> {
-    let (kms, call) = (request.kms(), request.call());
+    let (core, call) = (request.core(), request.call());
     let (account, region) = (&call.caller.account, &call.region);
     let read =
-        |after: Option<&Cursor>, limit| kms.records.list_series(account, region, after, limit);
+        |after: Option<&Cursor>, limit| core.records.list_series(account, region, after, limit);
     let page = scan::page(after, PAGE, read).await?;
     let oldest = oldest(request);
     let records = page.records.iter();
@@ -161,7 +161,7 @@ async fn stored(
     }
     let start = series::Place::default();
     if !found.is_empty() {
-        let (more, _) = kms.measurements.noted_in(account, region, &start, 1);
+        let (more, _) = core.measurements.noted_in(account, region, &start, 1);
         let next = (!more.is_empty()).then_some(Place::Noted(start));
         return Ok((found, next));
     }
@@ -173,7 +173,7 @@ fn oldest(request: &Authorized<'_, ListMetrics>) -> UnixMillis {
         Some(_) => RECENT_MILLIS.saturating_add(KNOWN_MILLIS),
         None => LISTED_MILLIS,
     };
-    UnixMillis(request.kms().env.clock.now().0.saturating_sub(ago))
+    UnixMillis(request.core().env.clock.now().0.saturating_sub(ago))
 }
 
 /// Those that the store does not have at all.
@@ -181,14 +181,14 @@ async fn noted(
     request: &Authorized<'_, ListMetrics>,
     from: &series::Place,
 ) -> Result<Page, Failure> {
-    let (kms, call) = (request.kms(), request.call());
+    let (core, call) = (request.core(), request.call());
     let (account, region) = (&call.caller.account, &call.region);
-    let (mut found, next) = kms.measurements.noted_in(account, region, from, PAGE);
+    let (mut found, next) = core.measurements.noted_in(account, region, from, PAGE);
     let mut is_stored = Vec::with_capacity(found.len());
     for part in found.chunks(RECORDS_AT_ONCE) {
         aside().await;
         for series in part {
-            is_stored.push(kms.records.series(series)?.is_some());
+            is_stored.push(core.records.series(series)?.is_some());
         }
     }
     let mut is_stored = is_stored.into_iter();

@@ -7,9 +7,9 @@ use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Sample;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::Detail;
 use strongroom_metric_math::Statistic;
 use strongroom_metric_math::math::{self, Grid, Program};
@@ -120,15 +120,15 @@ impl Queries {
     /// Evaluates a query in the periods of `window`.
     pub(super) async fn read(
         &self,
-        kms: &Kms,
+        core: &Core,
         home: Home<'_>,
         index: usize,
         window: Window,
     ) -> Result<Reading, Failure> {
         let (datapoints, cost) = match self.all.get(index).map(|query| &query.metric_stat) {
             _ if !self.is_own(index, home.0) => Default::default(),
-            Some(Some(stat)) => read_metric(kms, home, stat, window).await?,
-            _ => return self.compute(kms, home, index, window).await,
+            Some(Some(stat)) => read_metric(core, home, stat, window).await?,
+            _ => return self.compute(core, home, index, window).await,
         };
         let series = vec![Member::Metric(datapoints)];
         Ok(Reading { series, cost })
@@ -153,7 +153,7 @@ impl Queries {
 
     async fn compute(
         &self,
-        kms: &Kms,
+        core: &Core,
         home: Home<'_>,
         index: usize,
         window: Window,
@@ -163,7 +163,7 @@ impl Queries {
         let (mut metrics, mut cost) = (BTreeMap::new(), 0);
         for input in self.program.dependencies(index) {
             if let Some(stat) = self.all.get(input).and_then(|it| it.metric_stat.as_ref()) {
-                let (datapoints, records) = read_metric(kms, home, stat, window).await?;
+                let (datapoints, records) = read_metric(core, home, stat, window).await?;
                 metrics.insert(input, window.dense(&datapoints));
                 cost += records;
             }
@@ -197,26 +197,26 @@ impl Queries {
 
 /// Returns the data points of a metric in the periods of `window`, and the number of records read.
 pub(super) async fn read_metric(
-    kms: &Kms,
+    core: &Core,
     home: Home<'_>,
     stat: &MetricStat,
     window: Window,
 ) -> Result<(Datapoints, usize), Failure> {
     aside().await;
-    let found = catalog::find(kms, home, &stat.metric, stat.unit)?;
+    let found = catalog::find(core, home, &stat.metric, stat.unit)?;
     let (Some((series, _)), Some(statistic)) = (found, Statistic::named(stat.stat.as_str())) else {
         return Ok((Datapoints::new(), 1));
     };
     let (detail, slices) = match statistic {
         Statistic::Percentile(_) => {
-            let now = kms.env.clock.now();
+            let now = core.env.clock.now();
             (Detail::Histograms, window.slices(HISTOGRAMS_AT_ONCE, now))
         }
         _ => (Detail::Totals, vec![window]),
     };
     let (mut datapoints, mut cost) = (Datapoints::new(), 0);
     for slice in slices {
-        let (samples, records) = slice.samples(kms, &series, detail).await?;
+        let (samples, records) = slice.samples(core, &series, detail).await?;
         let value = |(time, sample): (_, Sample)| Some((time, sample.statistic(statistic)?));
         datapoints.extend(samples.into_iter().filter_map(value));
         cost += records;

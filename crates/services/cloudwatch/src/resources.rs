@@ -30,7 +30,7 @@ impl<'n> Resource<'n> {
 
     /// Returns its tags, or `None` if it does not exist.
     pub(super) fn tags(&self, call: &Call<'_>) -> Result<Option<Vec<TagRecord>>, Failure> {
-        let records = &call.kms.records;
+        let records = &call.core.records;
         Ok(match self {
             Self::Alarm(name) => (records.alarm(&alarm_key(call, name))?).map(|it| it.record.tags),
             Self::Dashboard(name) => {

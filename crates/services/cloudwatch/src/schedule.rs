@@ -10,10 +10,10 @@ use std::time::Duration;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::NodeId;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::Minute;
 use strongroom_store::{Cursor, StoreError, Table};
 
@@ -85,13 +85,13 @@ struct Retry {
 
 impl Schedule {
     /// Evaluates at most one alarm. Returns `false` if there is nothing to do now.
-    pub(super) async fn step(&mut self, kms: &Kms) -> Result<bool, Failure> {
-        let due = evaluation::due_minute(kms);
+    pub(super) async fn step(&mut self, core: &Core) -> Result<bool, Failure> {
+        let due = evaluation::due_minute(core);
         if self.due != Some(due) {
-            self.begin_minute(kms, due).await?;
+            self.begin_minute(core, due).await?;
         }
-        self.observe_nodes(kms);
-        for key in evaluation::take_requested(kms) {
+        self.observe_nodes(core);
+        for key in evaluation::take_requested(core) {
             let progress = self.accounts.entry(key.account);
             let progress = progress.or_insert_with(|| Progress::after(due));
             self.ready.insert((progress.used, key.account));
@@ -110,9 +110,9 @@ impl Schedule {
             incomplete_since: self.incomplete_since,
             resumed: self.resumed,
         };
-        let start = kms.env.clock.monotonic();
-        let has_more = progress.step(kms, account, latest, &self.outage).await;
-        progress.used += kms.env.clock.monotonic().since(start);
+        let start = core.env.clock.monotonic();
+        let has_more = progress.step(core, account, latest, &self.outage).await;
+        progress.used += core.env.clock.monotonic().since(start);
         if !matches!(has_more, Ok(false)) {
             self.ready.insert((progress.used, account));
         }
@@ -120,7 +120,7 @@ impl Schedule {
     }
 
     /// Stores the progress if it has changed. A server without alarms writes nothing.
-    pub(super) async fn store(&self, kms: &Kms) -> Result<(), Failure> {
+    pub(super) async fn store(&self, core: &Core) -> Result<(), Failure> {
         let (Some(due), Some(slowest)) = (self.due, self.slowest()) else {
             return Ok(());
         };
@@ -128,21 +128,23 @@ impl Schedule {
             true => slowest,
             false => slowest.max(Minute(due.0 - PROGRESS_LAG_MINUTES_MAX)),
         };
-        let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
+        let _lead = core.lead().ok_or(StoreError::NotLeader)?;
         let (name, record) = (tables::progress(), AlarmProgressRecord { evaluated });
-        let stored = kms.records.read_replaceable::<AlarmProgressRecord>(&name);
+        let stored = core.records.read_replaceable::<AlarmProgressRecord>(&name);
         let Some((expect, _)) =
             skip_damage(stored)?.filter(|(_, old)| old.as_ref() != Some(&record))
         else {
             return Ok(());
         };
         let changes = Changes::default().put(name, expect, &record);
-        kms.records.commit(changes).await
+        core.records.commit(changes).await
     }
 
-    async fn begin_minute(&mut self, kms: &Kms, due: Minute) -> Result<(), Failure> {
+    async fn begin_minute(&mut self, core: &Core, due: Minute) -> Result<(), Failure> {
         // Without the stored progress, only the minutes of an outage are missed.
-        let stored = kms.records.read::<AlarmProgressRecord>(&tables::progress());
+        let stored = core
+            .records
+            .read::<AlarmProgressRecord>(&tables::progress());
         let stored = skip_damage(stored)?.flatten();
         let previous = self.due.or(stored.map(|stored| stored.record.evaluated));
         let before = Minute(due.0 - 1);
@@ -154,9 +156,9 @@ impl Schedule {
             self.outage = last.0 + CATCH_UP_MINUTES + 1..due.0;
         }
         if last < before {
-            self.resumed = Some(kms.env.clock.now());
+            self.resumed = Some(core.env.clock.now());
         }
-        let accounts = accounts_with_alarms(kms).await?;
+        let accounts = accounts_with_alarms(core).await?;
         self.accounts.retain(|id, _| accounts.contains(id));
         self.ready = accounts.iter().map(|id| (Duration::ZERO, *id)).collect();
         let mut failure = None;
@@ -174,9 +176,9 @@ impl Schedule {
             }
             (progress.urgent).retain(|_, first| due.0 - first.0 <= RETRY_MINUTES_MAX);
         }
-        kms.health.record_job(SINGLE_ALARMS, failure);
+        core.health.record_job(SINGLE_ALARMS, failure);
         let lag = self.slowest().map_or(0, |slowest| before.0 - slowest.0);
-        let health = kms.extensions.get::<Health>();
+        let health = core.extensions.get::<Health>();
         (health.lag_minutes).store(u64::try_from(lag).unwrap_or(0), Ordering::Relaxed);
         self.due = Some(due);
         Ok(())
@@ -186,12 +188,12 @@ impl Schedule {
         self.accounts.values().map(|progress| progress.done).min()
     }
 
-    fn observe_nodes(&mut self, kms: &Kms) {
-        let missing = (kms.nodes()).map_or_else(Vec::new, |nodes| nodes.missing_members());
+    fn observe_nodes(&mut self, core: &Core) {
+        let missing = (core.nodes()).map_or_else(Vec::new, |nodes| nodes.missing_members());
         if missing.is_empty() {
             self.incomplete_since = None;
         } else if missing.iter().any(|id| !self.missing_nodes.contains(id)) {
-            self.incomplete_since = Some(kms.env.clock.now());
+            self.incomplete_since = Some(core.env.clock.now());
         }
         self.missing_nodes = missing;
     }
@@ -212,15 +214,15 @@ impl Progress {
     /// Evaluates the account's next alarm. Returns `false` if all are up to date.
     async fn step(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         account: AccountId,
         latest: Round,
         outage: &Range<i64>,
     ) -> Result<bool, Failure> {
         if let Some(((end, key), first_attempt)) = self.urgent.pop_first() {
-            if let Some(alarm) = kms.records.alarm(&key).transpose() {
+            if let Some(alarm) = core.records.alarm(&key).transpose() {
                 let (alarm, round) = (alarm.map(|it| it.record), Round { end, ..latest });
-                self.evaluate(kms, alarm, round, first_attempt).await?;
+                self.evaluate(core, alarm, round, first_attempt).await?;
             }
             return Ok(true);
         }
@@ -235,8 +237,8 @@ impl Progress {
             ..latest
         };
         let scope = [account.as_str().as_bytes()];
-        match kms.records.read_next(Table::Alarms, &scope, after)? {
-            Some(alarm) => self.evaluate(kms, alarm, round, latest.end).await?,
+        match core.records.read_next(Table::Alarms, &scope, after)? {
+            Some(alarm) => self.evaluate(core, alarm, round, latest.end).await?,
             None => (self.done, self.current) = (round.end, None),
         }
         Ok(true)
@@ -245,7 +247,7 @@ impl Progress {
     /// Evaluates an alarm. If that fails, the alarm keeps its state, and the others continue.
     async fn evaluate(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         alarm: Result<AlarmRecord, Failure>,
         round: Round,
         first_attempt: Minute,
@@ -264,7 +266,7 @@ impl Progress {
         let (key, result) = match alarm {
             Ok(alarm) => (
                 Some(alarm.key.clone()),
-                evaluation::evaluate(kms, &alarm, round).await,
+                evaluation::evaluate(core, &alarm, round).await,
             ),
             Err(failure) => (None, Err(failure)),
         };
@@ -272,7 +274,7 @@ impl Progress {
             Err(failure) if !is_interruption(&failure) => failure,
             result => return result,
         };
-        let health = kms.extensions.get::<Health>();
+        let health = core.extensions.get::<Health>();
         health.failures.fetch_add(1, Ordering::Relaxed);
         // One line for each account and minute is enough.
         if self.failed.is_empty() {
@@ -303,8 +305,8 @@ fn next_minute(done: Minute, due: Minute, outage: &Range<i64>) -> Minute {
 }
 
 /// Reads one alarm of each account.
-async fn accounts_with_alarms(kms: &Kms) -> Result<BTreeSet<AccountId>, Failure> {
-    let (records, mut accounts, mut after) = (&kms.records, BTreeSet::new(), None);
+async fn accounts_with_alarms(core: &Core) -> Result<BTreeSet<AccountId>, Failure> {
+    let (records, mut accounts, mut after) = (&core.records, BTreeSet::new(), None);
     while let Some(alarm) = records.read_next::<AlarmRecord>(Table::Alarms, &[], &mut after)? {
         if let Ok(AlarmRecord { key, .. }) = alarm {
             accounts.insert(key.account);

@@ -52,7 +52,7 @@ impl Operation for GetMetricStatistics {
             dimensions: input.dimensions.clone(),
         };
         let home = (request.caller().account, &request.call().region);
-        let datapoints = match catalog::find(request.kms(), home, &metric, input.unit)? {
+        let datapoints = match catalog::find(request.core(), home, &metric, input.unit)? {
             Some((series, unit)) => datapoints(&request, &series, unit).await?,
             None => Vec::new(),
         };
@@ -117,14 +117,14 @@ async fn datapoints(
     series: &Series,
     unit: StandardUnit,
 ) -> Result<Vec<Datapoint>, Failure> {
-    let (kms, input) = (request.kms(), request.input());
+    let (core, input) = (request.core(), request.input());
     aside().await;
     let detail = match extended(input) {
         [] => Detail::Totals,
         _ => Detail::Histograms,
     };
-    let window = window(input).rounded(kms.env.clock.now());
-    let (samples, _) = window.samples(kms, series, detail).await?;
+    let window = window(input).rounded(core.env.clock.now());
+    let (samples, _) = window.samples(core, series, detail).await?;
     let statistics = input.statistics.as_ref();
     let wanted = statistics.map_or(&[][..], |Statistics(all)| all);
     let datapoint = |(time, sample)| Datapoint {

@@ -158,7 +158,7 @@ fn change(
     arn: &AmazonResourceName,
     edit: impl FnOnce(&mut Vec<TagRecord>) -> Result<(), Refusal>,
 ) -> Result<Changes, Failure> {
-    let (records, changes) = (&call.kms.records, Changes::default());
+    let (records, changes) = (&call.core.records, Changes::default());
     let resource = resource(call, arn)?;
     call.note_resource(arn.as_str().to_owned());
     match resource {

@@ -153,7 +153,7 @@ async fn every_statistic_is_told_when_asked_for() {
             "Unit": "Count",
         });
         assert_eq!(told["Datapoints"], json!([datapoint]));
-        series::flush(&bench.kms, &bench.kms.measurements)
+        series::flush(&bench.core, &bench.core.measurements)
             .await
             .unwrap();
     }
@@ -413,7 +413,7 @@ async fn metrics_are_listed_whether_they_are_stored_or_not() {
         all.push(used(&bench, &[1]).await);
         all.sort();
         assert_eq!(listed(&bench, json!({})).await, all);
-        series::flush(&bench.kms, &bench.kms.measurements)
+        series::flush(&bench.core, &bench.core.measurements)
             .await
             .unwrap();
         assert_eq!(listed(&bench, json!({})).await, all);
@@ -450,7 +450,7 @@ async fn metrics_are_listed_whether_they_are_stored_or_not() {
 async fn metrics_without_data_for_long_are_not_listed() {
     let bench = Bench::new().await;
     used(&bench, &[1]).await;
-    series::flush(&bench.kms, &bench.kms.measurements)
+    series::flush(&bench.core, &bench.core.measurements)
         .await
         .unwrap();
     let (hour, day) = (MINUTE * 60, MINUTE * 60 * 24);

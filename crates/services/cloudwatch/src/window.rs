@@ -6,9 +6,9 @@ use strongroom_aws::cloudwatch::{Period, Timestamp};
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::Failure;
 use strongroom_core::gathering;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Sample;
 use strongroom_core::storage::repository::Series;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::{Detail, Minute, Minutes};
 
 const SECOND_MILLIS: i64 = 1000;
@@ -119,7 +119,7 @@ impl Window {
     /// samples are left out. The window must start at a full minute.
     pub(super) async fn samples(
         &self,
-        kms: &Kms,
+        core: &Core,
         series: &Series,
         detail: Detail,
     ) -> Result<(BTreeMap<UnixMillis, Sample>, usize), Failure> {
@@ -132,7 +132,7 @@ impl Window {
             step: (self.period / MINUTE_SECONDS).max(1),
             detail,
         };
-        let (samples, read) = gathering::samples(kms, series, &minutes).await?;
+        let (samples, read) = gathering::samples(core, series, &minutes).await?;
         let mut parts: BTreeMap<UnixMillis, Sample> = BTreeMap::new();
         for (minute, sample) in samples {
             let before = minute.start().0.saturating_sub(start);

@@ -23,12 +23,12 @@ pub(crate) async fn advertise(
     machine: &Machine,
     thumbprint: Option<&str>,
 ) -> Result<Document, Failure> {
-    let kms = request.kms;
+    let core = request.core;
     machine.require_network(request.source.address)?;
-    let exchange = public_key(kms, &machine.key).await?.exchange_jwk();
+    let exchange = public_key(core, &machine.key).await?.exchange_jwk();
     let alias = SIGNING_ALIAS.to_owned();
-    let key = find_key(kms, request.route, alias, KeyUsage::SignVerify)?;
-    let signer = public_key(kms, &key).await?;
+    let key = find_key(core, request.route, alias, KeyUsage::SignVerify)?;
+    let signer = public_key(core, &key).await?;
     if thumbprint.is_some_and(|thumbprint| !signer.has_thumbprint(thumbprint)) {
         return Err(refuse(KmsException::NotFound));
     }

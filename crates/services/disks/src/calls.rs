@@ -7,17 +7,17 @@ use strongroom_core::call::{Call, Source};
 use strongroom_core::catalog::Row;
 use strongroom_core::failure::{Cause, Failure, log_failure};
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::request::record;
 use strongroom_core::storage::key::Key;
+use strongroom_core::unsealed::Core;
 
 use crate::route::Route;
 use crate::{PRINCIPAL, refusals};
 
 /// A request that is being answered.
 pub(crate) struct Request<'r> {
-    pub(crate) kms: &'r Kms,
+    pub(crate) core: &'r Core,
     pub(crate) route: &'r Route,
     pub(crate) source: Source,
     pub(crate) id: &'r str,
@@ -27,7 +27,7 @@ impl<'r> Request<'r> {
     /// Returns the KMS operation with this name.
     pub(crate) fn operation(&self, name: &str) -> Result<&'static Row, Failure> {
         let row = self
-            .kms
+            .core
             .catalog
             .find(&strongroom_service_kms::SERVICE, name);
         Ok(row.ok_or(Cause::Invariant("the catalog lacks an operation of KMS"))?)
@@ -45,7 +45,7 @@ impl<'r> Request<'r> {
         let input = Input::Json(Json::Object(members.collect()));
         let caller = Caller::service(PRINCIPAL, self.route.account);
         let (region, source) = (self.route.region.clone(), self.source.clone());
-        let call = Call::new(self.kms, &row.op, caller, region, self.id, source, input);
+        let call = Call::new(self.core, &row.op, caller, region, self.id, source, input);
         let name = self.route.name.as_str();
         call.note_parameters(Value::texts([("keyId", key.arn.as_str()), ("disk", name)]));
         call.note_key(key);
@@ -63,7 +63,7 @@ pub(crate) async fn audited(
         Err(Failure::Refused(refusal)) => refusal,
         other => return record(call, other).await,
     };
-    if refusals::count(call.kms, &key.name, call.source.address) {
+    if refusals::count(call.core, &key.name, call.source.address) {
         // The client gets the refusal in any case: another status would show that the key exists.
         if let Err(failure) = record(call, Err(refusal.clone().into())).await {
             log_failure(&failure, call.request_id, call.op.name);

@@ -79,7 +79,7 @@ async fn aliases(search: &mut Search<'_>, key: &Key) -> Result<Vec<String>, Fail
     if !search.may("kms:ListAliases", &Thing::Own("*", &[]))? {
         return Ok(Vec::new());
     }
-    let records = &search.kms.records;
+    let records = &search.core.records;
     let aliases = scan::all(|after, limit| records.list_key_aliases(&key.name, after, limit)).await;
     Ok(search
         .skip_damage(aliases)?

@@ -42,7 +42,7 @@ pub(crate) async fn recover(
 
 async fn attempt(call: &Call<'_>, machine: &Machine, thumbprint: &str) -> Result<Vec<u8>, Failure> {
     machine.require_network(call.source.address)?;
-    let public = public_key(call.kms, &machine.key).await?;
+    let public = public_key(call.core, &machine.key).await?;
     if !public.has_thumbprint(thumbprint) {
         let message = "The disk is bound to another key.";
         return Err(refuse_with(KmsException::IncorrectKey, message));
@@ -79,7 +79,7 @@ impl Operation for Exchange {
             token,
             public: &request.input().public_key.0,
         };
-        let product = request.kms().key_process.call(&command).await?;
+        let product = request.core().key_process.call(&command).await?;
         Ok(DeriveSharedSecretResponse {
             shared_secret: Some(PlaintextType(product.plaintext)),
             ..DeriveSharedSecretResponse::default()

@@ -19,9 +19,9 @@ use std::time::Duration;
 use http::StatusCode;
 use strongroom_core::call::Source;
 use strongroom_core::failure::{Failure, log_failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::queue::Party;
 use strongroom_core::threads::scope;
+use strongroom_core::unsealed::Core;
 use tokio::time::Instant;
 
 pub use jwk::Point;
@@ -53,13 +53,13 @@ pub struct Document {
 /// # Errors
 /// 404 for every refusal, whether or not the machine exists, and 503 for a fault of the server.
 pub async fn answer(
-    kms: &Kms,
+    core: &Core,
     route: &Route,
     source: Source,
     request_id: &str,
 ) -> Result<Document, StatusCode> {
     let arrived = Instant::now();
-    let dispatching = pin!(dispatch(kms, route, source, request_id));
+    let dispatching = pin!(dispatch(core, route, source, request_id));
     match scope::run(Party::Anonymous, dispatching).await {
         Ok(document) => Ok(document),
         Err(Failure::Refused(_)) => {
@@ -73,11 +73,16 @@ pub async fn answer(
     }
 }
 
-async fn dispatch(kms: &Kms, route: &Route, source: Source, id: &str) -> Result<Document, Failure> {
-    kms.queues.workers.here().wait(None).await?;
-    let machine = Machine::find(kms, route)?;
+async fn dispatch(
+    core: &Core,
+    route: &Route,
+    source: Source,
+    id: &str,
+) -> Result<Document, Failure> {
+    core.queues.workers.here().wait(None).await?;
+    let machine = Machine::find(core, route)?;
     let request = Request {
-        kms,
+        core,
         route,
         source,
         id,

@@ -7,10 +7,10 @@ use strongroom_aws::error::KmsException;
 use strongroom_base::network::Network;
 use strongroom_core::access::resolve::{self, Reference};
 use strongroom_core::failure::{Cause, Failure, refuse, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::repository::AliasName;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command as hsm;
 
 use crate::jwk::Point;
@@ -37,9 +37,9 @@ pub(crate) struct Machine {
 
 impl Machine {
     /// Returns the machine that `route` names. Errors: NotFoundException.
-    pub(crate) fn find(kms: &Kms, route: &Route) -> Result<Self, Failure> {
+    pub(crate) fn find(core: &Core, route: &Route) -> Result<Self, Failure> {
         let alias = format!("{ALIAS_PREFIX}{}", route.name);
-        let key = find_key(kms, route, alias, KeyUsage::KeyAgreement)?;
+        let key = find_key(core, route, alias, KeyUsage::KeyAgreement)?;
         let machine = Self { key };
         match machine.tag(NAME_TAG) == Some(route.name.as_str()) {
             true => Ok(machine),
@@ -66,7 +66,7 @@ impl Machine {
 
 /// Returns the P-521 key with this alias and usage. Errors: NotFoundException.
 pub(crate) fn find_key(
-    kms: &Kms,
+    core: &Core,
     route: &Route,
     alias: String,
     usage: KeyUsage,
@@ -76,7 +76,7 @@ pub(crate) fn find_key(
         region: route.region.clone(),
         name: alias,
     });
-    let key = kms.as_of_now(resolve::key(&kms.records, &alias)?);
+    let key = core.as_of_now(resolve::key(&core.records, &alias)?);
     let record = &key.record;
     if record.spec != KeySpec::EccNistP521 || record.usage != usage || record.key_store.is_some() {
         return Err(refuse(KmsException::NotFound));
@@ -85,10 +85,10 @@ pub(crate) fn find_key(
 }
 
 /// Returns the public key of `key`, which must be enabled.
-pub(crate) async fn public_key(kms: &Kms, key: &Key) -> Result<Point, Failure> {
+pub(crate) async fn public_key(core: &Core, key: &Key) -> Result<Point, Failure> {
     key.require_state(USABLE)?;
     let (_, token) = key.material_in_use()?;
     let command = hsm::GetPublicKey { token };
-    let spki = kms.key_process.call(&command).await?.der;
+    let spki = core.key_process.call(&command).await?.der;
     Ok(Point::from_spki(&spki).ok_or(Cause::Encoding("a public key on P-521"))?)
 }

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Mutex;
 
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 
 /// The most refusals of one address for one key that are audited in an hour.
 const SENDER_REFUSALS_MAX: usize = 10;
@@ -27,9 +27,9 @@ struct Hour {
 }
 
 /// Counts a refusal, and returns whether it is audited.
-pub(crate) fn count(kms: &Kms, key: &KeyName, address: IpAddr) -> bool {
-    let now = kms.domain_time().seconds();
-    let hour = kms.extensions.get::<Mutex<Hour>>();
+pub(crate) fn count(core: &Core, key: &KeyName, address: IpAddr) -> bool {
+    let now = core.domain_time().seconds();
+    let hour = core.extensions.get::<Mutex<Hour>>();
     let mut hour = locked(&hour);
     if now >= hour.end {
         *hour = Hour {

@@ -21,7 +21,7 @@ impl Operation for CheckPolicy {
 
     async fn run(request: Authorized<'_, Self>) -> Result<CheckPolicyResponse, Failure> {
         aside().await;
-        let warnings = unknown_actions(request.kms().catalog, request.input().policy.as_str());
+        let warnings = unknown_actions(request.core().catalog, request.input().policy.as_str());
         Ok(CheckPolicyResponse {
             warnings: text_list(warnings),
         })

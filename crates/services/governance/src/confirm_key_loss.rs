@@ -30,16 +30,16 @@ impl Operation for ConfirmKeyLoss {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
-        let (kms, key) = (request.kms(), request.key()?);
+        let (core, key) = (request.core(), request.key()?);
         let refuse = |text: String| refuse_with(KmsException::KmsInvalidState, text);
         if !is_pending(&key.record) {
             return Err(refuse(text::key_not_pending_deletion(&key.arn)));
         }
-        kms.records
+        core.records
             .require_version(StoreVersion::V5, "Confirming the loss of a key", refuse)?;
         let mut record = key.record.clone();
-        record.loss_confirmed = Some(kms.domain_time().into());
-        let changes = kms.records.change_key(Changes::default(), key, &record)?;
+        record.loss_confirmed = Some(core.domain_time().into());
+        let changes = core.records.change_key(Changes::default(), key, &record)?;
         request.commit(changes).await?;
         Ok(ConfirmKeyLossResponse {})
     }

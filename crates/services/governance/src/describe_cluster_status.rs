@@ -38,7 +38,7 @@ impl Operation for DescribeClusterStatus {
             return Err(refuse_with(KmsException::AccessDenied, NOT_LISTED));
         }
         let absent = || StatusSource(Box::new(|| Box::pin(async { None })));
-        let gathering = (call.kms.extensions.get_or_insert_with(absent).0)();
+        let gathering = (call.core.extensions.get_or_insert_with(absent).0)();
         let nodes = gathering.await;
         let nodes = nodes.ok_or(Cause::Invariant("a call has no server"))?;
         Ok(DescribeClusterStatusResponse {
@@ -49,6 +49,6 @@ impl Operation for DescribeClusterStatus {
 
 /// On a development server, anybody can act as any account.
 pub(super) fn is_account_listed(call: &Call<'_>) -> bool {
-    let settings = &call.kms.settings;
+    let settings = &call.core.settings;
     settings.development.is_some() || settings.status_accounts.contains(&call.caller.account)
 }

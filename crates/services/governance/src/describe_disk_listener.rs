@@ -15,7 +15,7 @@ impl Operation for DescribeDiskListener {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeDiskListenerResponse, Failure> {
-        let url = request.kms().settings.disks_url.as_deref();
+        let url = request.core().settings.disks_url.as_deref();
         Ok(DescribeDiskListenerResponse {
             url: url.map(Into::into),
         })

@@ -35,7 +35,7 @@ impl Operation for DescribeHealth {
         let call = request.call();
         aside().await;
         let absent = || HealthSource(Box::new(|_| None));
-        let source = call.kms.extensions.get_or_insert_with(absent);
+        let source = call.core.extensions.get_or_insert_with(absent);
         let findings = (source.0)(call.caller.account);
         let findings = findings.ok_or(Cause::Invariant("a call has no server"))?;
         Ok(DescribeHealthResponse {

@@ -14,8 +14,8 @@ use strongroom_core::access::authorize::Requester;
 use strongroom_core::access::grants;
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::Identity;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{GrantId, KeyState};
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{Decision, Denial, Outcome, PolicyType, Word};
 use strongroom_service_ssm::hiding::BY_PATH;
 
@@ -57,8 +57,8 @@ impl From<Failure> for Unexplained {
 pub(crate) const CONTEXT_VALUES_MAX: usize = 256;
 
 /// Answers `question` as things are now. Nothing is changed, and no key is made.
-pub fn explain(kms: &Kms, question: &ExplainQuestion) -> Result<Explanation, Unexplained> {
-    let answer = Explainer::default().explain(kms, question);
+pub fn explain(core: &Core, question: &ExplainQuestion) -> Result<Explanation, Unexplained> {
+    let answer = Explainer::default().explain(core, question);
     answer.map(|(explanation, _)| explanation)
 }
 
@@ -70,14 +70,14 @@ impl Explainer {
     /// As [`explain`]. Also returns the resource that was evaluated.
     pub(super) fn explain(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         question: &ExplainQuestion,
     ) -> Result<(Explanation, Resource), Unexplained> {
-        let posed = Posed::new(kms, question)?;
-        let mut explanation = self.evaluate(kms, &posed)?;
+        let posed = Posed::new(core, question)?;
+        let mut explanation = self.evaluate(core, &posed)?;
         // A path has no key.
         if explanation.allowed && posed.action != BY_PATH {
-            self.add_key(kms, question, &posed, &mut explanation)?;
+            self.add_key(core, question, &posed, &mut explanation)?;
         }
         Ok((explanation, posed.resource))
     }
@@ -85,18 +85,18 @@ impl Explainer {
     /// Denies a call on a secret or parameter whose key the principal may not use.
     fn add_key(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         question: &ExplainQuestion,
         posed: &Posed,
         explanation: &mut Explanation,
     ) -> Result<(), Unexplained> {
-        let need = posed.resource.key_need(kms, &posed.action)?;
+        let need = posed.resource.key_need(core, &posed.action)?;
         let Some(need) = need.filter(|need| !need.is_key_chosen) else {
             return Ok(());
         };
         let mut denial = None;
-        for (key, nested) in posed.on_keys(kms, &need, &question.context)? {
-            let on_key = self.evaluate(kms, &nested)?;
+        for (key, nested) in posed.on_keys(core, &need, &question.context)? {
+            let on_key = self.evaluate(core, &nested)?;
             let is_own = key.name.account == posed.caller.account;
             if on_key.allowed {
                 if is_own && key.state() != KeyState::Enabled {
@@ -136,15 +136,15 @@ impl Explainer {
         Ok(())
     }
 
-    fn evaluate(&mut self, kms: &Kms, posed: &Posed) -> Result<Explanation, Unexplained> {
-        let requester = posed.requester(kms)?;
+    fn evaluate(&mut self, core: &Core, posed: &Posed) -> Result<Explanation, Unexplained> {
+        let requester = posed.requester(core)?;
         let weighed = Weighed::of(&requester, &posed.resource)?;
         let (decision, grant) = posed.decide(&requester)?;
         let dependence = Dependence::of((posed, &requester), (&decision, &weighed), &mut self.0)?;
-        let mut notes = posed.notes(kms, &dependence.keys);
+        let mut notes = posed.notes(core, &dependence.keys);
         notes.extend(dependence.notes(&posed.action));
         if let Outcome::Denied(Denial::Missing(missing)) = decision.outcome {
-            notes.extend(weighed.near_misses(kms, posed, missing)?);
+            notes.extend(weighed.near_misses(core, posed, missing)?);
         }
         let mut explanation = Explanation {
             allowed: decision.is_allowed(),
@@ -163,7 +163,7 @@ impl Explainer {
             notes,
         };
         hidden::add(posed, &requester, &weighed, &mut explanation)?;
-        if !posed.is_in_reach(kms) {
+        if !posed.is_in_reach(core) {
             out_of_reach(&mut explanation, posed, &requester);
         }
         if requester.policies.own.boundary.is_some() {

@@ -73,7 +73,7 @@ async fn find(call: &Call<'_>, input: &ExplainDenialRequest) -> Result<Found, Fa
             .max(cloudtrail::oldest_event_time(call)),
         end: UnixMillis(time.0.saturating_add(MARGIN_MILLIS)),
     };
-    let found = gathering::event(call.kms, query).await;
+    let found = gathering::event(call.core, query).await;
     found.map_err(cloudtrail::not_read)?.ok_or_else(|| {
         let text = "The event history of this account and Region has no such event. Pass EventId \
                     and EventTime as LookupEvents returns them.";

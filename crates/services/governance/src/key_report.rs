@@ -127,7 +127,7 @@ fn parse_marker(list: &str, marker: &str) -> Result<Position, Failure> {
 
 async fn count_keys(call: &Call<'_>) -> Result<usize, Failure> {
     let leading = [call.caller.account.as_str(), call.region.as_str()].map(str::as_bytes);
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let keys = scan::all(|after, limit| {
         let listed = records.list_readable::<KeyRecord>(Table::Keys, &leading, after, limit)?;
         Ok(listed.without_versions().map(drop))
@@ -149,7 +149,7 @@ async fn add_credentials(
     if after.is_none() {
         page.add_credentials(&credentials::read(call, page.scope, None).await?);
     }
-    let (records, account) = (&call.kms.records, &call.caller.account);
+    let (records, account) = (&call.core.records, &call.caller.account);
     loop {
         aside().await;
         let listed = records.list_entities::<UserRecord>(account, after.as_ref(), 1)?;

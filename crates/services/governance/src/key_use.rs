@@ -69,7 +69,7 @@ pub(crate) async fn first_page(
         let reason = format!("The last use is unknown without {READ_LAST_USE}.");
         add_reason(&mut page, reason);
     } else {
-        match gathering::key_use(call.kms, &key.name).await {
+        match gathering::key_use(call.core, &key.name).await {
             Ok(used) => {
                 page.last_use = Some(KeyLastUse {
                     time: used.as_ref().map(|used| EventTime(used.time.into())),
@@ -79,7 +79,7 @@ pub(crate) async fn first_page(
             Err(failure) => note_failure(call, &mut page, "The last use is unknown.", failure)?,
         }
     }
-    let now = call.kms.env.clock.now();
+    let now = call.core.env.clock.now();
     let last = page.last_use.as_ref().and_then(|used| used.time);
     let end = last.map_or(now, |EventTime(last)| last.min(now));
     let position = Position {

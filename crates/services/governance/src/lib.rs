@@ -53,12 +53,12 @@ const USED_KEYS_JOB: &str = "the keys that buckets, trails and clients have used
 pub static DEFINITION: Definition = Definition {
     jobs: &[
         Job::routine::<needed_keys::Watch>(needed_keys::JOB).even_on_hold(),
-        Job::new(USED_KEYS_JOB, Schedule::Tick, |kms| {
-            Box::pin(used_keys::flush(kms))
+        Job::new(USED_KEYS_JOB, Schedule::Tick, |core| {
+            Box::pin(used_keys::flush(core))
         })
         .even_on_hold(),
-        Job::new(USED_KEYS_JOB, Schedule::StoreFlush, |kms| {
-            Box::pin(used_keys::flush(kms))
+        Job::new(USED_KEYS_JOB, Schedule::StoreFlush, |core| {
+            Box::pin(used_keys::flush(core))
         })
         .even_on_hold(),
         notifications::DELIVERY,

@@ -67,7 +67,7 @@ impl Operation for ListAccess {
         let mut evaluated: Option<String> = None;
         let mut principals = Vec::with_capacity(candidates.len());
         'candidates: for (kind, id) in candidates {
-            let Some(caller) = caller_with_id(call.kms, &id, &call.region)? else {
+            let Some(caller) = caller_with_id(call.core, &id, &call.region)? else {
                 continue;
             };
             let subject = Subject::of_holder(call, &caller)?;

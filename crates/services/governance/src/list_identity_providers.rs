@@ -9,7 +9,7 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::oidc::{host_of, provider_arn, providers_of};
-use strongroom_core::kms::added_providers::ListedProvider;
+use strongroom_core::unsealed::added_providers::ListedProvider;
 
 use crate::permissions::may;
 use crate::question::text_list;
@@ -26,7 +26,7 @@ impl Operation for ListIdentityProviders {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListIdentityProvidersResponse, Failure> {
         let call = request.call();
-        let listed = call.kms.listed_providers()?;
+        let listed = call.core.listed_providers()?;
         let mut providers = Vec::new();
         for provider in &listed {
             let is_added =
@@ -39,7 +39,7 @@ impl Operation for ListIdentityProviders {
             let (issuer, audiences) = (&provider.issuer, &provider.audiences);
             providers.push(describe(call, issuer, audiences, source, state)?);
         }
-        for record in providers_of(&call.kms.records, &call.caller.account).await? {
+        for record in providers_of(&call.core.records, &call.caller.account).await? {
             let issuer = format!("https://{}", record.host);
             if listed.iter().all(|provider| provider.issuer != issuer) {
                 let (source, state) = (ProviderSource::Account, ProviderState::NotSetUp);
@@ -62,7 +62,7 @@ fn describe(
 ) -> Result<IdentityProvider, Failure> {
     let (account, host) = (&call.caller.account, host_of(issuer));
     let arn = provider_arn(call.caller.partition(), account, host);
-    let own = call.kms.records.oidc_provider(account, host)?;
+    let own = call.core.records.oidc_provider(account, host)?;
     let own = own.as_ref().map(|stored| &stored.record);
     let audiences = own.map_or(audiences, |own| own.client_ids.as_slice());
     let tags = own.map(|own| own.tags.as_slice()).unwrap_or_default();

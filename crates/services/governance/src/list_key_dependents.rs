@@ -50,15 +50,15 @@ impl Operation for ListKeyDependents {
                 key_use: key_use::next_page(call, key, marker.as_str()).await?,
             });
         }
-        let mut found = dependents::find(call.kms, Some(&requester), keys).await?;
+        let mut found = dependents::find(call.core, Some(&requester), keys).await?;
         let found = found.remove(&key.arn).unwrap_or_default();
         let is_held =
-            dependents::can_hold(call.kms, &key.record) && found.is_live_in(key.name.account);
+            dependents::can_hold(call.core, &key.record) && found.is_live_in(key.name.account);
         let key_use = key_use::first_page(call, key, &found.groups).await?;
         let mut groups: Vec<_> = found.groups.into_iter().map(describe).collect();
         let (mut gaps, mut not_checked) = (found.gaps, NOT_CHECKED);
         if key.name.account == call.caller.account {
-            let mut all = dependents::find(call.kms, None, keys).await?;
+            let mut all = dependents::find(call.core, None, keys).await?;
             let all = all.remove(&key.arn).unwrap_or_default();
             groups.extend(of_other_accounts(key, &all.groups));
             gaps.extend(all.gaps);

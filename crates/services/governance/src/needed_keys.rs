@@ -10,7 +10,6 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::Instant;
 use strongroom_core::dependents::{self, Dependents};
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{self, Next, Routine};
 use strongroom_core::storage::key::KeyName;
@@ -19,6 +18,7 @@ use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
 use strongroom_store::{Cursor, Expect, Table};
 
@@ -61,23 +61,23 @@ struct PendingKeys {
 }
 
 impl Routine for Watch {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        if let Some(result) = runner::unless_closed(&kms, self.check(&kms)).await {
-            kms.record_job(JOB, result.as_ref().err());
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        if let Some(result) = runner::unless_closed(&core, self.check(&core)).await {
+            core.record_job(JOB, result.as_ref().err());
         }
         Next::After(PAUSE)
     }
 }
 
 impl Watch {
-    async fn check(&mut self, kms: &Kms) -> Result<(), Failure> {
-        let mut pending = kms.records.view::<PendingKeys>(&()).await?;
+    async fn check(&mut self, core: &Core) -> Result<(), Failure> {
+        let mut pending = core.records.view::<PendingKeys>(&()).await?;
         let factor = if pending.is_searched {
             PAUSE_FACTOR
         } else {
             PAUSE_FACTOR_AFTER_CHANGE
         };
-        let start = kms.env.clock.monotonic();
+        let start = core.env.clock.monotonic();
         if self
             .last
             .is_some_and(|(end, duration)| start.since(end) < duration * factor)
@@ -85,7 +85,7 @@ impl Watch {
             return Ok(());
         }
         pending.is_searched = true;
-        let stored = kms
+        let stored = core
             .records
             .all_readable::<NeededKeyRecord>(Table::NeededKeys)?;
         let reported: Reported = stored
@@ -100,13 +100,13 @@ impl Watch {
             .filter(|name| !reported.contains_key(name));
         let names = Vec::from_iter(reported.keys().chain(new).cloned());
         drop(pending);
-        let (findings, current) = search(kms, &names, &reported).await?;
-        let end = kms.env.clock.monotonic();
+        let (findings, current) = search(core, &names, &reported).await?;
+        let end = core.env.clock.monotonic();
         self.last = Some((end, end.since(start).min(DURATION_MAX)));
-        kms.health.post("needed keys", findings);
+        core.health.post("needed keys", findings);
         // Any node may store them, because the leader can have an earlier version.
-        if kms.is_current() && kms.may(Activity::Change) {
-            store(kms, reported, current).await?;
+        if core.is_current() && core.may(Activity::Change) {
+            store(core, reported, current).await?;
         }
         Ok(())
     }
@@ -167,7 +167,7 @@ pub(crate) fn deletion_time(key: &KeyRecord) -> String {
 }
 
 async fn search(
-    kms: &Kms,
+    core: &Core,
     names: &[KeyName],
     reported: &Reported,
 ) -> Result<(Vec<Finding>, Vec<NeededKeyRecord>), Failure> {
@@ -176,24 +176,24 @@ async fn search(
         let mut keys = Vec::new();
         for name in names {
             aside().await;
-            keys.extend(skip_damage(kms.records.key(name))?.flatten());
+            keys.extend(skip_damage(core.records.key(name))?.flatten());
         }
-        let mut found = dependents::find(kms, None, &keys).await?;
+        let mut found = dependents::find(core, None, &keys).await?;
         for name in names {
             aside().await;
             // Read again, because its deletion may have begun during the search. A damaged record
             // has its own condition.
-            let Some(key) = skip_damage(kms.records.key(name))? else {
+            let Some(key) = skip_damage(core.records.key(name))? else {
                 continue;
             };
             let last = reported.get(name).map(|stored| stored.record.clone());
             let dependents = found.remove(&name.arn());
             let needed = match &key {
-                None => last.and_then(|last| lost(kms, deleted(kms, last))),
+                None => last.and_then(|last| lost(core, deleted(core, last))),
                 Some(key) if key.state() == KeyState::Enabled => None,
                 Some(key) if key.record.deletion == Some(Millis::DELETION_BEGUN) => last
                     .or_else(|| Some(live(&key.record, dependents.as_ref()?)))
-                    .map(|last| deleted(kms, last)),
+                    .map(|last| deleted(core, last)),
                 Some(key) => dependents
                     .as_ref()
                     .map(|dependents| live(&key.record, dependents))
@@ -202,12 +202,12 @@ async fn search(
             if let (Some(key), Some(dependents)) = (&key, &dependents)
                 && findings.len() < OCCURRENCES_MAX
             {
-                findings.extend(undetermined(kms, &key.record, dependents));
+                findings.extend(undetermined(core, &key.record, dependents));
             }
             if let Some(needed) = needed.filter(|needed| !needed.kinds.is_empty())
                 && findings.len() < OCCURRENCES_MAX
             {
-                findings.extend(describe(kms, key.as_ref().map(|key| &key.record), &needed));
+                findings.extend(describe(core, key.as_ref().map(|key| &key.record), &needed));
                 current.push(needed);
             }
         }
@@ -217,11 +217,11 @@ async fn search(
 
 /// Replaces the `reported` keys by the `current` ones.
 async fn store(
-    kms: &Kms,
+    core: &Core,
     mut reported: Reported,
     current: Vec<NeededKeyRecord>,
 ) -> Result<(), Failure> {
-    let records = &kms.records;
+    let records = &core.records;
     for needed in current {
         let name = NeededKeyRecord::name(&needed.key);
         let expect = match reported.remove(&needed.key) {
@@ -242,16 +242,16 @@ async fn store(
 
 /// Removes the owner from the last report on a key that has since been deleted. Except on a
 /// development server, that happens only after its data is gone or its loss is confirmed.
-fn deleted(kms: &Kms, mut last: NeededKeyRecord) -> NeededKeyRecord {
-    if last.lost.is_none() && kms.hooks().is_none() {
+fn deleted(core: &Core, mut last: NeededKeyRecord) -> NeededKeyRecord {
+    if last.lost.is_none() && core.hooks().is_none() {
         last.kinds.remove(last.key.account.as_str());
     }
     last
 }
 
 /// Returns the record of a deleted key, until its notice ends.
-fn lost(kms: &Kms, mut last: NeededKeyRecord) -> Option<NeededKeyRecord> {
-    let now = kms.domain_time();
+fn lost(core: &Core, mut last: NeededKeyRecord) -> Option<NeededKeyRecord> {
+    let now = core.domain_time();
     let time = *last.lost.get_or_insert(now.into());
     (now.since(time.into()) < LOSS_NOTICE).then_some(last)
 }
@@ -277,10 +277,10 @@ fn live(key: &KeyRecord, dependents: &Dependents) -> NeededKeyRecord {
 }
 
 /// Reports a key that is held past its date only because its dependents cannot be determined.
-fn undetermined(kms: &Kms, key: &KeyRecord, dependents: &Dependents) -> Option<Finding> {
+fn undetermined(core: &Core, key: &KeyRecord, dependents: &Dependents) -> Option<Finding> {
     let gap = dependents.gaps.first()?;
-    let is_held = dependents::can_hold(kms, key)
-        && key.deletion.is_some_and(|date| kms.is_window_over(date))
+    let is_held = dependents::can_hold(core, key)
+        && key.deletion.is_some_and(|date| core.is_window_over(date))
         && !dependents.is_live_in(key.account);
     is_held.then(|| {
         let arn = KeyName::of(key).arn();
@@ -295,7 +295,7 @@ fn undetermined(kms: &Kms, key: &KeyRecord, dependents: &Dependents) -> Option<F
 }
 
 /// Each account learns only the kinds of its own resources, and the owner that others need its key.
-fn describe(kms: &Kms, stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding> {
+fn describe(core: &Core, stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding> {
     let arn = needed.key.arn();
     let (state, next_step) = match stored {
         Some(key) if is_pending(key) => (
@@ -317,7 +317,7 @@ fn describe(kms: &Kms, stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> 
         ),
     };
     let owner = needed.key.account;
-    let is_held = stored.is_some_and(|key| is_pending(key) && dependents::can_hold(kms, key));
+    let is_held = stored.is_some_and(|key| is_pending(key) && dependents::can_hold(core, key));
     let findings = needed.kinds.iter().map(|(account, kinds)| {
         let kinds = kinds.join(", ");
         let (state, next_step) = match is_held && account == owner.as_str() {

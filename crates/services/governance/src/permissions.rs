@@ -49,7 +49,7 @@ pub(super) fn missing_reads(
     resource: &Resource,
 ) -> Result<Vec<&'static str>, Failure> {
     let mut missing = Vec::new();
-    for &read in call.kms.catalog.needs(resource.service()).reads {
+    for &read in call.core.catalog.needs(resource.service()).reads {
         let is_allowed = match read {
             "kms:ListAliases" => may_in_account(call, read)?,
             _ => may_on(call, read, resource)?,
@@ -65,10 +65,10 @@ pub(super) fn require_on_principal(call: &Call<'_>, principal: &str) -> Result<(
     if Principal::parse("Service", principal).is_some() {
         return Ok(());
     }
-    let found = match bound(call.kms, "AWS", principal, call.region.partition())? {
-        Bound::ById(_, id) => caller_with_id(call.kms, &id, &call.region)?,
+    let found = match bound(call.core, "AWS", principal, call.region.partition())? {
+        Bound::ById(_, id) => caller_with_id(call.core, &id, &call.region)?,
         _ if principal == call.caller.account.as_str() => {
-            caller_with_id(call.kms, principal, &call.region)?
+            caller_with_id(call.core, principal, &call.region)?
         }
         Bound::AsWritten | Bound::Absent => None,
     };
@@ -80,7 +80,7 @@ pub(super) fn require_on_principal(call: &Call<'_>, principal: &str) -> Result<(
 
 /// Requires [`SIMULATE`] on the root, user or role behind a past call.
 pub(super) fn require_on_holder(call: &Call<'_>, holder: &HolderRecord) -> Result<(), Failure> {
-    match caller_with_id(call.kms, &holder.id, &call.region)? {
+    match caller_with_id(call.core, &holder.id, &call.region)? {
         Some(caller) => require(call, SIMULATE, &as_resource(&caller), &holder.arn),
         None => require_without_tags(call, SIMULATE, &holder.arn),
     }
@@ -169,9 +169,9 @@ pub(super) fn resource(call: &Call<'_>, reference: &str) -> Result<Resource, Fai
     if let Ok(arn) = reference.parse() {
         require_in_scope(call, &arn)?;
     }
-    let (kms, caller, region) = (call.kms, &call.caller, &call.region);
+    let (core, caller, region) = (call.core, &call.caller, &call.region);
     let finding = Finding {
-        kms,
+        core,
         caller,
         region,
         action: "",
@@ -202,7 +202,7 @@ fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
 fn require_in_scope(call: &Call<'_>, arn: &Arn) -> Result<(), Failure> {
     let account = call.caller.account;
     let is_own = match (arn.service(), arn.account()) {
-        ("s3", _) => bucket_of(call.kms, arn)?.is_none_or(|it| it.record.account == account),
+        ("s3", _) => bucket_of(call.core, arn)?.is_none_or(|it| it.record.account == account),
         ("iam", "aws") => true,
         (_, owner) => owner == account.as_str(),
     };

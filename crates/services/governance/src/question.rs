@@ -54,7 +54,7 @@ impl<'c> Question<'c> {
     ) -> Result<Option<(Explanation, Resource)>, Failure> {
         principal.clone_into(&mut self.asked.principal);
         action.clone_into(&mut self.asked.action);
-        match self.explainer.explain(self.call.kms, &self.asked) {
+        match self.explainer.explain(self.call.core, &self.asked) {
             Ok((explanation, resource)) => {
                 let reference = self.asked.resource.as_deref().unwrap_or_default();
                 permissions::require_on_resource(self.call, reference, &resource)?;
@@ -70,7 +70,7 @@ impl<'c> Question<'c> {
     fn is_absent(&self, principal: &str) -> Result<bool, Failure> {
         let partition = self.call.region.partition();
         let is_unknown = |kind| {
-            let found = bound(self.call.kms, kind, principal, partition);
+            let found = bound(self.call.core, kind, principal, partition);
             found.map(|found| matches!(found, Bound::Absent))
         };
         Ok(is_unknown("AWS")? && is_unknown("Service")?)

@@ -59,7 +59,7 @@ fn forget_use(call: &Call<'_>, key: &KeyName, resource_arn: &str) -> Result<Chan
         resource_arn: resource_arn.to_owned(),
         key_arn: key.arn(),
     };
-    used.removal(call.kms)?.ok_or_else(|| {
+    used.removal(call.core)?.ok_or_else(|| {
         let text =
             "No trail or client of this account with that ARN is known to have used the key.";
         refuse_with(KmsException::Validation, text)
@@ -67,7 +67,7 @@ fn forget_use(call: &Call<'_>, key: &KeyName, resource_arn: &str) -> Result<Chan
 }
 
 fn accept_loss(call: &Call<'_>, key: &KeyName) -> Result<Changes, Failure> {
-    let (records, name) = (&call.kms.records, NeededKeyRecord::name(key));
+    let (records, name) = (&call.core.records, NeededKeyRecord::name(key));
     if let Some(mut stored) = records.read::<NeededKeyRecord>(&name)?
         && stored
             .record

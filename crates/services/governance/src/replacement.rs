@@ -98,7 +98,7 @@ impl Operation for ReplaceKey {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ReplaceKeyResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let records = &call.kms.records;
+        let records = &call.core.records;
         records.require_version(StoreVersion::V5, "Replacing a key", invalid_state)?;
         let is_on = |switch: Option<Switch>| switch.is_some_and(|switch| switch.0);
         let is_compromised = is_on(input.is_compromised);
@@ -108,7 +108,7 @@ impl Operation for ReplaceKey {
             is_compromised: is_compromised
                 || successor.as_ref().is_some_and(|(_, it)| it.is_compromised),
             is_rehearsal: is_on(input.is_dry_run),
-            started: call.kms.env.clock.monotonic(),
+            started: call.core.env.clock.monotonic(),
             findings: Vec::new(),
             access_digest: None,
             moved: 0,
@@ -184,7 +184,7 @@ impl Replacement<'_> {
     }
 
     fn has_time(&self) -> bool {
-        self.call.kms.env.clock.monotonic().since(self.started) < CALL_TIME
+        self.call.core.env.clock.monotonic().since(self.started) < CALL_TIME
     }
 
     fn has(&self, test: impl Fn(&Succession) -> bool) -> bool {
@@ -207,7 +207,7 @@ impl Replacement<'_> {
 
     /// Reads the succession, which nobody else changes until the guard is dropped.
     async fn lock(&mut self) -> Result<WriteGuard, Failure> {
-        let guard = self.call.kms.locks.write(LOCK, &self.former.arn).await;
+        let guard = self.call.core.locks.write(LOCK, &self.former.arn).await;
         self.successor = keys::successor(self.call, &self.former)?;
         self.is_compromised |= self.has(|record| record.is_compromised);
         Ok(guard)
@@ -215,7 +215,7 @@ impl Replacement<'_> {
 
     /// Changes the locked succession, except in a dry run.
     async fn update(&mut self, edit: fn(&mut Succession)) -> Result<(), Failure> {
-        let records = &self.call.kms.records;
+        let records = &self.call.core.records;
         if let Some((_, record)) = self.successor.as_mut().filter(|_| !self.is_rehearsal) {
             record.is_compromised = self.is_compromised;
             edit(record);

@@ -54,22 +54,22 @@ impl Operation for SearchEvents {
 
 /// Returns the copies in other Regions of the account's key or secret `name`.
 fn replica_arns(call: &Call<'_>, name: &str) -> Result<Vec<String>, Failure> {
-    let (records, account) = (&call.kms.records, call.caller.account);
+    let (records, account) = (&call.core.records, call.caller.account);
     let resource = match Reference::parse(name, Naming::Key, &call.caller, &call.region) {
         Ok(Reference::Key(key)) if key.account == account => {
             records.key(&key)?.map(|key| Resource::Key(key, None))
         }
-        _ => look_up(call.kms, (account, &call.region), name)?
+        _ => look_up(call.core, (account, &call.region), name)?
             .filter(|secret| secret.record.account == account)
             .map(Resource::Secret),
     };
-    let replicas = resource.map_or(Ok(Vec::new()), |resource| resource.replicas(call.kms))?;
+    let replicas = resource.map_or(Ok(Vec::new()), |resource| resource.replicas(call.core))?;
     Ok(replicas.iter().map(|copy| copy.arn().to_owned()).collect())
 }
 
 /// Compares names as the search of the log does. A disk's name is a form of its key's alias.
 async fn current_synonyms(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, Failure> {
-    let (records, account, region) = (&call.kms.records, call.caller.account, &call.region);
+    let (records, account, region) = (&call.core.records, call.caller.account, &call.region);
     let prefix = format!("arn:{}:kms:{region}:{account}:", region.partition());
     let mut found = names::identifiers(call, wanted).await?;
     found.extend(strongroom_service_kmip::names::identifiers(call, wanted).await?);

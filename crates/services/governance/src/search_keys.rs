@@ -48,7 +48,7 @@ impl Operation for SearchKeys {
 
 async fn search(call: &Call<'_>, input: &SearchKeysRequest) -> Result<SearchKeysResponse, Failure> {
     let place = (call.caller.account, call.region.clone());
-    let now = call.kms.env.clock.now();
+    let now = call.core.env.clock.now();
     let mut list = format!("{} {} keys", call.caller.account, call.region);
     let mut filters = Vec::new();
     for filter in input.filters.iter().flat_map(|filters| &filters.0) {
@@ -76,11 +76,11 @@ async fn search(call: &Call<'_>, input: &SearchKeysRequest) -> Result<SearchKeys
         aside().await;
         // The key may have been deleted since it was selected.
         if let Some(key) = call
-            .kms
+            .core
             .records
             .key(&index::key_name(&place, &position.id))?
         {
-            let row = entry(call, &call.kms.as_of_now(key)).await?;
+            let row = entry(call, &call.core.as_of_now(key)).await?;
             bytes += row::text_bytes(&row);
             keys.push(row);
         }

@@ -51,7 +51,7 @@ impl Owner {
         call: &Call<'_>,
         id: &AccessKeyIdType,
     ) -> Result<(u64, AccessKeyRecord), Failure> {
-        let key = call.kms.records.access_key(id.as_str())?;
+        let key = call.core.records.access_key(id.as_str())?;
         let own = key.filter(|key| {
             key.record.account == call.caller.account && key.record.user.as_ref() == self.user_id()
         });
@@ -81,7 +81,7 @@ fn keys_of_user(call: &Call<'_>, user: &UserRecord) -> Result<Vec<AccessKeyRecor
     let mut keys = Vec::with_capacity(user.access_keys.len());
     for id in &user.access_keys {
         let key = call
-            .kms
+            .core
             .records
             .access_key(id)?
             .ok_or(Cause::Inconsistent("a user's access key is missing"))?;
@@ -95,11 +95,11 @@ pub(super) async fn keys_of_root(call: &Call<'_>) -> Result<Vec<AccessKeyRecord>
     // The table holds the keys of all accounts, and a damaged record does not say whose it is.
     let read = |after: Option<&Cursor>, limit| {
         let page = call
-            .kms
+            .core
             .records
             .list_readable(Table::AccessKeys, &[], after, limit)?;
         // Other nodes still accept the key.
-        if call.kms.nodes().is_some() {
+        if call.core.nodes().is_some() {
             page.require_complete()?;
         }
         Ok(page.with_versions())
@@ -146,7 +146,7 @@ impl Operation for CreateAccessKey {
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateAccessKeyResponse, Failure> {
         let (_turn, request) = in_turn(request).await?;
-        let _making = request.kms().making_token();
+        let _making = request.core().making_token();
         let call = request.call();
         let owner = Owner::find(call, request.input().user_name.as_ref())?;
         if owner.keys(call).await?.len() >= ACCESS_KEYS_MAX {
@@ -154,13 +154,13 @@ impl Operation for CreateAccessKey {
         }
         let (id, made) = match call.chosen_access_key() {
             Some(chosen) => {
-                let made = take_secret(call.kms, &call.caller.account, chosen).await?;
+                let made = take_secret(call.core, &call.caller.account, chosen).await?;
                 (chosen.id.clone(), made)
             }
             None => {
                 let account = &call.caller.account;
-                let id = access_key_ids::generate(&call.kms.env, LONG_TERM_PREFIX, account);
-                let made = new_secret(&call.kms.key_process, account, &id).await?;
+                let id = access_key_ids::generate(&call.core.env, LONG_TERM_PREFIX, account);
+                let made = new_secret(&call.core.key_process, account, &id).await?;
                 (id, made)
             }
         };
@@ -170,7 +170,7 @@ impl Operation for CreateAccessKey {
             token: made.token,
             user: owner.user_id().cloned(),
             inactive: false,
-            created: Some(call.kms.env.clock.now().into()),
+            created: Some(call.core.env.clock.now().into()),
         };
         let answer = shown_once(&owner, &key, made.secret);
         let changes = Changes::default().put_access_key(Expect::Absent, &key);
@@ -272,7 +272,7 @@ impl Operation for UpdateAccessKey {
         key.inactive = input.status != StatusType::Active;
         // Only deactivation may use the store's reserve.
         if !key.inactive {
-            call.kms.check_room()?;
+            call.core.check_room()?;
         }
         let changes = Changes::default().put_access_key(Expect::At(version), &key);
         request.commit(changes).await?;
@@ -297,8 +297,8 @@ impl Operation for DeleteAccessKey {
         let owner = Owner::find(call, input.user_name.as_ref())?;
         let (version, key) = owner.key(call, &input.access_key_id)?;
         let changes = Changes::default().delete_access_key(&key.id, version);
-        let changes = usage::credentials::remove(call.kms, &key.id, changes)?;
-        let changes = access_key_ids::remember_deleted(&call.kms.records, changes, &key)?;
+        let changes = usage::credentials::remove(call.core, &key.id, changes)?;
+        let changes = access_key_ids::remember_deleted(&call.core.records, changes, &key)?;
         let changes = owner.with_keys(changes, |keys| keys.retain(|id| *id != key.id));
         request.commit(changes).await?;
         Ok(NoOutput)
@@ -319,13 +319,13 @@ impl Operation for GetAccessKeyLastUsed {
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetAccessKeyLastUsedResponse, Failure> {
         let (call, id) = (request.call(), &request.input().access_key_id);
-        let records = &call.kms.records;
+        let records = &call.core.records;
         let key = records.access_key(id.as_str())?.ok_or_else(|| absent(id))?;
         let user = match &key.record.user {
             Some(user) => records.user_with_id(user)?,
             None => None,
         };
-        let used = gathering::access_key_use(call.kms, id.as_str()).await?;
+        let used = gathering::access_key_use(call.core, id.as_str()).await?;
         Ok(GetAccessKeyLastUsedResponse {
             user_name: user.map(|user| user.record.entity.name.as_str().into()),
             access_key_last_used: Some(match used {

@@ -37,7 +37,7 @@ table! {
 
 /// What the caller's account has set, and what a change of it relies on.
 fn settings(call: &Call<'_>) -> Result<(Expect, AccountSettingsRecord), Failure> {
-    let known = call.kms.records.account_settings(&call.caller.account)?;
+    let known = call.core.records.account_settings(&call.caller.account)?;
     Ok(match known {
         Some(known) => (Expect::At(known.version), known.record),
         None => (Expect::Absent, AccountSettingsRecord::default()),
@@ -73,7 +73,7 @@ impl Operation for CreateAccountAlias {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let (_turn, request) = in_turn(request).await?;
         let call = request.call();
-        let (records, account) = (&call.kms.records, call.caller.account);
+        let (records, account) = (&call.core.records, call.caller.account);
         let alias = request.input().account_alias.as_str();
         if records.account_alias(alias)?.is_some() {
             let text = text::account_alias_exists(alias);
@@ -115,7 +115,7 @@ impl Operation for DeleteAccountAlias {
             let text = text::no_such_account_alias(alias);
             return Err(refuse_with(QueryException::NoSuchEntity, text));
         }
-        let known = call.kms.records.account_alias(alias)?;
+        let known = call.core.records.account_alias(alias)?;
         let version = known
             .ok_or(Cause::Inconsistent("an account's alias is missing"))?
             .version;

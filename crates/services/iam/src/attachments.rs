@@ -49,7 +49,7 @@ impl<I: NamesPolicyArn<Record: Holder>> Operation for AttachPolicy<I> {
         if attached.contains(&reference) {
             return Ok(NoOutput);
         }
-        let max = quotas::iam::most(call.kms.quotas(), I::Record::ATTACHED_QUOTA);
+        let max = quotas::iam::most(call.core.quotas(), I::Record::ATTACHED_QUOTA);
         if attached.len() >= max {
             return Err(over_quota(I::Record::ATTACHED_QUOTA, max));
         }
@@ -91,7 +91,7 @@ impl<I: NamesPolicyArn<Record: Holder>> Operation for DetachPolicy<I> {
             return Err(refuse_with(QueryException::Validation, text::INVALID_ARN));
         }
         let absent = || refuse_with(QueryException::NoSuchEntity, text::no_such_policy(arn));
-        let policy = managed_with_arn(&call.kms.records, &call.caller, arn)?;
+        let policy = managed_with_arn(&call.core.records, &call.caller, arn)?;
         let reference = policy.ok_or_else(absent)?.reference();
         let attached = &mut stored.record.policies_mut().attached;
         let known = attached.iter().position(|known| *known == reference);
@@ -121,7 +121,7 @@ where
         let (call, input) = (request.call(), request.input());
         let holder = I::Record::get(call, input.name())?.record;
         let attached = holder.policies().attached.iter();
-        let managed = |reference| account_policy(&call.kms.records, &call.caller, reference);
+        let managed = |reference| account_policy(&call.core.records, &call.caller, reference);
         let mut managed: Vec<Managed> = attached.map(managed).collect::<Result<_, _>>()?;
         let prefix = input.path_prefix().unwrap_or("/");
         managed.retain(|policy| policy.path().starts_with(prefix));
@@ -136,7 +136,7 @@ pub(super) fn all_shown(
     policies: &PoliciesRecord,
 ) -> Result<Vec<AttachedPolicy>, Failure> {
     let attached = policies.attached.iter();
-    let managed = |reference| account_policy(&call.kms.records, &call.caller, reference);
+    let managed = |reference| account_policy(&call.core.records, &call.caller, reference);
     let shown = attached.map(|reference| Ok(shown(call, &managed(reference)?)));
     shown.collect()
 }
@@ -266,7 +266,7 @@ fn recounted(
     gained: &[Use<'_>],
     lost: &[Use<'_>],
 ) -> Result<Changes, Failure> {
-    let known = account_policy(&call.kms.records, &call.caller, reference)?;
+    let known = account_policy(&call.core.records, &call.caller, reference)?;
     let Managed::Customer(known) = known else {
         return Ok(changes);
     };

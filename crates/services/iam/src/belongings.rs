@@ -11,7 +11,7 @@ use super::queries::CredentialQueries;
 
 /// Refuses to delete a user who still has a device for a second factor, a password, signing certificate or SSH public key. Errors: DeleteConflict.
 pub(super) fn require_none(call: &Call<'_>, user: &UserRecord) -> Result<(), Failure> {
-    let (records, id) = (&call.kms.records, &user.entity.id);
+    let (records, id) = (&call.core.records, &user.entity.id);
     if !records.list_held_mfa_devices(id, 1)?.is_empty() {
         return Err(delete_conflict(HAS_DEVICE));
     }

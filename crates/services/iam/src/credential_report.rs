@@ -62,7 +62,7 @@ pub struct Credential {
 impl Credentials {
     /// Reads the credentials of `user`, or those of the caller's root for `None`.
     pub async fn read(call: &Call<'_>, user: Option<&UserRecord>) -> Result<Self, Failure> {
-        let (records, account) = (&call.kms.records, &call.caller.account);
+        let (records, account) = (&call.core.records, &call.caller.account);
         let partition = call.caller.partition();
         let (id, arn, owner_created, keys) = match user {
             Some(user @ UserRecord { entity, .. }) => (
@@ -87,7 +87,7 @@ impl Credentials {
         let mut access_keys = Vec::new();
         for key in keys {
             access_keys.push(Credential {
-                last_use: gathering::access_key_use(call.kms, &key.id).await?,
+                last_use: gathering::access_key_use(call.core, &key.id).await?,
                 id: key.id,
                 is_active: !key.inactive,
                 created: key.created.unwrap_or(owner_created),
@@ -146,7 +146,7 @@ impl Operation for GetCredentialReport {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let call = request.call();
-        let (records, account) = (&call.kms.records, &call.caller.account);
+        let (records, account) = (&call.core.records, &call.caller.account);
         let mut users: Vec<UserRecord> =
             scan::all(|after, limit| records.list_entities(account, after, limit)).await?;
         users.sort_by_cached_key(|user| user.entity.name.to_lowercase());
@@ -169,7 +169,7 @@ fn remaining_keys(call: &Call<'_>, user: &UserRecord) -> Result<Vec<AccessKeyRec
     let mut keys = Vec::new();
     for id in &user.access_keys {
         keys.extend(
-            call.kms
+            call.core
                 .records
                 .access_key(id)?
                 .map(|key| key.record.clone()),
@@ -214,7 +214,7 @@ fn sign_in_cells(call: &Call<'_>, user: Option<&UserRecord>) -> Result<[String; 
         ]
         .map(String::from));
     };
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let changed = records
         .login_profile(&entity.id)?
         .map(|profile| profile.record.changed);

@@ -56,7 +56,7 @@ fn stored_trust(subject: &Subject<'_>) -> Option<String> {
     let entity = EntityName::new(subject.record.account, subject.parameter("roleName")?);
     Some(
         subject
-            .kms?
+            .core?
             .records
             .role(&entity)
             .ok()??
@@ -143,7 +143,7 @@ async fn new_credential(
 }
 
 fn trusted_provider(subject: &Subject<'_>) -> Option<Description> {
-    subject.kms?;
+    subject.core?;
     let (arn, name) = provider(subject)?;
     let (event, undo) = match (subject.operation(), subject.parameter("clientID")) {
         ("CreateOpenIDConnectProvider", _) => (
@@ -168,7 +168,7 @@ fn trusted_provider(subject: &Subject<'_>) -> Option<Description> {
 }
 
 fn removed_provider(subject: &Subject<'_>) -> Option<Description> {
-    subject.kms?;
+    subject.core?;
     let (arn, name) = provider(subject)?;
     let description = match subject.parameter("clientID") {
         Some(id) => Description::new(

@@ -26,7 +26,7 @@ pub enum Belonging {
 
 /// Returns all credentials of `user`.
 pub fn of_user(call: &Call<'_>, user: &UserRecord) -> Result<Vec<Belonging>, Failure> {
-    let (records, id) = (&call.kms.records, &user.entity.id);
+    let (records, id) = (&call.core.records, &user.entity.id);
     let mut all = Vec::from_iter(user.access_keys.iter().cloned().map(Belonging::AccessKey));
     for certificate in records.signing_certificates(id)? {
         all.push(Belonging::Certificate(certificate.record.id));

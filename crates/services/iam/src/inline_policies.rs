@@ -54,7 +54,7 @@ impl<I: BringsDocument<Record: Holder>> Operation for PutPolicy<I> {
         let mut stored = I::Record::get(request.call(), input.name())?;
         let inline = &mut stored.record.policies_mut().inline;
         put(inline, input.policy_name(), input.document());
-        require_fit(&request.kms().records, &stored.record, input.policy_name())?;
+        require_fit(&request.core().records, &stored.record, input.policy_name())?;
         replace(&request, &stored).await
     }
 }

@@ -63,7 +63,7 @@ impl Subject for InstanceProfileRecord {
 
     fn find(call: &Call<'_>, name: &str) -> Result<Option<Stored<Self>>, Failure> {
         let place = EntityName::new(call.caller.account, name);
-        call.kms.records.instance_profile(&place)
+        call.core.records.instance_profile(&place)
     }
 
     fn absent(name: &str) -> String {
@@ -123,7 +123,7 @@ fn listed(call: &Call<'_>, profile: &InstanceProfileRecord) -> Result<InstancePr
     let role = match &profile.role {
         Some(id) => {
             let role = call
-                .kms
+                .core
                 .records
                 .role_with_id(id)?
                 .ok_or(Cause::Inconsistent("an instance profile's role is missing"))?;

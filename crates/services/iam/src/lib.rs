@@ -65,12 +65,12 @@ pub(crate) mod users;
 /// The operations of IAM.
 pub static DEFINITION: Definition = Definition {
     jobs: &[
-        Job::new(open_roles::JOB, Schedule::Tick, |kms| {
-            Box::pin(open_roles::report(kms))
+        Job::new(open_roles::JOB, Schedule::Tick, |core| {
+            Box::pin(open_roles::report(core))
         })
         .even_on_hold(),
-        Job::new("the records of ended sessions", Schedule::Minute, |kms| {
-            Box::pin(ended_sessions::forget_expired(kms))
+        Job::new("the records of ended sessions", Schedule::Minute, |core| {
+            Box::pin(ended_sessions::forget_expired(core))
         })
         .destructive(),
     ],
@@ -337,8 +337,8 @@ fn new_entity<S: Subject>(call: &Call<'_>, name: &str, path: Option<&PathType>) 
         account: call.caller.account,
         name: name.to_owned(),
         path: path.map_or(DEFAULT_PATH, PathType::as_str).to_owned(),
-        id: new_unique_id(&call.kms.env, S::ID_PREFIX),
-        created: call.kms.env.clock.now().into(),
+        id: new_unique_id(&call.core.env, S::ID_PREFIX),
+        created: call.core.env.clock.now().into(),
     }
 }
 
@@ -350,7 +350,7 @@ async fn require_room<S: Subject>(call: &Call<'_>, name: &str) -> Result<(), Fai
 
 /// Refuses one more than an account may have. Errors: LimitExceeded.
 async fn require_within_quota<S: Subject>(call: &Call<'_>) -> Result<(), Failure> {
-    let max = quotas::iam::most(call.kms.quotas(), S::PER_ACCOUNT_QUOTA);
+    let max = quotas::iam::most(call.core.quotas(), S::PER_ACCOUNT_QUOTA);
     if pages::count::<S>(call, max).await? < max {
         return Ok(());
     }
@@ -373,7 +373,7 @@ fn renamed<S: Subject>(call: &Call<'_>, old: &Stored<S>, record: &S) -> Result<C
         return Ok(Changes::default().replace_entity(old.version, record));
     }
     require_free::<S>(call, &entity.name)?;
-    let reference = call.kms.records.reference_version(&entity.id)?;
+    let reference = call.core.records.reference_version(&entity.id)?;
     Ok(Changes::default().rename_entity(old, reference, record))
 }
 
@@ -384,10 +384,10 @@ fn deleted<R: EntityRecord>(
     old: &Stored<R>,
 ) -> Result<Changes, Failure> {
     let reference = call
-        .kms
+        .core
         .records
         .reference_version(&old.record.entity().id)?;
-    let changes = usage::credentials::remove(call.kms, &old.record.entity().id, changes)?;
+    let changes = usage::credentials::remove(call.core, &old.record.entity().id, changes)?;
     Ok(changes.delete_entity(&old.record, old.version, reference))
 }
 

@@ -81,7 +81,7 @@ impl<'l> Listing<'l> {
     /// The caller's account's list of these kinds.
     pub(super) fn new(call: &'l Call<'_>, kinds: &'l [Kind]) -> Self {
         Self {
-            records: &call.kms.records,
+            records: &call.core.records,
             account: call.caller.account,
             kinds,
         }

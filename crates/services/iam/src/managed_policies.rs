@@ -54,7 +54,7 @@ pub(super) fn with_arn(
     absent: fn(&str) -> String,
 ) -> Result<Managed, Failure> {
     require_arn(call, arn)?;
-    let found = managed_with_arn(&call.kms.records, &call.caller, arn)?;
+    let found = managed_with_arn(&call.core.records, &call.caller, arn)?;
     found.ok_or_else(|| refuse_with(QueryException::NoSuchEntity, absent(arn)))
 }
 
@@ -209,7 +209,7 @@ impl Operation for CreatePolicy {
 /// Errors: EntityAlreadyExists, LimitExceeded.
 async fn require_room(call: &Call<'_>, name: &str) -> Result<(), Failure> {
     let place = EntityName::new(call.caller.account, name);
-    if call.kms.records.managed_policy(&place)?.is_some() {
+    if call.core.records.managed_policy(&place)?.is_some() {
         let text = text::iam::policy_exists(name);
         return Err(refuse_with(QueryException::EntityAlreadyExists, text));
     }
@@ -261,7 +261,7 @@ impl Operation for GetPolicy {
             }
             Managed::Aws(policy) => {
                 let account = &request.caller().account;
-                let uses = request.kms().records.aws_policy_uses(account).await?;
+                let uses = request.core().records.aws_policy_uses(account).await?;
                 Policy {
                     description: Some(policy.description.into()),
                     ..shown_of_aws(policy, partition, uses.of(policy.name))

@@ -40,7 +40,7 @@ table! {
 
 /// The devices of a user of the caller's account.
 fn of_user(call: &Call<'_>, user: &UserRecord) -> Result<Vec<MfaDeviceRecord>, Failure> {
-    let (records, account) = (&call.kms.records, call.caller.account);
+    let (records, account) = (&call.core.records, call.caller.account);
     let held = records.list_held_mfa_devices(&user.entity.id, DEVICES_PER_USER_MAX)?;
     let mut devices = Vec::with_capacity(held.len());
     for held in held {
@@ -58,7 +58,7 @@ fn of_user(call: &Call<'_>, user: &UserRecord) -> Result<Vec<MfaDeviceRecord>, F
 /// The device with this serial number. Errors: NoSuchEntity.
 fn get(call: &Call<'_>, serial_number: &str) -> Result<Stored<MfaDeviceRecord>, Failure> {
     let found = match DeviceName::with_serial_number(call.caller.account, serial_number) {
-        Some(name) => call.kms.records.mfa_device(&name)?,
+        Some(name) => call.core.records.mfa_device(&name)?,
         None => None,
     };
     found.ok_or_else(|| no_such_entity(&text::no_such_device(serial_number)))

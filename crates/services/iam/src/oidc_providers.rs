@@ -46,7 +46,7 @@ fn check_arn(arn: &str) -> Result<(), Refusal> {
 /// The provider with this ARN. Errors: InvalidInput, NoSuchEntity.
 fn get(call: &Call<'_>, arn: &str) -> Result<Stored<OidcProviderRecord>, Failure> {
     check_arn(arn)?;
-    let found = provider_with_arn(&call.kms.records, &call.caller, arn)?;
+    let found = provider_with_arn(&call.core.records, &call.caller, arn)?;
     found.ok_or_else(|| refuse_with(QueryException::NoSuchEntity, text::no_such_provider(arn)))
 }
 

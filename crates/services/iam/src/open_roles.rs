@@ -5,11 +5,11 @@
 use std::collections::HashMap;
 
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::RoleRecord;
 use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::repository::{EntityName, Repository};
 use strongroom_core::storage::scan::Listed;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
 use strongroom_policy::{Grammar, Policy, public_trust};
 use strongroom_store::{Cursor, Table};
@@ -63,10 +63,10 @@ impl View for OpenRoles {
 }
 
 /// Updates the condition `role_trust_open`.
-pub(crate) async fn report(kms: &Kms) -> Result<(), Failure> {
-    let roles = kms.records.view::<OpenRoles>(&()).await?;
+pub(crate) async fn report(core: &Core) -> Result<(), Failure> {
+    let roles = core.records.view::<OpenRoles>(&()).await?;
     let findings = roles.0.values().take(OCCURRENCES_MAX).cloned();
-    kms.health.post("open roles", findings);
+    core.health.post("open roles", findings);
     Ok(())
 }
 

@@ -190,7 +190,7 @@ pub(super) async fn of_records<I: Lists, R: InStore>(
     asked: &I,
     is_wanted: impl Fn(&R) -> bool,
 ) -> Result<Page<R>, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let after = asked.marker().map(|marker| cursor::<R>(call, marker));
     let limit = limit(asked.max_items());
     let mut items = Vec::new();
@@ -215,7 +215,7 @@ pub(super) async fn of_records<I: Lists, R: InStore>(
 
 /// How many records of a kind the caller's account has, `max` at most.
 pub(super) async fn count<R: EntityRecord>(call: &Call<'_>, max: usize) -> Result<usize, Failure> {
-    let (records, account) = (&call.kms.records, &call.caller.account);
+    let (records, account) = (&call.core.records, &call.caller.account);
     Ok(records.count_entities::<R>(account).await?.min(max))
 }
 
@@ -225,7 +225,7 @@ pub(super) async fn each<R: InStore>(
     after: Option<Cursor>,
     take: impl FnMut(R) -> ControlFlow<()>,
 ) -> Result<(), Failure> {
-    let (records, account) = (&call.kms.records, &call.caller.account);
+    let (records, account) = (&call.core.records, &call.caller.account);
     let read = |after: Option<&Cursor>, limit| R::list(records, account, after, limit);
     scan::each(after, read, take).await
 }
@@ -248,7 +248,7 @@ pub(super) fn place(kind: u8, marker: &MarkerType) -> Option<Vec<u8>> {
 }
 
 fn cursor<R: InStore>(call: &Call<'_>, marker: &MarkerType) -> Result<Cursor, Failure> {
-    let (records, account) = (&call.kms.records, &call.caller.account);
+    let (records, account) = (&call.core.records, &call.caller.account);
     let place = place(R::MARK, marker).ok_or_else(invalid_marker)?;
     let cursor = Cursor::from_bytes(&place);
     match R::is_place(records, account, &cursor) {

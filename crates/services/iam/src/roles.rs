@@ -68,10 +68,10 @@ pub(super) fn accept_trust(
     call: &Call<'_>,
     document: &PolicyDocumentType,
 ) -> Result<String, Failure> {
-    let max = quotas::iam::most(call.kms.quotas(), "ACLSizePerRole");
+    let max = quotas::iam::most(call.core.quotas(), "ACLSizePerRole");
     documents::require_size(document.as_str(), "ACLSizePerRole", max)?;
     let policy = documents::read(document.as_str(), Grammar::Trust)?;
-    let bound = bind_or_name(call.kms, &policy, call.caller.partition())?;
+    let bound = bind_or_name(call.core, &policy, call.caller.partition())?;
     let bound =
         bound.map_err(|absent| documents::invalid_principal(&absent.member, &absent.value))?;
     Ok(bound.to_pretty())
@@ -80,7 +80,7 @@ pub(super) fn accept_trust(
 /// A trust policy as it is shown, percent-encoded.
 pub(super) fn shown_trust(call: &Call<'_>, trust: &str) -> Result<PolicyDocumentType, Failure> {
     let policy = Policy::parse_kept(trust, Grammar::Trust).map_err(|_| Unreadable)?;
-    let shown = show(&call.kms.records, &policy, call.caller.partition())?;
+    let shown = show(&call.core.records, &policy, call.caller.partition())?;
     Ok(documents::shown(&shown.to_pretty()).into())
 }
 
@@ -128,9 +128,9 @@ fn shown_new(call: &Call<'_>, record: &RoleRecord) -> Result<Role, Failure> {
 /// Returns the last use of a role. Other nodes are not asked: they store a first use at once, and
 /// reading a role must not depend on them.
 pub(super) async fn last_used(call: &Call<'_>, role: &RoleRecord) -> Result<RoleLastUsed, Failure> {
-    let used = known_use(call.kms, &role.entity.id, Some(role.entity.created)).await?;
+    let used = known_use(call.core, &role.entity.id, Some(role.entity.created)).await?;
     let time = used.as_ref().map(|used| used.time);
-    check_standbys(call.kms, time, QueryException::ServiceFailure)?;
+    check_standbys(call.core, time, QueryException::ServiceFailure)?;
     Ok(RoleLastUsed {
         last_used_date: used.as_ref().map(|used| date(used.time)),
         region: used.map(|used| used.region.into()),

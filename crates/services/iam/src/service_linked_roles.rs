@@ -180,7 +180,7 @@ impl Operation for DeleteServiceLinkedRole {
             let text = text::no_such_service_role(name);
             return Err(refuse_with(QueryException::NoSuchEntity, text));
         }
-        let id = uuid(&*call.kms.env.random);
+        let id = uuid(&*call.core.env.random);
         let id = format!("{TASK_PREFIX}{}{}/{id}", entity.path, entity.name);
         let answer = DeleteServiceLinkedRoleResponse {
             deletion_task_id: id.as_str().into(),
@@ -199,7 +199,7 @@ impl Operation for DeleteServiceLinkedRole {
 /// The changes that remember a deletion.
 fn remembering(call: &Call<'_>, id: String) -> Result<Changes, Failure> {
     let account = &call.caller.account;
-    let known = call.kms.records.account_settings(account)?;
+    let known = call.core.records.account_settings(account)?;
     let (expect, mut settings) = match known {
         Some(known) => (Expect::At(known.version), known.record),
         None => (Expect::Absent, Default::default()),
@@ -245,7 +245,7 @@ impl Operation for GetDeletionStatus {
         request: Authorized<'_, Self>,
     ) -> Result<GetServiceLinkedRoleDeletionStatusResponse, Failure> {
         let (call, id) = (request.call(), request.input().deletion_task_id.as_str());
-        let settings = call.kms.records.account_settings(&call.caller.account)?;
+        let settings = call.core.records.account_settings(&call.caller.account)?;
         let is_known = settings.is_some_and(|settings| {
             let mut deletions = settings.record.deletions.iter();
             deletions.any(|known| known == id)

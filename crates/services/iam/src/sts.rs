@@ -24,25 +24,25 @@ use strongroom_core::call::Call;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Caller, second_factors};
-use strongroom_core::kms::{added_providers, provider_keys, removed_providers};
 use strongroom_core::operation::{ErrorForm, Limit, Most, Place, Service};
 use strongroom_core::request::query;
 use strongroom_core::table;
+use strongroom_core::unsealed::{added_providers, provider_keys, removed_providers};
 
 /// The operations of STS.
 pub static DEFINITION: Definition = Definition {
     // Fetching changes no other system, and people must sign in to a restored server too.
     jobs: &[
-        Job::new(provider_keys::JOB, Schedule::Start, |kms| {
-            Box::pin(added_providers::start(kms))
+        Job::new(provider_keys::JOB, Schedule::Start, |core| {
+            Box::pin(added_providers::start(core))
         })
         .even_on_hold(),
-        Job::new(removed_providers::JOB, Schedule::Tick, |kms| {
-            Box::pin(removed_providers::end_sessions(kms))
+        Job::new(removed_providers::JOB, Schedule::Tick, |core| {
+            Box::pin(removed_providers::end_sessions(core))
         })
         .even_on_hold(),
     ],
-    health: |kms, _| Ok(added_providers::findings(kms)),
+    health: |core, _| Ok(added_providers::findings(core)),
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 
@@ -129,7 +129,7 @@ async fn verify_second_factor(
 ) -> Result<(), Failure> {
     let serial_number = serial_number.map(|number| number.as_str());
     let code = code.map(|code| code.as_str());
-    let verified = second_factors::verify(call.kms, &call.caller, serial_number, code).await?;
+    let verified = second_factors::verify(call.core, &call.caller, serial_number, code).await?;
     if let Some(time) = verified {
         // A call is prepared once.
         let _ = call.second_factor.set(time);

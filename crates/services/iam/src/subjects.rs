@@ -113,21 +113,21 @@ macro_rules! subjects {
 subjects! {
     UserRecord "AIDA" "UsersPerAccount" 5_000
         Entity::User,
-        |call, name| call.kms.records.user(&place(call, name)),
+        |call, name| call.core.records.user(&place(call, name)),
         text::no_such_user, text::user_exists;
     GroupRecord "AGPA" "GroupsPerAccount" 300
         Entity::Group,
-        |call, name| call.kms.records.group(&place(call, name)),
+        |call, name| call.core.records.group(&place(call, name)),
         text::no_such_group, text::group_exists;
     RoleRecord "AROA" "RolesPerAccount" 1_000
         Entity::Role,
-        |call, name| call.kms.records.role(&place(call, name)),
+        |call, name| call.core.records.role(&place(call, name)),
         text::no_such_role, text::role_exists;
     ManagedPolicyRecord "ANPA" "PoliciesPerAccount" 1_500
         Entity::Policy,
         |call, arn| {
             require_arn(call, arn)?;
-            policy_with_arn(&call.kms.records, &call.caller, arn)
+            policy_with_arn(&call.core.records, &call.caller, arn)
         },
         text::no_such_policy, text::policy_exists;
 }

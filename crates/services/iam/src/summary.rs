@@ -40,7 +40,7 @@ impl Operation for GetAccountSummary {
     async fn run(request: Authorized<'_, Self>) -> Result<GetAccountSummaryResponse, Failure> {
         let call = request.call();
         let (counts, others) = (counts(call).await?, belongings(call).await?);
-        let raised = quotas::iam::summary(call.kms.quotas());
+        let raised = quotas::iam::summary(call.core.quotas());
         let all = counts
             .iter()
             .chain(&others)
@@ -90,13 +90,13 @@ async fn counts(call: &Call<'_>) -> Result<[(SummaryKeyType, usize); 6], Failure
 }
 
 async fn belongings(call: &Call<'_>) -> Result<[(SummaryKeyType, usize); 6], Failure> {
-    let (records, account) = (&call.kms.records, &call.caller.account);
+    let (records, account) = (&call.core.records, &call.caller.account);
     let devices = scan::all(|after, limit| records.list_mfa_devices(account, after, limit)).await?;
     let providers = providers_of(records, account).await?;
     let in_use = devices.iter().filter(|device| device.holder.is_some());
     let profiles = pages::count::<InstanceProfileRecord>(call, usize::MAX).await?;
     let most_profiles =
-        quotas::iam::most(call.kms.quotas(), InstanceProfileRecord::PER_ACCOUNT_QUOTA);
+        quotas::iam::most(call.core.quotas(), InstanceProfileRecord::PER_ACCOUNT_QUOTA);
     Ok([
         (SummaryKeyType::InstanceProfiles, profiles),
         (SummaryKeyType::InstanceProfilesQuota, most_profiles),

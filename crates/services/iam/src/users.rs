@@ -117,7 +117,7 @@ pub(super) fn shown_boundary(
     let Some(boundary) = boundary else {
         return Ok(None);
     };
-    let arn = reference_arn(&call.kms.records, &call.caller, boundary)?;
+    let arn = reference_arn(&call.core.records, &call.caller, boundary)?;
     Ok(Some(AttachedPermissionsBoundary {
         permissions_boundary_type: Some(
             PermissionsBoundaryAttachmentType::PermissionsBoundaryPolicy,
@@ -161,7 +161,7 @@ pub(super) fn named(
         (Some(name), _) => name.to_owned(),
         (None, Identity::User(user)) => {
             // It may have been renamed since the request was verified.
-            let now = call.kms.records.user_with_id(&user.record.entity.id)?;
+            let now = call.core.records.user_with_id(&user.record.entity.id)?;
             let entity = now.map_or_else(
                 || user.record.entity.clone(),
                 |now| now.record.entity.clone(),
@@ -175,7 +175,7 @@ pub(super) fn named(
 
 fn shown_root(call: &Call<'_>) -> Result<User, Failure> {
     let account = call.caller.account;
-    let record = call.kms.records.account(&account)?;
+    let record = call.core.records.account(&account)?;
     // Accounts of development servers are not stored.
     let created = record.map_or(UnixMillis(0), |account| account.record.created.into());
     Ok(User {
@@ -302,7 +302,7 @@ impl Operation for ListGroupsForUser {
         let mut joined = Vec::with_capacity(user.group_ids.len());
         for id in &user.group_ids {
             joined.push(
-                call.kms
+                call.core
                     .records
                     .group_with_id(id)?
                     .ok_or(Cause::Inconsistent("a user's group is missing"))?,

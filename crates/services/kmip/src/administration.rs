@@ -55,12 +55,12 @@ impl Operation for ListObjects {
             })
             .transpose()?;
         let page = scan::page(after, PAGE_OBJECTS, |after, limit| {
-            call.kms
+            call.core
                 .records
                 .list::<ObjectRecord>(tables::OBJECTS, &leading, after, limit)
         })
         .await?;
-        let (key, now) = (input.key_arn.as_ref(), call.kms.env.clock.now());
+        let (key, now) = (input.key_arn.as_ref(), call.core.env.clock.now());
         let objects = page
             .records
             .iter()
@@ -174,10 +174,10 @@ impl Operation for DestroyObject {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ObjectSummaryResponse, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         change(request, &input.object, |object, _| {
             require_present(object)?;
-            lifecycle::destroy(kms, object)
+            lifecycle::destroy(core, object)
         })
         .await
     }
@@ -195,7 +195,7 @@ impl Operation for MoveObject {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ObjectSummaryResponse, Failure> {
-        let (call, records) = (request.call(), &request.kms().records);
+        let (call, records) = (request.call(), &request.core().records);
         let (space, id) = parse(call, request.input().object.as_str())?;
         let (_guard, request) = lock_and_reauthorize(request, OBJECT_LOCK, &id).await?;
         let old = find(call, &space, id)?;
@@ -213,7 +213,7 @@ impl Operation for MoveObject {
             request.commit(changes).await?;
         }
         Ok(ObjectSummaryResponse {
-            object: summary(&object, call.kms.env.clock.now()),
+            object: summary(&object, call.core.env.clock.now()),
         })
     }
 }
@@ -244,8 +244,8 @@ async fn change<O: Operation>(
 }
 
 fn find(call: &Call<'_>, space: &Space, id: &str) -> Result<Stored<ObjectRecord>, Failure> {
-    let is_over = |due| call.kms.is_window_over(due);
-    queries::object(&call.kms.records, space, id)?
+    let is_over = |due| call.core.is_window_over(due);
+    queries::object(&call.core.records, space, id)?
         .filter(|object| !object.record.deletion.is_some_and(is_over))
         .ok_or_else(|| {
             let message = "The object does not exist, or was destroyed over 30 days ago.";

@@ -190,7 +190,7 @@ fn with_derived_attributes(
     id: &UniqueIdentifier,
 ) -> Result<ObjectRecord, Failure> {
     let mut object = read(call, id)?;
-    let state = object.state_at(call.kms.env.clock.now());
+    let state = object.state_at(call.core.env.clock.now());
     object.set(name::UNIQUE_IDENTIFIER, Scalar::Text(object.id.clone()));
     object.set(name::STATE, Scalar::Enumeration(state as u32));
     protection::add_defaults(&mut object);

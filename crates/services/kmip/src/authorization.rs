@@ -43,7 +43,7 @@ pub(crate) fn find(
     id: &UniqueIdentifier,
 ) -> Result<Stored<ObjectRecord>, Failure> {
     let id = id.as_str();
-    queries::object(&call.kms.records, &clients::space(call)?, id)?
+    queries::object(&call.core.records, &clients::space(call)?, id)?
         .filter(|object| object.record.deletion.is_none())
         .ok_or_else(|| refuse_with(ItemNotFound, format!("The object {id:?} does not exist.")))
 }

@@ -112,7 +112,7 @@ impl Operation for Decrypt {
 
 /// Returns the key of a request, if its state and attributes allow `usage`.
 fn usable_key(call: &Call<'_>, input: &CipherRequest, usage: i32) -> Result<ObjectRecord, Failure> {
-    let (object, now) = (read(call, &input.id)?, call.kms.env.clock.now());
+    let (object, now) = (read(call, &input.id)?, call.core.env.clock.now());
     if object.object_type() != TYPE_SYMMETRIC_KEY
         || object.number(name::ALGORITHM) != Some(ALGORITHM_AES)
     {
@@ -206,7 +206,7 @@ fn random_iv(call: &Call<'_>, parameters: &CryptographicParameters) -> Result<Sh
         }
     };
     let mut iv = vec![0; length];
-    call.kms.env.random.fill(&mut iv);
+    call.core.env.random.fill(&mut iv);
     Ok(ShortBytes(iv))
 }
 

@@ -10,8 +10,8 @@ use strongroom_base::{UnixMillis, hex};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with, skip_damage};
 use strongroom_core::identity::{Caller, Identity};
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
 use strongroom_service_iam::certificate_index::CertificateIndex;
 use strongroom_store::StoreVersion;
@@ -25,11 +25,11 @@ const SPACE_BYTES_MAX: usize = 64;
 
 /// Returns the user of `account` who has the certificate of `client`.
 pub async fn authenticate(
-    kms: &Kms,
+    core: &Core,
     account: AccountId,
     client: &Client,
 ) -> Result<Caller, Failure> {
-    if kms.records.version()? < StoreVersion::V2 {
+    if core.records.version()? < StoreVersion::V2 {
         let message = "KMIP is unavailable until an operator runs `strongroom upgrade finalize`.";
         return Err(refuse_with(GeneralFailure, message));
     }
@@ -39,17 +39,17 @@ pub async fn authenticate(
             format!("The certificate with the SHA-256 fingerprint {fingerprint} {fault}.");
         Err(refuse_with(AuthenticationNotSuccessful, message))
     };
-    let uploads = kms
+    let uploads = core
         .records
         .view::<CertificateIndex>(&())
         .await?
         .uploads(&client.fingerprint);
     for upload in uploads {
-        let user = kms.records.user_with_id(&upload.owner)?;
+        let user = core.records.user_with_id(&upload.owner)?;
         let Some(user) = user.filter(|user| user.record.entity.account == account) else {
             continue;
         };
-        let now = kms.env.clock.now();
+        let now = core.env.clock.now();
         return if !upload.is_active {
             refuse("is inactive. Activate it with `aws iam update-signing-certificate`")
         } else if now > upload.not_after {
@@ -89,12 +89,12 @@ pub(crate) fn is_space_name(name: &str) -> bool {
 }
 
 /// Updates the conditions `kmip_certificate_expiring` and `kmip_certificate_expired`.
-pub(crate) async fn report_expiry(kms: &Kms) -> Result<(), Failure> {
-    if kms.records.version()? < StoreVersion::V2 {
+pub(crate) async fn report_expiry(core: &Core) -> Result<(), Failure> {
+    if core.records.version()? < StoreVersion::V2 {
         return Ok(());
     }
-    let now = kms.env.clock.now();
-    let expiring: Vec<_> = kms
+    let now = core.env.clock.now();
+    let expiring: Vec<_> = core
         .records
         .view::<CertificateIndex>(&())
         .await?
@@ -107,22 +107,22 @@ pub(crate) async fn report_expiry(kms: &Kms) -> Result<(), Failure> {
         .collect();
     let mut findings = Vec::new();
     for (owner, expiry) in expiring {
-        findings.extend(skip_damage(finding(kms, &owner, expiry, now))?.flatten());
+        findings.extend(skip_damage(finding(core, &owner, expiry, now))?.flatten());
         aside().await;
     }
     findings.truncate(OCCURRENCES_MAX);
-    kms.health.post("KMIP certificates", findings);
+    core.health.post("KMIP certificates", findings);
     Ok(())
 }
 
 /// Signing certificates have other uses, so only a user with a KMIP tag or with objects counts.
 fn finding(
-    kms: &Kms,
+    core: &Core,
     owner: &str,
     expiry: UnixMillis,
     now: UnixMillis,
 ) -> Result<Option<Finding>, Failure> {
-    let Some(user) = kms.records.user_with_id(owner)? else {
+    let Some(user) = core.records.user_with_id(owner)? else {
         return Ok(None);
     };
     let (name, account) = (&user.record.entity.name, user.record.entity.account);
@@ -132,7 +132,7 @@ fn finding(
         .iter()
         .any(|tag| tag.key.to_ascii_lowercase().starts_with("kmip:"));
     let space = [account.as_str().as_bytes(), name.as_bytes()];
-    if !has_tag && !kms.records.has_any(tables::OBJECTS, &space)? {
+    if !has_tag && !core.records.has_any(tables::OBJECTS, &space)? {
         return Ok(None);
     }
     let (condition, verb) = match expiry < now {

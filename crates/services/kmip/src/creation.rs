@@ -67,7 +67,7 @@ impl Operation for Create {
         let bytes = object
             .aes_length()
             .ok_or_else(|| refuse_with(InvalidField, "An AES key has 128, 192 or 256 bits."))?;
-        let _guard = call.kms.locks.read(SPACE_LOCK, &object.space).await;
+        let _guard = call.core.locks.read(SPACE_LOCK, &object.space).await;
         let key = spaces::key_for_new_objects(call, &object.space)?;
         material::generate(call, &mut object, &key, bytes).await?;
         request.commit(insertion(call, &object)?).await?;
@@ -92,7 +92,7 @@ impl Operation for Register {
         let (call, input) = (request.call(), request.input());
         let mut object = draft(call, input.object.object_type.0, &input.attributes).await?;
         apply_key_block(&mut object, &input.object)?;
-        let _guard = call.kms.locks.read(SPACE_LOCK, &object.space).await;
+        let _guard = call.core.locks.read(SPACE_LOCK, &object.space).await;
         let key = spaces::key_for_new_objects(call, &object.space)?;
         material::import(call, &mut object, &key, input.object.material.0.expose()).await?;
         let changes = match insertion(call, &object) {
@@ -116,7 +116,7 @@ pub(crate) async fn draft(
     object_type: i64,
     attributes: &AttributeList,
 ) -> Result<ObjectRecord, Failure> {
-    let (records, now) = (&call.kms.records, call.kms.env.clock.now());
+    let (records, now) = (&call.core.records, call.core.env.clock.now());
     let space = clients::space(call)?;
     records.check(Activity::AddMaterial)?;
     let count = skip_damage(records.view::<SpaceIndex>(&space).await)?.map(|index| index.count());
@@ -127,7 +127,7 @@ pub(crate) async fn draft(
     }
     let mut object = ObjectRecord {
         space,
-        id: uuid(&*call.kms.env.random),
+        id: uuid(&*call.core.env.random),
         created: now.into(),
         key_arn: String::new(),
         ciphertext: Vec::new(),
@@ -239,7 +239,7 @@ pub(crate) fn required(object: &ObjectRecord, name: &str) -> Result<i64, Failure
 
 pub(crate) fn insertion(call: &Call<'_>, object: &ObjectRecord) -> Result<Changes, Failure> {
     require_storable(call, object)?;
-    let changes = queries::put(&call.kms.records, None, object)?;
+    let changes = queries::put(&call.core.records, None, object)?;
     call.note_resource(object.arn());
     Ok(changes.with_key_material())
 }
@@ -255,6 +255,6 @@ fn require_storable(call: &Call<'_>, object: &ObjectRecord) -> Result<(), Failur
         return Ok(());
     };
     let refuse = |message: String| refuse_with(FeatureNotSupported, message);
-    let records = &call.kms.records;
+    let records = &call.core.records;
     records.require_version(StoreVersion::V3, feature, refuse)
 }

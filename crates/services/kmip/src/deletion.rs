@@ -7,10 +7,10 @@ use strongroom_aws::kmip::SIGNING_NAME;
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::held_work::HeldWork;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{Millis, Stored};
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Cursor;
 
 use crate::queries::{self, OBJECT_LOCK};
@@ -20,50 +20,50 @@ use crate::tables;
 /// The most objects that one round deletes, so that it does not delay other jobs.
 const DELETIONS_MAX: usize = 256;
 
-pub(crate) async fn delete_due(kms: &Kms) -> Result<(), Failure> {
-    let Some(_lead) = kms.lead() else {
+pub(crate) async fn delete_due(core: &Core) -> Result<(), Failure> {
+    let Some(_lead) = core.lead() else {
         return Ok(());
     };
-    let limit = DELETIONS_MAX + kms.records.damaged_count(tables::OBJECTS);
-    for timer in timers(kms, kms.deletion_time().into(), limit).await? {
-        skip_damage(delete(kms, &timer).await)?;
+    let limit = DELETIONS_MAX + core.records.damaged_count(tables::OBJECTS);
+    for timer in timers(core, core.deletion_time().into(), limit).await? {
+        skip_damage(delete(core, &timer).await)?;
     }
     Ok(())
 }
 
-async fn delete(kms: &Kms, timer: &ObjectDeletionRecord) -> Result<(), Failure> {
-    let _guard = kms.locks.write(OBJECT_LOCK, &timer.id).await;
-    let Some((object, due)) = destroyed(kms, timer)? else {
+async fn delete(core: &Core, timer: &ObjectDeletionRecord) -> Result<(), Failure> {
+    let _guard = core.locks.write(OBJECT_LOCK, &timer.id).await;
+    let Some((object, due)) = destroyed(core, timer)? else {
         return Ok(());
     };
-    if let Some(later) = kms.extended_deadline(due) {
-        return postpone(kms, &object, later).await;
+    if let Some(later) = core.extended_deadline(due) {
+        return postpone(core, &object, later).await;
     }
-    if !kms.is_window_over(due) {
+    if !core.is_window_over(due) {
         return Ok(());
     }
     let (arn, space) = (object.record.arn(), &timer.space);
     let event = Record {
         resources: vec![Resource::new(&arn)],
         ..server_events::event(
-            &kms.env,
+            &core.env,
             SIGNING_NAME,
             "DeleteObject",
             &space.account,
             space.region.clone(),
         )
     };
-    let changes = queries::delete(&kms.records, &object)?
+    let changes = queries::delete(&core.records, &object)?
         .put_outbox(&event.event_id, &server_events::encoded(&event)?);
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     tracing::info!(object = arn, "destroyed KMIP object deleted");
     Ok(())
 }
 
 /// Reports the deletions that wait on a restored server, and postpones those that are due.
-pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure> {
-    for timer in timers(kms, Millis(i64::MAX), usize::MAX).await? {
-        let result = review_object(kms, work, &timer).await;
+pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
+    for timer in timers(core, Millis(i64::MAX), usize::MAX).await? {
+        let result = review_object(core, work, &timer).await;
         work.skip_damage(&timer.space.arn(&timer.id), result)?;
         aside().await;
     }
@@ -71,46 +71,46 @@ pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure
 }
 
 async fn review_object(
-    kms: &Kms,
+    core: &Core,
     work: &mut HeldWork,
     timer: &ObjectDeletionRecord,
 ) -> Result<(), Failure> {
-    let _guard = kms.locks.write(OBJECT_LOCK, &timer.id).await;
-    if let Some((object, due)) = destroyed(kms, timer)?
+    let _guard = core.locks.write(OBJECT_LOCK, &timer.id).await;
+    if let Some((object, due)) = destroyed(core, timer)?
         && let Some(later) = work.add_deletion(object.record.arn(), due)
     {
-        postpone(kms, &object, later).await?;
+        postpone(core, &object, later).await?;
     }
     Ok(())
 }
 
-async fn postpone(kms: &Kms, old: &Stored<ObjectRecord>, due: Millis) -> Result<(), Failure> {
+async fn postpone(core: &Core, old: &Stored<ObjectRecord>, due: Millis) -> Result<(), Failure> {
     let object = ObjectRecord {
         deletion: Some(due),
         ..old.record.clone()
     };
-    kms.records
-        .commit(queries::put(&kms.records, Some(old), &object)?)
+    core.records
+        .commit(queries::put(&core.records, Some(old), &object)?)
         .await
 }
 
 /// Returns the object of `timer` and its deletion date, unless it was restored meanwhile.
 fn destroyed(
-    kms: &Kms,
+    core: &Core,
     timer: &ObjectDeletionRecord,
 ) -> Result<Option<(Stored<ObjectRecord>, Millis)>, Failure> {
-    let object = queries::object(&kms.records, &timer.space, &timer.id)?;
+    let object = queries::object(&core.records, &timer.space, &timer.id)?;
     Ok(object.and_then(|object| object.record.deletion.map(|due| (object, due))))
 }
 
 /// Returns up to `limit` timers that are due at `time`.
 async fn timers(
-    kms: &Kms,
+    core: &Core,
     time: Millis,
     limit: usize,
 ) -> Result<Vec<ObjectDeletionRecord>, Failure> {
     let read = |after: Option<&Cursor>, limit| {
-        let page = kms
+        let page = core
             .records
             .list_readable(tables::DELETIONS, &[], after, limit)?;
         Ok(page.without_versions())

@@ -49,7 +49,7 @@ async fn add_spaces(search: &mut Search<'_>) -> Result<(), Failure> {
     if !search.is_for_moving() {
         return Ok(());
     }
-    let records = &search.kms.records;
+    let records = &search.core.records;
     for key in search.keys {
         for name in members::spaces(records, key.name.account).await? {
             let space = Space {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
 use strongroom_store::Cursor;
 
@@ -101,36 +101,36 @@ impl View for KeyIndex {
 pub(crate) struct MixedKeys;
 
 impl Routine for MixedKeys {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        let start = kms.env.clock.monotonic();
-        if kms.is_current() {
-            let result = report(&kms).await;
-            kms.record_job(JOB, result.as_ref().err());
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let start = core.env.clock.monotonic();
+        if core.is_current() {
+            let result = report(&core).await;
+            core.record_job(JOB, result.as_ref().err());
         }
-        let pause = kms.env.clock.monotonic().since(start) * PAUSE_FACTOR;
+        let pause = core.env.clock.monotonic().since(start) * PAUSE_FACTOR;
         Next::After(pause.clamp(INTERVAL, PAUSE_MAX))
     }
 }
 
-async fn report(kms: &Kms) -> Result<(), Failure> {
+async fn report(core: &Core) -> Result<(), Failure> {
     let mut findings = Vec::new();
-    if kms.records.has_any(tables::OBJECTS, &[])? {
-        let index = kms.records.view::<KeyIndex>(&()).await?;
+    if core.records.has_any(tables::OBJECTS, &[])? {
+        let index = core.records.view::<KeyIndex>(&()).await?;
         let mut accounts = HashMap::new();
         for space in index.0.keys() {
             let mut keys = index.keys(space);
-            if let Some(key) = skip_damage(queries::space_key(&kms.records, space))?.flatten() {
+            if let Some(key) = skip_damage(queries::space_key(&core.records, space))?.flatten() {
                 keys.insert(key);
             } else {
                 let spaces = match accounts.entry(space.account) {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(new) => {
-                        let spaces = members::of_account(&kms.records, space.account).await;
+                        let spaces = members::of_account(&core.records, space.account).await;
                         new.insert(skip_damage(spaces)?.unwrap_or_default())
                     }
                 };
                 for member in spaces.get(&space.name).into_iter().flatten() {
-                    keys.extend(skip_damage(member.key(&kms.records, space))?.flatten());
+                    keys.extend(skip_damage(member.key(&core.records, space))?.flatten());
                 }
             }
             if keys.len() > 1 && findings.len() < OCCURRENCES_MAX {
@@ -139,7 +139,7 @@ async fn report(kms: &Kms) -> Result<(), Failure> {
             aside().await;
         }
     }
-    kms.health.post("KMIP spaces", findings);
+    core.health.post("KMIP spaces", findings);
     Ok(())
 }
 

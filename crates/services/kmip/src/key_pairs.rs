@@ -40,12 +40,12 @@ impl Operation for CreateKeyPair {
         complete(&mut private, FORMAT_PKCS_8, LINK_PUBLIC_KEY, &public.id)?;
         complete(&mut public, FORMAT_X_509, LINK_PRIVATE_KEY, &private.id)?;
 
-        let _guard = call.kms.locks.read(SPACE_LOCK, &private.space).await;
+        let _guard = call.core.locks.read(SPACE_LOCK, &private.space).await;
         let key = spaces::key_for_new_objects(call, &private.space)?;
         let public_key = material::generate_private(call, &mut private, &key, spec).await?;
         material::import(call, &mut public, &private.key_arn, &public_key).await?;
         let changes = insertion(call, &private)?;
-        let changes = queries::add_put(changes, &call.kms.records, None, &public)?;
+        let changes = queries::add_put(changes, &call.core.records, None, &public)?;
         call.note_additional("publicKeyArn", public.arn().as_str().into());
         request.commit(changes).await?;
         Ok(CreateKeyPairResponse {

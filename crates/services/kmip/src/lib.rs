@@ -50,17 +50,17 @@ pub use clients::authenticate;
 /// The operations and background work of KMIP.
 pub static DEFINITION: Definition = Definition {
     jobs: &[
-        Job::new("destroyed KMIP objects", Schedule::Minute, |kms| {
-            Box::pin(deletion::delete_due(kms))
+        Job::new("destroyed KMIP objects", Schedule::Minute, |core| {
+            Box::pin(deletion::delete_due(core))
         })
         .destructive(),
-        Job::new("the check of KMIP certificates", Schedule::Tick, |kms| {
-            Box::pin(clients::report_expiry(kms))
+        Job::new("the check of KMIP certificates", Schedule::Tick, |core| {
+            Box::pin(clients::report_expiry(core))
         })
         .even_on_hold(),
         Job::routine::<key_index::MixedKeys>(key_index::JOB).even_on_hold(),
     ],
-    held_work: |kms, work| Box::pin(deletion::review(kms, work)),
+    held_work: |core, work| Box::pin(deletion::review(core, work)),
     dependents: &[dependents::OBJECTS],
     store_tables: tables::ALL,
     records: records::ALL,

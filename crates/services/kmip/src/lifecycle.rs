@@ -9,9 +9,9 @@ use strongroom_aws::kmip::{
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::records::Stored;
+use strongroom_core::unsealed::Core;
 
 use crate::attributes::enumeration;
 use crate::authorization::{find, note_names, object_target};
@@ -48,7 +48,7 @@ pub(crate) async fn commit<O: Operation, T>(
     harms::note_losses(call, &old.record, &object, now);
     stamp(&mut object, now);
     request
-        .commit(queries::put(&call.kms.records, Some(old), &object)?)
+        .commit(queries::put(&call.core.records, Some(old), &object)?)
         .await?;
     Ok(result)
 }
@@ -169,21 +169,21 @@ impl Operation for Destroy {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ObjectResponse, Failure> {
-        let (kms, input) = (request.kms(), request.input());
-        change(request, &input.id, |object, _| destroy(kms, object)).await?;
+        let (core, input) = (request.core(), request.input());
+        change(request, &input.id, |object, _| destroy(core, object)).await?;
         Ok(ObjectResponse {
             id: input.id.clone(),
         })
     }
 }
 
-pub(crate) fn destroy(kms: &Kms, object: &mut ObjectRecord) -> Result<(), Failure> {
+pub(crate) fn destroy(core: &Core, object: &mut ObjectRecord) -> Result<(), Failure> {
     if object.state == State::Active {
         return Err(wrong_state(
             object.state,
             "Revoke it before you destroy it.",
         ));
     }
-    object.deletion = Some(kms.later_time().plus(RECOVERY_WINDOW).into());
+    object.deletion = Some(core.later_time().plus(RECOVERY_WINDOW).into());
     Ok(())
 }

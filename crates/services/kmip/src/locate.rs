@@ -34,7 +34,7 @@ impl Operation for Locate {
 
     async fn run(request: Authorized<'_, Self>) -> Result<LocateResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let (records, space) = (&call.kms.records, clients::space(call)?);
+        let (records, space) = (&call.core.records, clients::space(call)?);
         if input
             .attributes
             .0
@@ -44,7 +44,7 @@ impl Operation for Locate {
             let message = "Objects cannot be located by their Digest.";
             return Err(refuse_with(FeatureNotSupported, message));
         }
-        let (filters, now) = (filters(input), call.kms.env.clock.now());
+        let (filters, now) = (filters(input), call.core.env.clock.now());
         let first = input.offset_items.map_or(0, |offset| offset.0);
         let page = first
             ..input

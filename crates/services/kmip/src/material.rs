@@ -223,7 +223,7 @@ pub(crate) async fn obstacle(
     key: &str,
     operation: &str,
 ) -> Result<Option<String>, Failure> {
-    let id = uuid(&*call.kms.env.random);
+    let id = uuid(&*call.core.env.random);
     let members = vec![
         ("KeyId", text(key)),
         ("EncryptionContext", context(space.arn(&id))),
@@ -289,7 +289,7 @@ async fn send<Response: Shape>(
     handler: Option<Run>,
     members: Vec<(&'static str, Json<'_>)>,
 ) -> Result<Response, Failure> {
-    let request_id = uuid(&*call.kms.env.random);
+    let request_id = uuid(&*call.core.env.random);
     let (inner, run) = kms_request(operation, members).prepare(call, &request_id)?;
     nested::answer(call, &inner, handler.unwrap_or(run))
         .await

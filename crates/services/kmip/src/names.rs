@@ -15,7 +15,7 @@ use crate::tables;
 pub async fn identifiers(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, Failure> {
     let leading = [call.caller.account.as_str().as_bytes()];
     let read = |after: Option<&Cursor>, limit| {
-        call.kms
+        call.core
             .records
             .list::<ObjectRecord>(tables::OBJECTS, &leading, after, limit)
     };

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use strongroom_base::Instant;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 
 const REGIONS_MAX: usize = 64;
 /// A Region is forgotten when only others have had heartbeats for this long.
@@ -17,10 +17,10 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 struct Heartbeats(Mutex<BTreeMap<AccountId, BTreeMap<Region, Instant>>>);
 
 /// Notes a heartbeat of a gateway.
-pub fn note(kms: &Kms, account: AccountId, region: Region) {
+pub fn note(core: &Core, account: AccountId, region: Region) {
     let (heartbeats, now) = (
-        kms.extensions.get::<Heartbeats>(),
-        kms.env.clock.monotonic(),
+        core.extensions.get::<Heartbeats>(),
+        core.env.clock.monotonic(),
     );
     let mut accounts = locked(&heartbeats.0);
     let regions = accounts.entry(account).or_default();
@@ -30,8 +30,8 @@ pub fn note(kms: &Kms, account: AccountId, region: Region) {
     }
 }
 
-pub(crate) fn served(kms: &Kms, account: AccountId) -> Vec<Region> {
-    let heartbeats = kms.extensions.get::<Heartbeats>();
+pub(crate) fn served(core: &Core, account: AccountId) -> Vec<Region> {
+    let heartbeats = core.extensions.get::<Heartbeats>();
     locked(&heartbeats.0)
         .get(&account)
         .into_iter()

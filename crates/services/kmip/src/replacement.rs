@@ -34,7 +34,7 @@ struct Transfer;
 /// Gives the space of the resource the new key, if it has the former one.
 pub(crate) async fn redirect(step: Move<'_>) -> Result<Progress, Failure> {
     if let Some((space, _)) = parse(step)
-        && queries::space_key(&step.call.kms.records, &space)?.as_ref() == Some(&step.source.arn)
+        && queries::space_key(&step.call.core.records, &space)?.as_ref() == Some(&step.source.arn)
     {
         let input = json!({
             "Space": space.name,
@@ -78,7 +78,7 @@ impl Operation for Transfer {
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let (call, input) = (request.call(), request.input());
-        let (records, key) = (&call.kms.records, input.key_arn.as_str());
+        let (records, key) = (&call.core.records, input.key_arn.as_str());
         let (space, id) = administration::parse(call, input.object.as_str())?;
         let (_guard, request) = lock_and_reauthorize(request, OBJECT_LOCK, &id).await?;
         let old = queries::object(records, &space, id)?;

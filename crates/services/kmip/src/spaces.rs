@@ -25,7 +25,7 @@ const PAGE_SPACES: usize = 500;
 /// Returns the key of the space, or else that of the client.
 pub(crate) fn key_for_new_objects(call: &Call<'_>, space: &Space) -> Result<String, Failure> {
     let own = || call.caller.tag(KEY_TAG).unwrap_or(DEFAULT_KEY).to_owned();
-    Ok(queries::space_key(&call.kms.records, space)?.unwrap_or_else(own))
+    Ok(queries::space_key(&call.core.records, space)?.unwrap_or_else(own))
 }
 
 /// Returns a space in the account and Region of an administrator's call.
@@ -53,7 +53,7 @@ impl Operation for ListSpaces {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListSpacesResponse, Failure> {
-        let (call, records) = (request.call(), &request.kms().records);
+        let (call, records) = (request.call(), &request.core().records);
         let account = call.caller.account;
         let mut names = members::spaces(records, account).await?;
         // A tag can have a value that no space can have.
@@ -87,7 +87,7 @@ impl Operation for DescribeSpace {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeSpaceResponse, Failure> {
-        let (call, records) = (request.call(), &request.kms().records);
+        let (call, records) = (request.call(), &request.core().records);
         let space = named(call, request.input().space.as_str())?;
         let (keys, has_objects) = {
             let index = records.view::<KeyIndex>(&()).await?;
@@ -97,7 +97,7 @@ impl Operation for DescribeSpace {
             (index.keys(&space), has_objects)
         };
         let key = skip_damage(queries::space_key(records, &space))?.flatten();
-        let regions = regions::served(call.kms, space.account);
+        let regions = regions::served(call.core, space.account);
         Ok(DescribeSpaceResponse {
             key_arn: key.map(Into::into),
             object_keys: TextList(keys.into_iter().map(Into::into).collect()),
@@ -126,7 +126,7 @@ impl Operation for UpdateSpace {
         // INVARIANT: after this call, no object is created under the previous key.
         let (_guard, request) = lock_and_reauthorize(request, SPACE_LOCK, &space).await?;
         let row = queries::space_row(&space);
-        let (expect, old) = call.kms.records.read_replaceable::<SpaceRecord>(&row)?;
+        let (expect, old) = call.core.records.read_replaceable::<SpaceRecord>(&row)?;
         let previous = input.previous_key_arn.as_ref().map(Text::as_str);
         if old.is_some_and(|old| old.key_arn != key_arn && previous != Some(&old.key_arn)) {
             let message = "The key of the space has changed meanwhile. Try again.";
@@ -157,7 +157,7 @@ impl Operation for CheckClient {
         let (call, input) = (request.call(), request.input());
         let (space, key) = (named(call, input.space.as_str())?, input.key_id.as_str());
         let user = call
-            .kms
+            .core
             .records
             .user(&EntityName::new(space.account, input.user_name.as_str()))?
             .filter(|user| members::space_of(&user.record) == space.name)
@@ -182,7 +182,7 @@ fn targets(space: &Text) -> Vec<Target<'_>> {
 }
 
 async fn clients(call: &Call<'_>, space: &Space) -> Result<Vec<ClientSummary>, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let mut spaces = members::of_account(records, space.account).await?;
     let mut clients = Vec::new();
     for member in spaces.remove(&space.name).unwrap_or_default() {

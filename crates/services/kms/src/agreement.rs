@@ -48,7 +48,7 @@ impl Operation for DeriveSharedSecret {
             public: &input.public_key.0,
             recipient: audience.key(),
         };
-        let derived = await_reply(request.kms().key_process.call(&command)).await?;
+        let derived = await_reply(request.core().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         let shown = audience.show(derived.plaintext);
         Ok(DeriveSharedSecretResponse {
@@ -82,7 +82,7 @@ impl Operation for Encapsulate {
         let key = usable_key(&request, KeyUsage::EncapsulateDecapsulate)?;
         let (_, token) = material_in_use(&request, key)?;
         let command = hsm::Encapsulate { token };
-        let made = await_reply(request.kms().key_process.call(&command)).await?;
+        let made = await_reply(request.core().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         let secret = Secret::new(made.secret.expose().to_vec());
         Ok(EncapsulateResponse {
@@ -118,7 +118,7 @@ impl Operation for Decapsulate {
         require_length(key.record.spec, ciphertext)?;
         let (_, token) = material_in_use(&request, key)?;
         let command = hsm::Decapsulate { token, ciphertext };
-        let opened = await_reply(request.kms().key_process.call(&command)).await?;
+        let opened = await_reply(request.core().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(DecapsulateResponse {
             key_id: Some(key_arn(key)),

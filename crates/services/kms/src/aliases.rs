@@ -11,13 +11,13 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::failure::{Failure, refuse, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{CHANGEABLE, Key, KeyName, alias_arn};
 use strongroom_core::storage::managed_keys;
 use strongroom_core::storage::records::AliasRecord;
 use strongroom_core::storage::repository::{AliasName, Changes, Repository};
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas::{self, ALIASES_PER_KEY_MAX};
 use strongroom_store::{Cursor, Expect, Table};
 
@@ -64,9 +64,9 @@ fn check_target(target: &KeyIdType) -> Result<(), Refusal> {
 }
 
 /// Refuses another alias for a key that has reached its alias quota.
-fn require_room(kms: &Kms, key: &Key) -> Result<(), Failure> {
-    let quota = quotas::aliases_per_key(kms.quotas().as_deref());
-    let aliases = (kms.records).list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?;
+fn require_room(core: &Core, key: &Key) -> Result<(), Failure> {
+    let quota = quotas::aliases_per_key(core.quotas().as_deref());
+    let aliases = (core.records).list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?;
     let aliases = aliases.records.len();
     if aliases >= quota {
         let text = text::too_many_aliases(quota, aliases);
@@ -113,7 +113,7 @@ impl Operation for CreateAlias {
         let key = request.key_at(1)?;
         require_own_name(&request.input().alias_name)?;
         key.require_state(CHANGEABLE)?;
-        let records = &request.kms().records;
+        let records = &request.core().records;
         let name = AliasName {
             account: key.name.account,
             region: key.name.region.clone(),
@@ -136,7 +136,7 @@ impl Operation for CreateAlias {
                 .delete_key_alias(&old.name, &name.name);
             (expect, before) = (Expect::At(alias.version), Some(old.name.clone()));
         }
-        require_room(request.kms(), key)?;
+        require_room(request.core(), key)?;
         transit::require_importer(request.call(), &name.name, key)?;
         let now = request.env().clock.now().into();
         let alias = AliasRecord {
@@ -151,7 +151,7 @@ impl Operation for CreateAlias {
             // Each new alias changes the version of its key. Two concurrent calls therefore cannot
             // both take the last place in the quota, and the key's deletion cannot begin meanwhile.
             .put_key(Expect::At(key.version), &key.record);
-        note_new_target(request.kms(), &name, before.as_ref());
+        note_new_target(request.core(), &name, before.as_ref());
         request.commit(changes).await?;
         Ok(NoOutput)
     }
@@ -159,9 +159,9 @@ impl Operation for CreateAlias {
 
 /// Reports a change of the alias's target to a development server's hooks, which can simulate
 /// eventual consistency. `before` is the previous target.
-fn note_new_target(kms: &Kms, name: &AliasName, before: Option<&KeyName>) {
-    if let Some(hooks) = kms.hooks() {
-        hooks.note_alias(kms.domain_time(), name, before);
+fn note_new_target(core: &Core, name: &AliasName, before: Option<&KeyName>) {
+    if let Some(hooks) = core.hooks() {
+        hooks.note_alias(core.domain_time(), name, before);
     }
 }
 
@@ -197,10 +197,10 @@ impl Operation for UpdateAlias {
         let mut changes = Changes::default().put_key(Expect::At(new.version), &new.record);
         if old.name != new.name {
             require_likeness(old, new)?;
-            require_room(request.kms(), new)?;
+            require_room(request.core(), new)?;
             transit::require_importer(request.call(), &name.name, new)?;
             record.target = new.name.id.clone();
-            note_new_target(request.kms(), name, Some(&old.name));
+            note_new_target(request.core(), name, Some(&old.name));
             changes = changes
                 // Authorization can depend on a key's aliases, so losing one also changes its
                 // version.
@@ -276,7 +276,7 @@ impl Operation for ListAliases {
 type Page = (Vec<AliasListEntry>, Option<strongroom_aws::kms::MarkerType>);
 
 async fn aliases_of_account(request: &Authorized<'_, ListAliases>) -> Result<Page, Failure> {
-    let (input, records) = (request.input(), &request.kms().records);
+    let (input, records) = (request.input(), &request.core().records);
     let (account, region) = (&request.caller().account, &request.call().region);
     let cursor = paging::cursor(ALIASES_LIST, input.marker.as_ref())?;
     if cursor
@@ -358,7 +358,7 @@ fn aliases_of_key(
     request: &Authorized<'_, ListAliases>,
     key_id: &KeyIdType,
 ) -> Result<Page, Failure> {
-    let (input, records) = (request.input(), &request.kms().records);
+    let (input, records) = (request.input(), &request.core().records);
     let (caller, region) = (request.caller(), &request.call().region);
     let unseen = || {
         let text = text::denied_unseen(&caller.arn, "kms:ListAliases");

@@ -2,8 +2,8 @@
 
 use strongroom_core::access::authorize::{Authorized, Operation};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, USABLE};
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::key::MaterialId;
 
 use super::cryptography::material_in_use;
@@ -29,7 +29,7 @@ pub(super) fn cipher_in_use<'k, O: Operation>(
 }
 
 /// Refuses a key that is not Enabled, or whose custom key store is not connected.
-pub(super) fn require_usable(kms: &Kms, key: &Key) -> Result<(), Failure> {
-    key_stores::require_available(kms, key)?;
+pub(super) fn require_usable(core: &Core, key: &Key) -> Result<(), Failure> {
+    key_stores::require_available(core, key)?;
     key.require_state(USABLE)
 }

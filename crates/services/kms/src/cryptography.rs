@@ -125,7 +125,7 @@ pub(super) fn material_in_use<'k, O: Operation>(
         }
     };
     note_material(request, key, material);
-    require_unretired(&call.kms.records, key, material)?;
+    require_unretired(&call.core.records, key, material)?;
     Ok((material, token))
 }
 

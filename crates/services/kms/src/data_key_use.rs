@@ -53,7 +53,7 @@ impl Operation for UseDataKey {
 
     async fn run(request: Authorized<'_, Self>) -> Result<UseDataKeyResponse, Failure> {
         let (input, key) = (request.input(), request.key()?);
-        require_usable(request.kms(), key)?;
+        require_usable(request.core(), key)?;
         let (ciphertext, context) = (
             &input.ciphertext.0,
             canonical_context(input.context.as_ref()),
@@ -68,7 +68,7 @@ impl Operation for UseDataKey {
                 (&[][..], plaintext.expose())
             }
         };
-        let (key_process, context) = (&request.kms().key_process, &context);
+        let (key_process, context) = (&request.core().key_process, &context);
         let reply = match &input.message {
             Some(message) => {
                 let message = Reader::new(message.0.expose())

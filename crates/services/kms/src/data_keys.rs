@@ -61,7 +61,7 @@ impl Operation for GenerateDataKey {
                     length,
                     recipient,
                 };
-                let made = await_reply(request.kms().key_process.call(&command)).await?;
+                let made = await_reply(request.core().key_process.call(&command)).await?;
                 (made.plaintext, made.ciphertext)
             }
             Cipher::Store(key) => key.generate_data_key(context, length, recipient).await?,
@@ -114,7 +114,7 @@ impl Operation for GenerateDataKeyWithoutPlaintext {
                     context,
                     length,
                 };
-                await_reply(request.kms().key_process.call(&command))
+                await_reply(request.core().key_process.call(&command))
                     .await?
                     .ciphertext
             }
@@ -165,7 +165,7 @@ impl Operation for GenerateDataKeyPair {
             spec: pair_spec(&request, input.key_pair_spec)?,
             recipient: audience.key(),
         };
-        let made = await_reply(request.kms().key_process.call(&command)).await?;
+        let made = await_reply(request.core().key_process.call(&command)).await?;
         turns::confirm_output(&request, sealing.key).await?;
         would_have_succeeded(input.dry_run)?;
         let shown = audience.show(made.plaintext);
@@ -214,7 +214,7 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
             context: &sealing.context,
             spec: pair_spec(&request, input.key_pair_spec)?,
         };
-        let made = await_reply(request.kms().key_process.call(&command)).await?;
+        let made = await_reply(request.core().key_process.call(&command)).await?;
         turns::confirm_output(&request, sealing.key).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateDataKeyPairWithoutPlaintextResponse {
@@ -241,7 +241,7 @@ impl<'k> Sealing<'k> {
         request: &'k Authorized<'_, O>,
         context: Option<&EncryptionContextType>,
     ) -> Result<Self, Failure> {
-        require_usable(request.kms(), request.key()?)?;
+        require_usable(request.core(), request.key()?)?;
         let key = usable_key(request, KeyUsage::EncryptDecrypt)?;
         // `None` means SYMMETRIC_DEFAULT, so this refuses asymmetric keys.
         key.require_encryption_algorithm(None)?;

@@ -10,10 +10,10 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::keys::life_cycle::end_of_window;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{CHANGEABLE, Key, wire_date, wire_state};
 use strongroom_core::storage::records::{KeyRecord, KeyState, Millis};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 
 use super::state::with_state;
 
@@ -43,11 +43,11 @@ impl Operation for ScheduleKeyDeletion {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ScheduleKeyDeletionResponse, Failure> {
-        let (kms, key) = (request.kms(), request.key()?);
+        let (core, key) = (request.core(), request.key()?);
         key.require_state(CHANGEABLE)?;
         let days = window_days(request.input())?;
-        let record = pending(kms, key, u32::try_from(days).unwrap_or(u32::MAX)).await?;
-        let changes = kms.records.change_key(Changes::default(), key, &record)?;
+        let record = pending(core, key, u32::try_from(days).unwrap_or(u32::MAX)).await?;
+        let changes = core.records.change_key(Changes::default(), key, &record)?;
         let answer = ScheduleKeyDeletionResponse {
             key_id: Some(key.arn.as_str().into()),
             deletion_date: record.deletion.map(wire_date),
@@ -63,14 +63,14 @@ impl Operation for ScheduleKeyDeletion {
 /// Returns the key's record with its deletion scheduled. For a primary key with replicas, the
 /// waiting period begins when the last replica is deleted (KMS developer guide, deleting
 /// multi-Region keys).
-async fn pending(kms: &Kms, key: &Key, days: u32) -> Result<KeyRecord, Failure> {
+async fn pending(core: &Core, key: &Key, days: u32) -> Result<KeyRecord, Failure> {
     if key.has_replicas() {
-        let mut record = with_state(kms, key, KeyState::PendingReplicaDeletion).await?;
+        let mut record = with_state(core, key, KeyState::PendingReplicaDeletion).await?;
         record.pending_window_days = Some(days);
         return Ok(record);
     }
-    let mut record = with_state(kms, key, KeyState::PendingDeletion).await?;
-    record.deletion = Some(end_of_window(kms, days));
+    let mut record = with_state(core, key, KeyState::PendingDeletion).await?;
+    record.deletion = Some(end_of_window(core, days));
     Ok(record)
 }
 
@@ -98,8 +98,8 @@ impl Operation for CancelKeyDeletion {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CancelKeyDeletionResponse, Failure> {
-        let (kms, key) = (request.kms(), request.key()?);
-        if is_being_deleted(kms, key) {
+        let (core, key) = (request.core(), request.key()?);
+        if is_being_deleted(core, key) {
             // Some of its grants and aliases may be gone.
             let text = text::key_not_found(&key.arn);
             return Err(refuse_with(KmsException::NotFound, text));
@@ -111,10 +111,10 @@ impl Operation for CancelKeyDeletion {
             };
             return Err(refuse_with(KmsException::KmsInvalidState, text));
         }
-        let mut record = with_state(kms, key, key.record.resting_state()).await?;
+        let mut record = with_state(core, key, key.record.resting_state()).await?;
         record.deletion = None;
         record.pending_window_days = None;
-        let changes = kms.records.change_key(Changes::default(), key, &record)?;
+        let changes = core.records.change_key(Changes::default(), key, &record)?;
         request.commit(changes).await?;
         Ok(CancelKeyDeletionResponse {
             key_id: Some(key.arn.as_str().into()),
@@ -124,8 +124,8 @@ impl Operation for CancelKeyDeletion {
 
 /// Returns whether the deletion of `key` has begun. The deletion date cannot decide this, because a
 /// key that its account still needs is kept beyond that date.
-fn is_being_deleted(kms: &Kms, key: &Key) -> bool {
-    !kms.records.timers.is_incomplete() && key.record.deletion == Some(Millis::DELETION_BEGUN)
+fn is_being_deleted(core: &Core, key: &Key) -> bool {
+    !core.records.timers.is_incomplete() && key.record.deletion == Some(Millis::DELETION_BEGUN)
 }
 
 #[cfg(test)]

@@ -47,7 +47,7 @@ async fn add_grants(search: &mut Search<'_>, key: &Key) -> Result<(), Failure> {
     let mut after = None;
     loop {
         let page = search
-            .kms
+            .core
             .records
             .list_grants(&key.name, after.as_ref(), RECORDS_AT_ONCE)?;
         if page.records.is_empty() {

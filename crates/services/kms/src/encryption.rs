@@ -14,10 +14,10 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::access::resolve::ciphertext_material;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::key_process::CallError;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::spec::encryption_scheme;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command as hsm;
 use strongroom_key_protocol::key::MaterialId;
@@ -62,10 +62,10 @@ impl Operation for Encrypt {
         let input = request.input();
         let context = input.encryption_context.as_ref();
         let key = request.key()?;
-        require_usable(request.kms(), key)?;
+        require_usable(request.core(), key)?;
         let side = Side::encrypting(&request, key, input.encryption_algorithm, context)?;
         let ciphertext = side
-            .encrypt(request.kms(), input.plaintext.0.expose())
+            .encrypt(request.core(), input.plaintext.0.expose())
             .await?;
         turns::confirm_output(&request, key).await?;
         would_have_succeeded(input.dry_run)?;
@@ -113,14 +113,14 @@ async fn decrypt(
 ) -> Result<DecryptResponse, Failure> {
     let (input, key) = (request.input(), request.key()?);
     let audience = Audience::of(request.call(), input.recipient.as_ref())?;
-    require_usable(request.kms(), key)?;
+    require_usable(request.core(), key)?;
     let algorithm = require_decryption(key, input.encryption_algorithm)?;
     if source.is_ignored() {
         would_have_succeeded(input.dry_run)?;
     }
     let side = Side::decrypting(request, key, algorithm, source)?;
     let plaintext = side
-        .decrypt(request.kms(), source.ciphertext(), audience.key())
+        .decrypt(request.core(), source.ciphertext(), audience.key())
         .await?;
     turns::confirm(request)?;
     would_have_succeeded(input.dry_run)?;
@@ -183,8 +183,8 @@ async fn re_encrypt(
 ) -> Result<ReEncryptResponse, Failure> {
     let input = request.input();
     let (key, destination) = (request.key_at(0)?, request.key_at(1)?);
-    require_usable(request.kms(), key)?;
-    require_usable(request.kms(), destination)?;
+    require_usable(request.core(), key)?;
+    require_usable(request.core(), destination)?;
     let algorithm = require_decryption(key, input.source_encryption_algorithm)?;
     let to = Side::encrypting(
         request,
@@ -218,8 +218,8 @@ async fn moved(
     to: &Side<'_>,
 ) -> Result<CiphertextType, Failure> {
     let (Cipher::Token(source), Cipher::Token(destination)) = (&from.cipher, &to.cipher) else {
-        let plaintext = from.decrypt(request.kms(), ciphertext, &[]).await?;
-        return to.encrypt(request.kms(), plaintext.expose()).await;
+        let plaintext = from.decrypt(request.core(), ciphertext, &[]).await?;
+        return to.encrypt(request.core(), plaintext.expose()).await;
     };
     let command = hsm::ReEncrypt {
         source,
@@ -230,7 +230,7 @@ async fn moved(
         destination_scheme: to.scheme(),
         destination_context: &to.context,
     };
-    let made = request.kms().key_process.call(&command).await;
+    let made = request.core().key_process.call(&command).await;
     let made = made.map_err(|error| match error {
         // Only the key process sees how long the plaintext is.
         CallError::Refused(Code::InputRefused) => to.no_room(),
@@ -292,7 +292,7 @@ impl<'k> Side<'k> {
         })
     }
 
-    async fn encrypt(&self, kms: &Kms, plaintext: &[u8]) -> Result<CiphertextType, Failure> {
+    async fn encrypt(&self, core: &Core, plaintext: &[u8]) -> Result<CiphertextType, Failure> {
         self.require_room(plaintext)?;
         let token = match &self.cipher {
             Cipher::Token(token) => token,
@@ -309,13 +309,13 @@ impl<'k> Side<'k> {
             context: &self.context,
             plaintext,
         };
-        let made = await_reply(kms.key_process.call(&command)).await?;
+        let made = await_reply(core.key_process.call(&command)).await?;
         Ok(CiphertextType(made.ciphertext))
     }
 
     async fn decrypt(
         &self,
-        kms: &Kms,
+        core: &Core,
         ciphertext: &[u8],
         recipient: &[u8],
     ) -> Result<Secret<Vec<u8>>, Failure> {
@@ -330,7 +330,9 @@ impl<'k> Side<'k> {
             ciphertext,
             recipient,
         };
-        Ok(await_reply(kms.key_process.call(&command)).await?.plaintext)
+        Ok(await_reply(core.key_process.call(&command))
+            .await?
+            .plaintext)
     }
 
     fn scheme(&self) -> EncryptionScheme {
@@ -423,7 +425,7 @@ pub(super) fn named_material<'k, O: Operation>(
     // Material that is not in use yet has encrypted nothing; a ciphertext that names it is forged.
     let token = material.token.as_deref().filter(|_| !material.is_pending());
     let token = token.ok_or_else(|| refuse(KmsException::InvalidCiphertext))?;
-    require_unretired(&request.kms().records, key, id)?;
+    require_unretired(&request.core().records, key, id)?;
     Ok((&material.id, Cipher::Token(token)))
 }
 

@@ -86,7 +86,7 @@ impl Operation for CreateGrant {
         key.require_state(USABLE)?;
         require_fit(input, key)?;
         let terms = terms(&request)?;
-        let records = &request.kms().records;
+        let records = &request.core().records;
         if let Some(grant) = records.named_grant(&key.name, &terms)? {
             would_have_succeeded(input.dry_run)?;
             request.call().note_response(recorded_answer(key, &grant));
@@ -101,12 +101,12 @@ impl Operation for CreateGrant {
             created: whole_seconds(request.env().clock.now()),
             terms,
         };
-        let grants_max = quotas::grants_per_key(request.kms().quotas().as_deref());
+        let grants_max = quotas::grants_per_key(request.core().quotas().as_deref());
         let changes = records.add_grant(Changes::default(), &grant, grants_max)?;
         would_have_succeeded(input.dry_run)?;
         request.call().note_response(recorded_answer(key, &grant));
-        if let Some(hooks) = request.kms().hooks() {
-            hooks.note_grant(request.kms().domain_time(), &grant.id);
+        if let Some(hooks) = request.core().hooks() {
+            hooks.note_grant(request.core().domain_time(), &grant.id);
         }
         request.commit(changes).await?;
         Ok(created(&request, &grant))
@@ -145,7 +145,7 @@ fn constraint_keys<'i>(constraints: &'i GrantConstraints, keys: &mut Keys<'i>) {
 }
 
 fn created(request: &Authorized<'_, CreateGrant>, grant: &GrantRecord) -> CreateGrantResponse {
-    let token = grants::new_token(&request.kms().records, grant);
+    let token = grants::new_token(&request.core().records, grant);
     CreateGrantResponse {
         grant_token: Some(token.into()),
         grant_id: Some(grants::id_text(&grant.id).into()),
@@ -351,7 +351,7 @@ fn party(
         Refusal::new(KmsException::InvalidArn, text)
     };
     if let Some(service) = service.map(ServicePrincipalType::as_str) {
-        if !identity::service_exists(call.kms, service) {
+        if !identity::service_exists(call.core, service) {
             return Err(not_valid(service_member).into());
         }
         return Ok(Some(GrantParty::Service(service.to_owned())));
@@ -384,7 +384,7 @@ fn named(
         Some(Principal::UniqueId(_)) => (None, Unnamed::UniqueId),
         _ => return Ok(Err(invalid(text::principal_arn_not_valid(text)))),
     };
-    let bound = identity::bound(call.kms, "AWS", text, call.region.partition())?;
+    let bound = identity::bound(call.core, "AWS", text, call.region.partition())?;
     Ok(match (bound, account) {
         (Bound::ById(account, id), _) => Ok(GrantParty::Identity(account, id)),
         (Bound::AsWritten, Some(account)) => Ok(GrantParty::Principal(account, text.to_owned())),
@@ -421,7 +421,7 @@ impl Operation for ListGrants {
             let grant = is_wanted.then_some(grant);
             return listed(request.call(), grant.into_iter().collect(), None);
         }
-        let records = &request.kms().records;
+        let records = &request.core().records;
         let cursor = paging::cursor(GRANTS_LIST, input.marker.as_ref())?;
         require_own(cursor.as_ref(), |cursor| match &grantee {
             Some(grantee) => records.is_cursor_of_grants_to(&key.name, grantee, cursor),
@@ -502,7 +502,7 @@ fn with_id<O: Operation>(
     id: &GrantIdType,
 ) -> Result<Option<GrantRecord>, Failure> {
     match grants::parse_id(id.as_str()) {
-        Some(id) => request.kms().records.grant(key, &id),
+        Some(id) => request.core().records.grant(key, &id),
         None => Ok(None),
     }
 }
@@ -544,7 +544,7 @@ fn wire_party(call: &Call<'_>, party: Option<GrantParty>) -> Result<WireParty, F
         Some(GrantParty::Principal(_, arn)) => (Some(arn.into()), None),
         Some(GrantParty::Identity(_, id)) => {
             let partition = call.region.partition();
-            let arn = identity::principal_with_id(&call.kms.records, &id, partition)?;
+            let arn = identity::principal_with_id(&call.core.records, &id, partition)?;
             (Some(arn.unwrap_or(id).into()), None)
         }
         Some(GrantParty::Service(service)) => (None, Some(service.into())),
@@ -588,7 +588,7 @@ impl Operation for ListRetirableGrants {
     async fn run(request: Authorized<'_, Self>) -> Result<ListGrantsResponse, Failure> {
         let input = request.input();
         let principal = own_principal(&request)?;
-        let records = &request.kms().records;
+        let records = &request.core().records;
         let retiring = Retiring {
             account: &request.caller().account,
             region: &request.call().region,
@@ -702,7 +702,7 @@ async fn end<O: Operation>(
 ) -> Result<NoOutput, Failure> {
     would_have_succeeded(dry_run)?;
     let ended = std::slice::from_ref(grant);
-    let records = &request.kms().records;
+    let records = &request.core().records;
     let changes = records.remove_grants(Changes::default(), &grant.key_name(), ended)?;
     request.commit(changes).await?;
     Ok(NoOutput)

@@ -125,7 +125,7 @@ fn changed_alias(subject: &Subject<'_>) -> Option<Description> {
         region: record.region.clone(),
         name: name.to_owned(),
     };
-    let former = subject.kms?.records.alias(&alias).ok()??;
+    let former = subject.core?.records.alias(&alias).ok()??;
     let suffix = format!(":key/{}", former.record.target.as_str());
     let keys = record
         .resources
@@ -235,7 +235,7 @@ fn former_document(subject: &Subject<'_>) -> Option<String> {
     let key = subject
         .former_key()
         .filter(|key| key.name.account == subject.record.account)?;
-    key_policy_document(subject.kms?, &key).ok()
+    key_policy_document(subject.core?, &key).ok()
 }
 
 /// A new key has no former policy, so the undo disables it.
@@ -255,7 +255,7 @@ fn open_new_key(subject: &Subject<'_>) -> Option<Description> {
 
 fn open_grant(subject: &Subject<'_>) -> Option<Description> {
     // A repeated request returns the existing grant, which an undo must not revoke.
-    subject.kms?;
+    subject.core?;
     let sentence = exposure::by_grant(subject, subject.parameter("granteePrincipal")?)?;
     let undo = subject.response("grantId").map(|id| {
         subject.aws(
@@ -270,9 +270,9 @@ fn open_grant(subject: &Subject<'_>) -> Option<Description> {
 fn key_name(subject: &Subject<'_>) -> String {
     let arn = subject.arn();
     // The notification also has the ARN, so a failed lookup only makes it less readable.
-    let alias = subject.kms.and_then(|kms| {
+    let alias = subject.core.and_then(|core| {
         let key = subject.former_key()?;
-        kms.records
+        core.records
             .list_key_aliases(&key.name, None, 1)
             .ok()?
             .records

@@ -5,10 +5,10 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{KeyState, TimerKind};
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
 
 use crate::key_stores;
@@ -23,15 +23,15 @@ const FIND_DELETION_DELAY: &str = "if `needed_key_pending_deletion` names the ke
     step; otherwise an operator must resolve the server's other conditions, or check its log";
 
 /// Returns the conditions of keys and custom key stores.
-pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Finding>, Failure> {
-    let (timers, now) = (&kms.records.timers, kms.later_time());
-    let delay = i64::try_from(kms.deletion_delay().as_millis()).unwrap_or(0);
+pub(crate) fn findings(core: &Core, account: Option<AccountId>) -> Result<Vec<Finding>, Failure> {
+    let (timers, now) = (&core.records.timers, core.later_time());
+    let delay = i64::try_from(core.deletion_delay().as_millis()).unwrap_or(0);
     let overdue = UnixMillis(now.0.saturating_sub(DELAY_MAX_MILLIS + delay));
     let first_due = |kind, end| timers.first_due((kind, end), account, OCCURRENCES_MAX);
-    let mut findings = expired_keys(kms, account)?;
+    let mut findings = expired_keys(core, account)?;
     for (key, due) in first_due(TimerKind::Expiry, now.plus(EXPIRY_NOTICE)) {
         // A key that is pending deletion needs no material.
-        let stored = skip_damage(kms.records.key(&key))?.flatten();
+        let stored = skip_damage(core.records.key(&key))?.flatten();
         if stored.is_some_and(|stored| stored.record.deletion.is_none()) {
             // Material is unusable from its expiry, even before the timer has deleted it.
             findings.push(expiry(&key, due, now));
@@ -52,7 +52,7 @@ pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Find
         ),
     ] {
         // While destruction is restricted, the restriction's own condition covers all overdue keys.
-        if !kms.may(Activity::Destroy) {
+        if !core.may(Activity::Destroy) {
             break;
         }
         for (key, due) in first_due(kind, overdue) {
@@ -60,19 +60,19 @@ pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Find
             findings.push(condition.found(cause, next_step).in_account(key.account));
         }
     }
-    findings.extend(key_stores::findings(kms)?);
+    findings.extend(key_stores::findings(core)?);
     Ok(findings)
 }
 
 /// Reports the keys that still lack their expired material, unless they are pending deletion.
-fn expired_keys(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Finding>, Failure> {
+fn expired_keys(core: &Core, account: Option<AccountId>) -> Result<Vec<Finding>, Failure> {
     let (mut findings, mut after) = (Vec::new(), None);
     loop {
-        let page = kms
+        let page = core
             .records
             .list_expired_keys(account.as_ref(), after.as_ref())?;
         for expired in page.records {
-            let key = skip_damage(kms.records.key(&expired.key))?.flatten();
+            let key = skip_damage(core.records.key(&expired.key))?.flatten();
             if key.is_some_and(|key| key.record.state == KeyState::PendingImport) {
                 findings.push(expiry(
                     &expired.key,

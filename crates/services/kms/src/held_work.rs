@@ -3,17 +3,17 @@
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::held_work::{HeldWork, Kind};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{TimerKind, TimerRecord};
 use strongroom_core::storage::repository::{Changes, KeyStoreName};
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Table;
 
 /// Reads the stored timers, because their index in memory may be incomplete.
-pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure> {
+pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
     let mut after = None;
-    while let Some(timer) = kms
+    while let Some(timer) = core
         .records
         .read_next::<TimerRecord>(Table::Timers, &[], &mut after)?
     {
@@ -27,17 +27,17 @@ pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure
                 region: timer.region,
                 id: timer.key,
             };
-            let result = review_key(kms, work, &name).await;
+            let result = review_key(core, work, &name).await;
             work.skip_damage(&name.arn(), result)?;
         }
         aside().await;
     }
-    for name in kms.records.keys_with_damaged_timers().await? {
-        let result = review_key(kms, work, &name).await;
+    for name in core.records.keys_with_damaged_timers().await? {
+        let result = review_key(core, work, &name).await;
         work.skip_damage(&name.arn(), result)?;
     }
-    for store in kms.records.all_key_stores()? {
-        for discarded in kms.records.discarded_hsm_keys(&KeyStoreName::of(&store))? {
+    for store in core.records.all_key_stores()? {
+        for discarded in core.records.discarded_hsm_keys(&KeyStoreName::of(&store))? {
             let material = format!(
                 "the material of key {} in {}",
                 discarded.record.key, store.id
@@ -48,8 +48,8 @@ pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure
     Ok(())
 }
 
-async fn review_key(kms: &Kms, work: &mut HeldWork, name: &KeyName) -> Result<(), Failure> {
-    let key = kms.records.key(name)?;
+async fn review_key(core: &Core, work: &mut HeldWork, name: &KeyName) -> Result<(), Failure> {
+    let key = core.records.key(name)?;
     let key = key.ok_or(Cause::Inconsistent("a timer has no key"))?;
     let mut record = key.record.clone();
     let deletion = record.deletion.take();
@@ -67,6 +67,6 @@ async fn review_key(kms: &Kms, work: &mut HeldWork, name: &KeyName) -> Result<()
         return Ok(());
     };
     record.deletion = Some(date);
-    let changes = kms.records.change_key(Changes::default(), &key, &record)?;
-    kms.records.commit(changes).await
+    let changes = core.records.change_key(Changes::default(), &key, &record)?;
+    core.records.commit(changes).await
 }

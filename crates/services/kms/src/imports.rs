@@ -19,9 +19,9 @@ use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::key_process::CallError;
 use strongroom_core::keys::imports::{self, Incoming};
 use strongroom_core::keys::material::{self, attributes};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{CHANGEABLE, Key};
 use strongroom_core::storage::records::{KeyOrigin, KeySpec, Millis};
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{GenerateWrappingKey, ImportKey, NewKey};
 use strongroom_key_protocol::key::{
@@ -70,7 +70,7 @@ impl Operation for GetParametersForImport {
             Spec::Rsa4096 => turns::to_generate(&mut request, KeySpec::Rsa4096).await?,
             _ => {}
         }
-        let (kms, key) = (request.kms(), request.key()?);
+        let (core, key) = (request.core(), request.key()?);
         key.require_state(CHANGEABLE)?;
         let valid_to = request.env().clock.now().plus(PARAMETERS_VALID);
         let identity = key.name.identity();
@@ -86,7 +86,7 @@ impl Operation for GetParametersForImport {
                 ..attributes(&key.record, &identity, Origin::Generated)
             },
         };
-        let made = kms.key_process.call(&command).await?;
+        let made = core.key_process.call(&command).await?;
         Ok(GetParametersForImportResponse {
             key_id: Some(key.arn.as_str().into()),
             import_token: Some(CiphertextType(made.token)),
@@ -199,17 +199,17 @@ impl Operation for ImportKeyMaterial {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ImportKeyMaterialResponse, Failure> {
-        let (kms, key, input) = (request.kms(), request.key()?, request.input());
+        let (core, key, input) = (request.core(), request.key()?, request.input());
         key.require_state(CHANGEABLE)?;
         require_imported(key)?;
         require_fitting(key, input)?;
         let description = input.key_material_description.as_ref();
         let description = description.map(|text| text.as_str().to_owned());
-        require_storable(kms, description.as_deref())?;
-        let expires = expiry(input, kms.later_time())?;
-        material::import_turn(kms, key.record.spec).await?;
-        let _making = kms.making_token();
-        let unwrapped = unwrap(kms, key, input).await?;
+        require_storable(core, description.as_deref())?;
+        let expires = expiry(input, core.later_time())?;
+        material::import_turn(core, key.record.spec).await?;
+        let _making = core.making_token();
+        let unwrapped = unwrap(core, key, input).await?;
         request.call().note_material(key, &unwrapped.material_id);
         let incoming = Incoming {
             id: unwrapped.material_id,
@@ -219,7 +219,7 @@ impl Operation for ImportKeyMaterial {
             expires,
             description,
         };
-        let changes = imports::take_in(kms, key, incoming).await?;
+        let changes = imports::take_in(core, key, incoming).await?;
         let answer = ImportKeyMaterialResponse {
             key_id: Some(key.arn.as_str().into()),
             key_material_id: shown_id(key, &unwrapped.material_id).map(Into::into),
@@ -232,12 +232,12 @@ impl Operation for ImportKeyMaterial {
 
 /// Refuses an imported transit key or its material, by its description, while an older program,
 /// which cannot use it, can run.
-pub(super) fn require_storable(kms: &Kms, description: Option<&str>) -> Result<(), Failure> {
+pub(super) fn require_storable(core: &Core, description: Option<&str>) -> Result<(), Failure> {
     if !description.is_some_and(|text| text.starts_with(transit::MATERIAL_DESCRIPTION)) {
         return Ok(());
     }
     let refusal = |message: String| refuse_with(KmsException::UnsupportedOperation, message);
-    kms.records
+    core.records
         .require_version(StoreVersion::V3, "Importing a transit key", refusal)
 }
 
@@ -294,14 +294,18 @@ fn expiry(input: &ImportKeyMaterialRequest, now: UnixMillis) -> Result<Option<Mi
     Ok(Some(valid_to.into()))
 }
 
-async fn unwrap(kms: &Kms, key: &Key, input: &ImportKeyMaterialRequest) -> Result<NewKey, Failure> {
+async fn unwrap(
+    core: &Core,
+    key: &Key,
+    input: &ImportKeyMaterialRequest,
+) -> Result<NewKey, Failure> {
     let identity = key.name.identity();
     let command = ImportKey {
         wrapping: &input.import_token.0,
         wrapped: &input.encrypted_key_material.0,
         attributes: attributes(&key.record, &identity, Origin::Imported),
     };
-    let unwrapped = kms.key_process.call(&command).await;
+    let unwrapped = core.key_process.call(&command).await;
     unwrapped.map_err(unwrap_failure)
 }
 
@@ -338,14 +342,14 @@ impl Operation for DeleteImportedKeyMaterial {
     async fn run(
         request: Authorized<'_, Self>,
     ) -> Result<DeleteImportedKeyMaterialResponse, Failure> {
-        let (kms, key) = (request.kms(), request.key()?);
+        let (core, key) = (request.core(), request.key()?);
         require_imported(key)?;
         let id = material_to_delete(key, request.input())?;
         if let Some(id) = &id {
             request.call().note_material(key, id);
             require_copy_elsewhere(key, id)?;
-            let _making = kms.making_token();
-            if let Some(changes) = imports::delete(kms, key, id).await? {
+            let _making = core.making_token();
+            if let Some(changes) = imports::delete(core, key, id).await? {
                 request.commit(changes).await?;
             }
         }

@@ -46,7 +46,7 @@ pub(super) struct CreateKey;
 /// Their values may exceed the usual length of tags, and are never reported.
 pub(super) fn create_key<'r>(call: &'r Call<'r>) -> Running<'r> {
     match &call.input {
-        Input::Json(input) if call.kms.hooks().is_some() => Box::pin(async move {
+        Input::Json(input) if call.core.hooks().is_some() => Box::pin(async move {
             let (input, chosen) = chosen::of_tags(input)?;
             call.choose(Chosen::Key(Arc::new(chosen)));
             let decoded = request::decode::<CreateKey>(call, &input)?;
@@ -102,11 +102,11 @@ impl Operation for CreateKey {
         let input = request.input();
         let mut record = blank_record(&request)?;
         if record.origin == KeyOrigin::External {
-            imports::require_storable(request.kms(), Some(&record.description))?;
+            imports::require_storable(request.core(), Some(&record.description))?;
         }
         let chosen = request.call().chosen_key();
         if let Some(chosen) = chosen {
-            chosen.describe(request.kms(), &mut record)?;
+            chosen.describe(request.core(), &mut record)?;
         }
         let document = match &input.policy {
             Some(document) => {
@@ -119,7 +119,7 @@ impl Operation for CreateKey {
             None => None,
         };
         request
-            .kms()
+            .core()
             .take_room_for_key(record.account, &record.region)
             .await?;
         let in_store = Box::pin(NewKey::prepare(request.call(), input, &mut record)).await?;
@@ -130,20 +130,20 @@ impl Operation for CreateKey {
         // Wait for the turn before calling `making_token`, so that a task that waits for all tokens
         // in progress does not also wait for queued ones.
         if is_made {
-            material::turn(request.kms(), record.spec).await?;
+            material::turn(request.core(), record.spec).await?;
         }
-        let _making = request.kms().making_token();
+        let _making = request.core().making_token();
         if let Some(chosen) = chosen.filter(|chosen| !chosen.materials.is_empty()) {
-            chosen.provide(request.kms(), &mut record).await?;
+            chosen.provide(request.core(), &mut record).await?;
         } else if is_made {
-            let made = material::generate(request.kms(), &record).await?;
+            let made = material::generate(request.core(), &record).await?;
             record.materials.push(made);
             material::require_wanted(record.spec)?;
         }
         let key = Key::new(record, 1);
         request.call().note_key(&key);
         let answer = CreateKeyResponse {
-            key_metadata: Some(key_stores::key_metadata(request.kms(), &key)?),
+            key_metadata: Some(key_stores::key_metadata(request.core(), &key)?),
         };
         request.call().note_response(recorded::output(&answer));
         let changes = creation(&key.record, document);
@@ -152,7 +152,7 @@ impl Operation for CreateKey {
         };
         let committed = request.commit(in_store.join(changes, &key.record)).await;
         if committed.as_ref().is_err_and(is_certain) {
-            Box::pin(in_store.abandon(request.kms(), &key.record)).await;
+            Box::pin(in_store.abandon(request.core(), &key.record)).await;
         }
         committed.map(|()| answer)
     }
@@ -271,7 +271,7 @@ impl Operation for DescribeKey {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeKeyResponse, Failure> {
-        let metadata = key_stores::propagated_key_metadata(request.kms(), request.key()?).await?;
+        let metadata = key_stores::propagated_key_metadata(request.core(), request.key()?).await?;
         Ok(DescribeKeyResponse {
             key_metadata: Some(metadata),
         })
@@ -304,7 +304,7 @@ impl Operation for ListKeys {
         };
         let cursor = paging::cursor(list, input.marker.as_ref())?;
         let (account, region) = (&request.caller().account, &request.call().region);
-        let records = &request.kms().records;
+        let records = &request.core().records;
         let lists_own = owners.contains(&ResourceOwnerType::SelfOwned);
         if cursor.as_ref().is_some_and(|cursor| {
             !lists_own || !records.is_cursor_of(Table::Keys, account, region, cursor)

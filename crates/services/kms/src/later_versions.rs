@@ -25,8 +25,8 @@ const RECORD_BYTES_MAX: usize = 160 * 1024;
 pub(crate) async fn add_version<O: Operation>(
     mut request: Authorized<'_, O>,
 ) -> Result<RotateKeyOnDemandResponse, Failure> {
-    let kms = request.call().kms;
-    kms.records.require_version(
+    let core = request.call().core;
+    core.records.require_version(
         StoreVersion::V4,
         "Rotating a key that signs or computes HMACs",
         unsupported,
@@ -37,8 +37,8 @@ pub(crate) async fn add_version<O: Operation>(
     // It may have changed during the wait.
     let key = request.key()?;
     require_rotatable(key)?;
-    let _making = kms.making_token();
-    let changes = rotate(kms, key, RotationKind::OnDemand).await?;
+    let _making = core.making_token();
+    let changes = rotate(core, key, RotationKind::OnDemand).await?;
     material::require_wanted(spec)?;
     request.commit(changes).await?;
     Ok(RotateKeyOnDemandResponse {

@@ -58,17 +58,17 @@ pub static DEFINITION: Definition = Definition {
         Job::routine::<unneeded_keys::Deletion>(unneeded_keys::JOB).destructive(),
         Job::routine::<key_stores::missing_keys::Watch>(key_stores::missing_keys::JOB)
             .even_on_hold(),
-        Job::new("key store checks", Schedule::Tick, |kms| {
-            Box::pin(async { key_stores::tick(kms) })
+        Job::new("key store checks", Schedule::Tick, |core| {
+            Box::pin(async { key_stores::tick(core) })
         })
         .even_on_hold(),
-        Job::new("key store probes", Schedule::Minute, |kms| {
-            Box::pin(async { key_stores::start_probes(kms) })
+        Job::new("key store probes", Schedule::Minute, |core| {
+            Box::pin(async { key_stores::start_probes(core) })
         })
         .even_on_hold(),
     ],
     health: health::findings,
-    held_work: |kms, work| Box::pin(held_work::review(kms, work)),
+    held_work: |core, work| Box::pin(held_work::review(core, work)),
     dependents: &[dependents::GRANTS, dependents::REPLICAS],
     needs: needs::NEEDS,
     events: harms::EVENTS,

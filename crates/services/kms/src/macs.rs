@@ -34,7 +34,7 @@ impl Operation for GenerateMac {
         let (key, token) = mac_key(&request, input.mac_algorithm)?;
         let message = input.message.0.expose();
         let command = hsm::GenerateMac { token, message };
-        let made = await_reply(request.kms().key_process.call(&command)).await?;
+        let made = await_reply(request.core().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateMacResponse {
             mac: Some(CiphertextType(made.mac)),
@@ -67,7 +67,7 @@ impl Operation for VerifyMac {
             message: input.message.0.expose(),
             mac: &input.mac.0,
         };
-        await_reply(request.kms().key_process.call(&command)).await?;
+        await_reply(request.core().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(VerifyMacResponse {
             key_id: Some(key_arn(key)),

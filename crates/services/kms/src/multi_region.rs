@@ -65,7 +65,7 @@ impl Operation for ReplicateKey {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ReplicateKeyResponse, Failure> {
-        let (input, kms, primary) = (request.input(), request.kms(), request.key()?);
+        let (input, core, primary) = (request.input(), request.core(), request.key()?);
         let mut record = blank_replica(&request, primary)?;
         tags::check(input.tags.as_ref())?;
         let name = KeyName::of(&record);
@@ -79,16 +79,16 @@ impl Operation for ReplicateKey {
             }
             None => None,
         };
-        kms.take_room_for_key(record.account, &record.region)
+        core.take_room_for_key(record.account, &record.region)
             .await?;
-        let _making = kms.making_token();
+        let _making = core.making_token();
         record.materials = materials(&request, &record).await?;
         let replica = Key::new(record, 1);
         request.call().note_key(&replica);
         let changes = creation(&replica.record, given.clone());
         let changes = relate(&request, changes, &replica)?;
         let changes = audit_in_other_region(&request, changes, "CreateKey", &replica, None)?;
-        let changes = server_events::put_synchronized(&kms.env, changes, primary)?;
+        let changes = server_events::put_synchronized(&core.env, changes, primary)?;
         let answer = ReplicateKeyResponse {
             replica_key_metadata: Some(metadata_at_first(&replica)),
             replica_policy: Some(
@@ -201,7 +201,7 @@ async fn materials(
     let mut replicated = Vec::with_capacity(materials.len());
     for material in materials {
         replicated.push(match record.origin {
-            KeyOrigin::AwsKms => multi_region::replicate(request.kms(), material, record).await?,
+            KeyOrigin::AwsKms => multi_region::replicate(request.core(), material, record).await?,
             KeyOrigin::External => still_to_import(material),
             KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => {
                 return Err(Cause::Invariant("a key in a custom key store is replicated").into());
@@ -241,7 +241,7 @@ fn relate(
     changes: Changes,
     replica: &Key,
 ) -> Result<Changes, Failure> {
-    let records = &request.kms().records;
+    let records = &request.core().records;
     let keys = related(records, request.key()?)?;
     multi_region::change_each(records, changes, &keys, |record| {
         record.multi_region.clone_from(&replica.record.multi_region);
@@ -314,7 +314,7 @@ impl Operation for UpdatePrimaryRegion {
         }
         replica.require_state(USABLE)?;
         retirement::require_kept_by(replica, primary)?;
-        let records = &request.kms().records;
+        let records = &request.core().records;
         let regions = regions.clone().with_primary(&replica.name.region);
         let mut keys = related(records, primary)?;
         // The commit must depend on the version of the replica that was authorized and checked.

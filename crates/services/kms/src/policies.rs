@@ -13,10 +13,10 @@ use strongroom_core::access::authorize::{
 };
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::bind;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{PolicyKind, PolicyRecord};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{CompiledPolicy, Grammar, Policy, PolicyError, Principal};
 use strongroom_store::Expect;
 
@@ -40,7 +40,7 @@ pub(super) fn accept<O: Operation>(
 ) -> Result<(PolicyKind, String), Failure> {
     let malformed = |text| refuse_with(KmsException::MalformedPolicyDocument, text);
     let policy = Policy::parse(document.as_str(), Grammar::Key).map_err(|error| refusal(&error))?;
-    request.kms().records.require_storable(&policy, |text| {
+    request.core().records.require_storable(&policy, |text| {
         refuse_with(KmsException::MalformedPolicyDocument, text)
     })?;
     let can_be_named = |principal: &Principal| match principal {
@@ -52,7 +52,7 @@ pub(super) fn accept<O: Operation>(
         | Principal::Service(_) => true,
     };
     let bound = match policy.principals().all(can_be_named) {
-        true => bind(request.kms(), &policy, key.name.region.partition())?,
+        true => bind(request.core(), &policy, key.name.region.partition())?,
         false => None,
     };
     let policy = bound.ok_or_else(|| malformed(text::POLICY_INVALID_PRINCIPALS))?;
@@ -128,7 +128,7 @@ impl Operation for GetKeyPolicy {
     async fn run(request: Authorized<'_, Self>) -> Result<GetKeyPolicyResponse, Failure> {
         let of_ram = (KmsException::NotFound, text::NO_SUCH_POLICY);
         require_default_name(request.input().policy_name.as_ref(), of_ram)?;
-        let document = key_policy_document(request.kms(), request.key()?)?;
+        let document = key_policy_document(request.core(), request.key()?)?;
         Ok(GetKeyPolicyResponse {
             policy: Some(document.into()),
             policy_name: Some(DEFAULT_NAME.into()),
@@ -162,7 +162,7 @@ impl Operation for PutKeyPolicy {
             input.bypass_policy_lockout_safety_check,
             key,
         )?;
-        let changes = replace(request.kms(), Changes::default(), key, kind, document)?;
+        let changes = replace(request.core(), Changes::default(), key, kind, document)?;
         request.commit(changes).await?;
         Ok(NoOutput)
     }
@@ -170,13 +170,13 @@ impl Operation for PutKeyPolicy {
 
 /// Adds the replacement of the policy of `key` to `changes`.
 pub(super) fn replace(
-    kms: &Kms,
+    core: &Core,
     changes: Changes,
     key: &Key,
     kind: PolicyKind,
     document: String,
 ) -> Result<Changes, Failure> {
-    let old = kms.records.policy(&key.name)?;
+    let old = core.records.policy(&key.name)?;
     let expect = old.map_or(Expect::Absent, |stored| Expect::At(stored.version));
     let mut record = key.record.clone();
     record.policy = kind;

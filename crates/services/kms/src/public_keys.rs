@@ -42,7 +42,7 @@ impl Operation for GetPublicKey {
         } else {
             let (_, token) = material_in_use(&request, key)?;
             let command = hsm::GetPublicKey { token };
-            await_reply(request.kms().key_process.call(&command))
+            await_reply(request.core().key_process.call(&command))
                 .await?
                 .der
         };
@@ -71,7 +71,7 @@ fn other_versions(
     key: &Key,
     selected: Version,
 ) -> Result<Versions, Failure> {
-    let minimum = retirement::minimum(&request.kms().records, key)?;
+    let minimum = retirement::minimum(&request.core().records, key)?;
     let oldest = key_versions::first(key).max(minimum);
     let numbers = (oldest..=Settings::of(key).latest_version).rev();
     let mut others = Vec::from_iter(numbers.map(versions::wire));

@@ -47,7 +47,7 @@ impl Operation for GenerateRandom {
             Some(id) => key_stores::generate_random(request.call(), id, length, recipient).await?,
             None => {
                 let command = hsm::GenerateRandom { length, recipient };
-                await_reply(request.kms().key_process.call(&command))
+                await_reply(request.core().key_process.call(&command))
                     .await?
                     .plaintext
             }

@@ -47,7 +47,7 @@ impl Audience {
     /// Returns the audience of a request with this recipient. Errors: ValidationException if the
     /// attestation document is invalid. Only the server's log has the reason.
     pub(super) fn of(call: &Call<'_>, recipient: Option<&RecipientInfo>) -> Result<Self, Failure> {
-        let Some(verified) = attested(call.kms, recipient) else {
+        let Some(verified) = attested(call.core, recipient) else {
             return Ok(Self::Caller);
         };
         let attestation = verified.map_err(|reason| {

@@ -9,16 +9,16 @@ use strongroom_aws::time::iso8601;
 use strongroom_core::access::authorize::documents::default_key_policy_document;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, KeyName, wire_state};
 use strongroom_core::storage::records::{KeyState, PolicyKind};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::Arn;
 
 use crate::policies;
 
 /// Returns the key with this ARN. Refuses an AWS managed key, whose policy is fixed.
-pub fn find(kms: &Kms, arn: &Arn) -> Result<Arc<Key>, Unchanged> {
+pub fn find(core: &Core, arn: &Arn) -> Result<Arc<Key>, Unchanged> {
     let refused = |reason: &str| Err(Unchanged::Refused(reason.to_owned()));
     let Some(name) = key_name(arn) else {
         return refused(
@@ -26,7 +26,7 @@ pub fn find(kms: &Kms, arn: &Arn) -> Result<Arc<Key>, Unchanged> {
              an alias's key",
         );
     };
-    match kms.records.key(&name)? {
+    match core.records.key(&name)? {
         None => refused("there is no such key; check the Region, the account and the ID"),
         Some(key) if key.record.managed_for.is_some() => refused(
             "this is an AWS managed key, whose policy is fixed and cannot lock its account out; \
@@ -37,19 +37,29 @@ pub fn find(kms: &Kms, arn: &Arn) -> Result<Arc<Key>, Unchanged> {
 }
 
 /// Returns the policy of `key`, with users and roles by unique ID.
-pub fn stored_policy(kms: &Kms, key: &Key) -> Result<String, Failure> {
-    Ok(match kms.records.policy(&key.name)? {
+pub fn stored_policy(core: &Core, key: &Key) -> Result<String, Failure> {
+    Ok(match core.records.policy(&key.name)? {
         Some(stored) => stored.record.document,
         None => default_key_policy_document(&key.name),
     })
 }
 
 /// Commits `changes` with the default policy for `key`. Returns notes for the operator.
-pub async fn reset_policy(kms: &Kms, changes: Changes, key: &Key) -> Result<Vec<String>, Failure> {
-    let notes = notes(kms, key)?;
+pub async fn reset_policy(
+    core: &Core,
+    changes: Changes,
+    key: &Key,
+) -> Result<Vec<String>, Failure> {
+    let notes = notes(core, key)?;
     let document = default_key_policy_document(&key.name);
-    let changes = policies::replace(kms, changes, key, PolicyKind::EquivalentToDefault, document)?;
-    kms.records.commit(changes).await?;
+    let changes = policies::replace(
+        core,
+        changes,
+        key,
+        PolicyKind::EquivalentToDefault,
+        document,
+    )?;
+    core.records.commit(changes).await?;
     Ok(notes)
 }
 
@@ -62,13 +72,13 @@ fn key_name(arn: &Arn) -> Option<KeyName> {
     (name.region.partition() == arn.partition()).then_some(name)
 }
 
-fn notes(kms: &Kms, key: &Key) -> Result<Vec<String>, Failure> {
+fn notes(core: &Core, key: &Key) -> Result<Vec<String>, Failure> {
     let record = &key.record;
     let mut notes = vec![format!(
         "{} now has the default key policy, so the account's root and IAM policies control it.",
         key.arn
     )];
-    let count = kms.records.grant_count(&key.name)?;
+    let count = core.records.grant_count(&key.name)?;
     notes.push(match count.map_or(0, |count| count.record.grants) {
         0 => "It has no grants.".to_owned(),
         grants => format!("Its grants ({grants}) remain in effect; review them with ListGrants."),

@@ -83,7 +83,7 @@ impl Operation for EnableKeyRotation {
             (Some(_), None) => return Ok(NoOutput),
             (Some(plan), Some(days)) if plan.period_days == days => return Ok(NoOutput),
             (_, days) => {
-                let now = request.kms().later_time();
+                let now = request.core().later_time();
                 RotationRecord::starting(now, days.unwrap_or(PERIOD_DAYS_DEFAULT))
             }
         };
@@ -121,7 +121,7 @@ async fn set_plan<O: Operation>(
     request: &Authorized<'_, O>,
     plan: Option<RotationRecord>,
 ) -> Result<NoOutput, Failure> {
-    let records = &request.kms().records;
+    let records = &request.core().records;
     let keys = related(records, request.key()?)?;
     let changes = change_each(records, Changes::default(), &keys, |record| {
         record.rotation = plan;
@@ -223,13 +223,13 @@ async fn rotate_now<O: Operation>(
     request: &Authorized<'_, O>,
     needs_pending: bool,
 ) -> Result<RotateKeyOnDemandResponse, Failure> {
-    let (kms, key) = (request.kms(), request.key()?);
+    let (core, key) = (request.core(), request.key()?);
     key_stores::require_none(key)?;
     key.require_state(USABLE)?;
     require_symmetric(key)?;
-    require_rotatable_now(key, needs_pending, kms.domain_time())?;
-    let _making = kms.making_token();
-    let changes = rotate(kms, key, RotationKind::OnDemand).await?;
+    require_rotatable_now(key, needs_pending, core.domain_time())?;
+    let _making = core.making_token();
+    let changes = rotate(core, key, RotationKind::OnDemand).await?;
     request.commit(changes).await?;
     Ok(RotateKeyOnDemandResponse {
         key_id: Some(key.arn.as_str().into()),

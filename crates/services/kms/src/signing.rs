@@ -53,7 +53,7 @@ impl Operation for Sign {
                     input: signing.input,
                     message,
                 };
-                await_reply(request.kms().key_process.call(&command))
+                await_reply(request.core().key_process.call(&command))
                     .await?
                     .signature
             }
@@ -105,7 +105,7 @@ impl Operation for Verify {
                     message,
                     signature,
                 };
-                await_reply(request.kms().key_process.call(&command)).await?;
+                await_reply(request.core().key_process.call(&command)).await?;
             }
             Signer::Store(signer) => {
                 signer.verify(signing.scheme, signing.input, message, signature)?
@@ -160,7 +160,7 @@ impl<'k> Signing<'k> {
         key.require_signing_algorithm(algorithm)?;
         let message_type = message_type.unwrap_or(MessageType::Raw);
         let input = signature_input(key, algorithm, message_type, message)?;
-        let signer = match TokenSigner::of(request.kms(), key)? {
+        let signer = match TokenSigner::of(request.core(), key)? {
             Some(signer) => {
                 signer.note(request.call());
                 Signer::Store(signer)

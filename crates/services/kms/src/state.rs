@@ -6,10 +6,10 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::keys::material;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeyRecord, KeyState};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 
 /// KMS API, EnableKey.
 pub(super) struct EnableKey;
@@ -50,8 +50,8 @@ async fn switch<O: Operation>(
     let key = request.key()?;
     key.require_state(&[KeyState::Enabled, KeyState::Disabled])?;
     if key.record.state != state {
-        let records = &request.kms().records;
-        let record = with_state(request.kms(), key, state).await?;
+        let records = &request.core().records;
+        let record = with_state(request.core(), key, state).await?;
         let changes = records.change_key(Changes::default(), key, &record)?;
         request.commit(changes).await?;
     }
@@ -60,9 +60,9 @@ async fn switch<O: Operation>(
 
 /// Returns the key's record with `state` set, both in the record and in its tokens.
 pub(super) async fn with_state(
-    kms: &Kms,
+    core: &Core,
     key: &Key,
     state: KeyState,
 ) -> Result<KeyRecord, Failure> {
-    material::in_state(kms, key.record.clone(), state).await
+    material::in_state(core, key.record.clone(), state).await
 }

@@ -95,7 +95,7 @@ impl Operation for TagResource {
         transit::require_settings_kept(key, &record.tags)?;
         require_network_permission(request.call(), key, &record.tags)?;
         retirement::require_permission(request.call(), key, &record.tags)?;
-        retirement::require_primary_first(&request.kms().records, key, &record.tags)?;
+        retirement::require_primary_first(&request.core().records, key, &record.tags)?;
         request
             .commit(Changes::default().put_key(Expect::At(key.version), &record))
             .await?;

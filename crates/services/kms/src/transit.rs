@@ -131,7 +131,7 @@ pub(crate) fn require_importer(
     alias: &str,
     key: &Arc<Key>,
 ) -> Result<(), Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let earlier = key_versions::earlier(records, key, alias)?;
     let mut joined = Vec::from_iter(earlier.into_iter().map(|(_, key)| key));
     if let Some(named) = named_alias(alias).filter(|_| key_versions::number(key).is_some()) {

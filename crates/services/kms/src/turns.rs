@@ -16,7 +16,7 @@ pub(crate) async fn to_generate<O: Operation>(
     request: &mut Authorized<'_, O>,
     spec: KeySpec,
 ) -> Result<(), Failure> {
-    if material::turn(request.call().kms, spec).await? {
+    if material::turn(request.call().core, spec).await? {
         reauthorize(request)?;
     }
     Ok(())
@@ -30,7 +30,7 @@ pub(crate) async fn to_use_key<O: Operation>(
         Ok(key) if token_public_key(key).is_none() => key.record.spec,
         _ => return Ok(()),
     };
-    if material::private_key_turn(request.call().kms, spec).await? {
+    if material::private_key_turn(request.call().core, spec).await? {
         reauthorize(request)?;
     }
     Ok(())
@@ -51,15 +51,15 @@ pub(crate) async fn confirm_output<O: Operation>(
     request: &Authorized<'_, O>,
     key: &Key,
 ) -> Result<(), Failure> {
-    let kms = request.kms();
+    let core = request.core();
     let current = key.record.used_materials().next_back();
     let rotation = current.and_then(|material| material.rotated);
-    if !rotation.is_some_and(|mark| kms.may_nodes_lack(&key.propagation, mark.date.into())) {
+    if !rotation.is_some_and(|mark| core.may_nodes_lack(&key.propagation, mark.date.into())) {
         return confirm(request);
     }
-    kms.records.propagate(&key.propagation).await;
+    core.records.propagate(&key.propagation).await;
     // The wait can outlast this node's lease, after which its copy may lack a revocation.
-    if !kms.is_current() {
+    if !core.is_current() {
         return Err(Restriction::Cluster.into());
     }
     require_still_allowed(request)
@@ -73,7 +73,7 @@ fn require_still_allowed<O: Operation>(request: &Authorized<'_, O>) -> Result<()
         if used.name != key.name {
             return Err(Failure::Conflict);
         }
-        require_usable(call.kms, key)?;
+        require_usable(call.core, key)?;
     }
     Ok(())
 }

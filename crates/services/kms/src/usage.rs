@@ -21,7 +21,7 @@ impl Operation for GetKeyLastUsage {
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetKeyLastUsageResponse, Failure> {
         let key = request.key()?;
-        let used = gathering::key_use(request.kms(), &key.name).await?;
+        let used = gathering::key_use(request.core(), &key.name).await?;
         let created = DateType(key.record.created.into());
         Ok(GetKeyLastUsageResponse {
             key_id: Some(key.name.id.as_str().into()),

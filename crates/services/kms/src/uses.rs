@@ -80,7 +80,7 @@ async fn require<O: Operation>(call: &Call<'_>, json: &Json<'_>) -> Result<Cachi
     let input: O::Input = shape::decode_json(json).map_err(|error| error.json())?;
     O::check(&input)?;
     managed_keys::ensure(call, &O::targets(&input)).await?;
-    let failure = match settled(&call.kms.records, || decide::<O>(call, &input)).await {
+    let failure = match settled(&call.core.records, || decide::<O>(call, &input)).await {
         Ok(caching) => return Ok(caching),
         Err(failure) => failure,
     };
@@ -93,12 +93,12 @@ async fn require<O: Operation>(call: &Call<'_>, json: &Json<'_>) -> Result<Cachi
 fn decide<O: Operation>(call: &Call<'_>, input: &O::Input) -> Result<Caching, Failure> {
     call.begin_attempt();
     let request = authorize::<O>(call, input, &O::targets(input))?;
-    require_usable(call.kms, request.key()?)?;
+    require_usable(call.core, request.key()?)?;
     let key = usable_key(&request, KeyUsage::EncryptDecrypt)?;
     key.require_encryption_algorithm(None)?;
     match key.record.key_store {
         Some(_) => Ok(Caching::Forbidden),
-        None if retirement::minimum(&call.kms.records, key)? > 1 => Ok(Caching::Forbidden),
+        None if retirement::minimum(&call.core.records, key)? > 1 => Ok(Caching::Forbidden),
         None => key.material_in_use().map(|_| Caching::Allowed),
     }
 }

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::{Env, Instant};
-use strongroom_core::kms::{DeliveryError, Webhooks};
 use strongroom_core::nodes::Nodes;
+use strongroom_core::unsealed::{DeliveryError, Webhooks};
 use strongroom_health::Finding;
 use strongroom_store::{read_file, replace_file};
 

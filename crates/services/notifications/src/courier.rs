@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_base::Instant;
-use strongroom_core::kms::{DeliveryError, Notification, Webhooks};
 use strongroom_core::runner::Backoff;
+use strongroom_core::unsealed::{DeliveryError, Notification, Webhooks};
 use strongroom_health::{Condition, Finding};
 use tokio::task::JoinHandle;
 

@@ -14,7 +14,7 @@ mod subscription;
 pub mod template;
 
 use strongroom_core::catalog::{Job, Schedule};
-use strongroom_core::kms::Flush;
+use strongroom_core::unsealed::Flush;
 
 pub use events::watcher::Watcher;
 pub use message::test_notification;
@@ -26,10 +26,10 @@ const JOB: &str = "the notifications of events";
 pub const DELIVERY: Job = Job::routine::<events::delivery::Delivery>(JOB);
 
 /// Stores those that are still in memory, before the server seals or stops.
-pub const FINAL_FLUSH: Job = Job::new(JOB, Schedule::StoreFlush, |kms| {
+pub const FINAL_FLUSH: Job = Job::new(JOB, Schedule::StoreFlush, |core| {
     Box::pin(async {
-        match &kms.settings.audit_watcher {
-            Some(watcher) => watcher.flush(kms, Flush::All).await,
+        match &core.settings.audit_watcher {
+            Some(watcher) => watcher.flush(core, Flush::All).await,
             None => Ok(()),
         }
     })

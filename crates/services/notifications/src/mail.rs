@@ -13,7 +13,7 @@ use mail_send::smtp::message::Parameters;
 use mail_send::{Error, SmtpClient, SmtpClientBuilder};
 use strongroom_base::Secret;
 use strongroom_core::catalog::Task;
-use strongroom_core::kms::{DeliveryError, Mailer, Notification, Refusal};
+use strongroom_core::unsealed::{DeliveryError, Mailer, Notification, Refusal};
 use strongroom_http_client::{Trusted, connector};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;

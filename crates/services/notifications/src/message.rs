@@ -5,7 +5,7 @@ use strongroom_audit::cloudtrail::without_controls;
 use strongroom_aws::time::iso8601;
 use strongroom_base::id::uuid;
 use strongroom_base::{Env, UnixMillis};
-use strongroom_core::kms::Notification;
+use strongroom_core::unsealed::Notification;
 
 /// A notification under construction.
 pub(crate) struct Message {

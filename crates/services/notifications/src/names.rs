@@ -2,8 +2,8 @@
 
 use strongroom_base::id::{AccountId, KeyId};
 use strongroom_core::dependents::resolve_key;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::secrets::SecretName;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::ArnParts;
 
 /// The most aliases of one key that an event names.
@@ -51,20 +51,20 @@ pub(crate) fn short_names<'k>(
 }
 
 /// Replaces the ARN of each key by its aliases, if it has any.
-pub(crate) fn with_aliases(kms: &Kms, names: &[String]) -> Vec<String> {
+pub(crate) fn with_aliases(core: &Core, names: &[String]) -> Vec<String> {
     distinct(names.iter().flat_map(|name| {
         // The ARN still identifies the key, so a failure costs only comfort.
-        let aliases = aliases(kms, name).filter(|aliases| !aliases.is_empty());
+        let aliases = aliases(core, name).filter(|aliases| !aliases.is_empty());
         aliases.unwrap_or_else(|| vec![name.clone()])
     }))
 }
 
-fn aliases(kms: &Kms, arn: &str) -> Option<Vec<String>> {
+fn aliases(core: &Core, arn: &str) -> Option<Vec<String>> {
     key_id(arn)?;
     let parts = ArnParts::parse(arn).ok()?;
     let (account, region) = (parts.account.parse().ok()?, parts.region.parse().ok()?);
-    let key = resolve_key(kms, account, &region, arn).ok()??;
-    let page = kms
+    let key = resolve_key(core, account, &region, arn).ok()??;
+    let page = core
         .records
         .list_key_aliases(&key.name, None, ALIASES_MAX)
         .ok()?;

@@ -9,7 +9,7 @@ use serde_json::Value;
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Secret, UnixMillis};
 use strongroom_core::harm::ROUTINE;
-use strongroom_core::kms::{BodyTemplate, Notification};
+use strongroom_core::unsealed::{BodyTemplate, Notification};
 
 pub use ready::{ready_for, ready_names};
 

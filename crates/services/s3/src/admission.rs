@@ -11,11 +11,11 @@ use strongroom_aws::s3::{Code, Error, Operation, Request};
 use strongroom_aws::text::s3 as text;
 use strongroom_base::id::Region;
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::request::settled;
 use strongroom_core::storage::buckets::Bucket;
 use strongroom_core::storage::records::VersioningRecord;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::ArnParts;
 use strongroom_service_kms::uses::Caching;
 
@@ -32,27 +32,27 @@ const INLINE_DELETIONS_MAX: usize = 64;
 
 /// Admits an object or listing request. Checks the signature, the bucket, the policies and the KMS
 /// keys in this order, and returns the first error.
-pub(super) async fn admit(kms: &Kms, admission: &Admit<'_>) -> Result<Admitted, Error> {
+pub(super) async fn admit(core: &Core, admission: &Admit<'_>) -> Result<Admitted, Error> {
     let parsed = Request::parse(&admission.head)?;
     check_details(&parsed, &admission.details)?;
     let name = parsed.address.bucket.as_deref();
-    let bucket = find(kms, name.ok_or(Code::MethodNotAllowed)?);
-    let auth = Authentication::verify(kms, &parsed, &region_of(bucket.as_ref().ok())?).await;
+    let bucket = find(core, name.ok_or(Code::MethodNotAllowed)?);
+    let auth = Authentication::verify(core, &parsed, &region_of(bucket.as_ref().ok())?).await;
     let (bucket, admitted) = match (&bucket, auth) {
         (Err(_), Err(error)) => return Err(error),
         (Err(error), Ok(_)) => return Err(error.clone()),
         (Ok(bucket), Err(error)) => (bucket, Err(error)),
         (Ok(bucket), Ok(auth)) => (
             bucket,
-            admit_authenticated(kms, admission, &parsed, &auth, bucket).await,
+            admit_authenticated(core, admission, &parsed, &auth, bucket).await,
         ),
     };
     admitted.map_err(|error| error.in_region(bucket.record.region.as_str()))
 }
 
 /// Looks up a bucket. Fails with NoSuchBucket.
-pub(super) fn find(kms: &Kms, name: &str) -> Result<Arc<Bucket>, Error> {
-    let found = kms
+pub(super) fn find(core: &Core, name: &str) -> Result<Arc<Bucket>, Error> {
+    let found = core
         .records
         .bucket(name)
         .map_err(|failure| s3_error(&failure))?;
@@ -106,7 +106,7 @@ fn check_details(parsed: &Request, details: &Details) -> Result<(), Error> {
 }
 
 async fn admit_authenticated(
-    kms: &Kms,
+    core: &Core,
     admission: &Admit<'_>,
     parsed: &Request,
     auth: &Authentication,
@@ -115,14 +115,14 @@ async fn admit_authenticated(
     auth.require_region(bucket)?;
     let caller = auth.caller.clone();
     let source_bucket = match &parsed.input.source {
-        Some(source) => kms
+        Some(source) => core
             .records
             .bucket(&source.bucket)
             .map_err(|failure| s3_error(&failure))?,
         None => None,
     };
     let request = ObjectRequest {
-        kms,
+        core,
         admission,
         parsed,
         auth,
@@ -147,17 +147,17 @@ async fn admit_authenticated(
 
 async fn authorize(request: &ObjectRequest<'_>) -> Result<Admitted, Error> {
     let ObjectRequest {
-        kms,
+        core,
         parsed,
         caller,
         ..
     } = request;
     if let Some(form) = &parsed.form {
-        form.check_policy(kms.access_time().seconds())?;
+        form.check_policy(core.access_time().seconds())?;
     }
     check_buckets(request)?;
     check_anonymous(request)?;
-    let allowed = settled(&kms.records, || decision::decide(request)).await;
+    let allowed = settled(&core.records, || decision::decide(request)).await;
     let allowed = allowed.map_err(|failure| s3_error(&failure))?;
     if parsed.route.operation.starts_object() && parsed.input.acl == Acl::Other {
         return Err(Code::AccessControlListNotSupported.into());
@@ -223,9 +223,9 @@ fn forward_session(request: &ObjectRequest<'_>) -> Option<String> {
     regions.dedup();
     Some(
         request
-            .kms
+            .core
             .forwards
-            .begin(&request.kms.env, signer, regions),
+            .begin(&request.core.env, signer, regions),
     )
 }
 
@@ -255,7 +255,7 @@ async fn choose_encryption(
         // With a cached bucket key, the gateway makes no KMS call that would reveal this use.
         if let Some(arn) = key_arn {
             let used = dependents::used_key(&request.bucket.record, arn.clone());
-            used.remember(request.kms).await;
+            used.remember(request.core).await;
         }
     }
     Ok((Some(encryption), caching))

@@ -9,10 +9,10 @@ use strongroom_core::access::guardrails::{Unchanged, existing};
 use strongroom_core::audit::server_events;
 use strongroom_core::dependents::used_keys;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::buckets::bucket_arn;
 use strongroom_core::storage::records::{BucketRecord, VersioningRecord};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 
 use super::buckets::{default_record, is_valid_name};
 use super::dependents::{ANY_KEY, used_key};
@@ -34,9 +34,9 @@ pub struct Adoption {
 }
 
 /// Creates a private bucket with default settings, and audits that as `AdoptBucket`.
-pub async fn adopt(kms: &Kms, adoption: Adoption) -> Result<(), Unchanged> {
+pub async fn adopt(core: &Core, adoption: Adoption) -> Result<(), Unchanged> {
     let refused = |text: &str| Unchanged::Refused(text.to_owned());
-    let account = existing(kms, &adoption.account)?;
+    let account = existing(core, &adoption.account)?;
     let region = adoption
         .region
         .parse()
@@ -44,7 +44,7 @@ pub async fn adopt(kms: &Kms, adoption: Adoption) -> Result<(), Unchanged> {
     if !is_valid_name(&adoption.name) {
         return Err(refused("the bucket name is invalid"));
     }
-    let mut record = default_record(kms, account, region, &adoption.name);
+    let mut record = default_record(core, account, region, &adoption.name);
     record.requires_binding = Some(adoption.id.is_some());
     record.id = adoption.id.unwrap_or(record.id);
     if hex::decode_lower::<16>(&record.id).is_none() {
@@ -55,25 +55,25 @@ pub async fn adopt(kms: &Kms, adoption: Adoption) -> Result<(), Unchanged> {
         Versioning::Enabled => VersioningRecord::Enabled,
         Versioning::Suspended => VersioningRecord::Suspended,
     };
-    let _guard = kms.locks.write(super::BUCKETS_LOCK, &account).await;
-    if kms.records.bucket(&record.name)?.is_some() {
+    let _guard = core.locks.write(super::BUCKETS_LOCK, &account).await;
+    if core.records.bucket(&record.name)?.is_some() {
         return Err(refused("the server already has a bucket of this name"));
     }
-    Ok(insert(kms, &record).await?)
+    Ok(insert(core, &record).await?)
 }
 
-async fn insert(kms: &Kms, bucket: &BucketRecord) -> Result<(), Failure> {
-    kms.check_room()?;
+async fn insert(core: &Core, bucket: &BucketRecord) -> Result<(), Failure> {
+    core.check_room()?;
     // This is stored first, so that the bucket never exists without holding its objects' keys.
-    used_key(bucket, ANY_KEY.to_owned()).remember(kms).await;
-    used_keys::flush(kms).await?;
+    used_key(bucket, ANY_KEY.to_owned()).remember(core).await;
+    used_keys::flush(core).await?;
     let event = Record {
         resources: vec![Resource::new(bucket_arn(&bucket.region, &bucket.name))],
         details: Some(Value::texts([("bucketName", bucket.name.as_str())])),
-        ..server_events::of_account(&kms.env, "AdoptBucket", &bucket.account)?
+        ..server_events::of_account(&core.env, "AdoptBucket", &bucket.account)?
     };
     let changes = Changes::default()
         .create_bucket(bucket)
         .put_outbox(&event.event_id, &server_events::encoded(&event)?);
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }

@@ -10,8 +10,8 @@ use strongroom_base::id::Region;
 use strongroom_core::call::Source;
 use strongroom_core::identity::Caller;
 use strongroom_core::identity::accounts::Unverified;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::buckets::Bucket;
+use strongroom_core::unsealed::Core;
 
 use super::errors::s3_error;
 
@@ -41,24 +41,24 @@ impl Authentication {
     /// Verifies the signature of `request`. `region` applies if the signature has no scope. Fails
     /// if the signature is malformed, expired or wrong.
     pub(super) async fn verify(
-        kms: &Kms,
+        core: &Core,
         request: &Request,
         region: &Region,
     ) -> Result<Self, Error> {
         // A signed header must match the client's clock, whereas a signed URL or form expires.
         let now = match request.header("authorization") {
-            Some(_) => kms.env.clock.now(),
-            None => kms.access_time(),
+            Some(_) => core.env.clock.now(),
+            None => core.access_time(),
         };
         match signature::read(request, now.seconds())? {
             Signature::None => Ok(Self::without_scope(None, SignatureVersion::Unsigned)),
-            Signature::Version4(claim) => Self::verify_v4(kms, request, &claim)
+            Signature::Version4(claim) => Self::verify_v4(core, request, &claim)
                 .await
-                .map_err(|error| with_development_hint(kms, claim.access_key_id, error)),
+                .map_err(|error| with_development_hint(core, claim.access_key_id, error)),
             Signature::Version2(sigv2) => {
                 let message = sigv2.string_to_sign(request);
-                let mut verified = (kms.signers)
-                    .verify_link(kms, &sigv2, message.as_bytes(), region)
+                let mut verified = (core.signers)
+                    .verify_link(core, &sigv2, message.as_bytes(), region)
                     .await;
                 // boto3 signs `/bucket/` but sends `/bucket`.
                 if request.address.key.is_none()
@@ -70,14 +70,14 @@ impl Authentication {
                     )
                 {
                     let message = format!("{message}/");
-                    verified = kms
+                    verified = core
                         .signers
-                        .verify_link(kms, &sigv2, message.as_bytes(), region)
+                        .verify_link(core, &sigv2, message.as_bytes(), region)
                         .await;
                 }
                 let unknown = || {
                     let error = with_development_hint(
-                        kms,
+                        core,
                         sigv2.access_key_id,
                         Code::InvalidAccessKeyId.into(),
                     );
@@ -113,8 +113,8 @@ impl Authentication {
         }
     }
 
-    async fn verify_v4(kms: &Kms, request: &Request, claim: &Claim<'_>) -> Result<Self, Error> {
-        let verified = kms.signers.verify(kms, claim, &claim.region).await;
+    async fn verify_v4(core: &Core, request: &Request, claim: &Claim<'_>) -> Result<Self, Error> {
+        let verified = core.signers.verify(core, claim, &claim.region).await;
         let verified = verified.map_err(|unverified| match unverified {
             Unverified::Refused(failure) => claim.refused_by_s3(request, &failure),
             Unverified::Failed(failure) => s3_error(&failure),
@@ -125,8 +125,8 @@ impl Authentication {
             caller: Some(verified.ok_or_else(unknown)?),
             region: Some(claim.region.clone()),
             signed: SignatureVersion::Version4,
-            chunks: chunks(kms, request, claim),
-            age_millis: Some(kms.env.clock.now().0.saturating_sub(signed_at)),
+            chunks: chunks(core, request, claim),
+            age_millis: Some(core.env.clock.now().0.saturating_sub(signed_at)),
         })
     }
 
@@ -187,24 +187,24 @@ impl Authentication {
     }
 }
 
-fn with_development_hint(kms: &Kms, access_key_id: &str, mut error: Error) -> Error {
+fn with_development_hint(core: &Core, access_key_id: &str, mut error: Error) -> Error {
     let is_refused = matches!(
         error.code,
         Code::InvalidAccessKeyId | Code::InvalidToken | Code::SignatureDoesNotMatch
     );
-    if is_refused && kms.is_placeholder_key(access_key_id) {
+    if is_refused && core.is_placeholder_key(access_key_id) {
         error.message = format!("{} {DEVELOPMENT_CREDENTIALS}", error.message);
     }
     error
 }
 
-fn chunks(kms: &Kms, request: &Request, claim: &Claim<'_>) -> Option<ChunkContext> {
+fn chunks(core: &Core, request: &Request, claim: &Claim<'_>) -> Option<ChunkContext> {
     if !signature::has_signed_chunks(request) {
         return None;
     }
-    let key = kms.signers.key_of(claim)?;
+    let key = core.signers.key_of(claim)?;
     let (_, scope) = claim.credential.split_once('/')?;
-    let key = (kms.forwards).begin_upload(&kms.env, key, claim.timestamp, scope);
+    let key = (core.forwards).begin_upload(&core.env, key, claim.timestamp, scope);
     Some(ChunkContext {
         key,
         seed: claim.signature(),

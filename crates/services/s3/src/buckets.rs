@@ -22,7 +22,6 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::used_keys;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::request;
 use strongroom_core::storage::buckets::{Bucket, bucket_arn};
 use strongroom_core::storage::records::{
@@ -30,6 +29,7 @@ use strongroom_core::storage::records::{
 };
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Cursor;
 
 use super::bucket_operation::{owner, refusal, targets};
@@ -143,10 +143,14 @@ impl Operation for CreateBucket {
         let input = request.input();
         let region = bucket_region(input, &call.region)?;
         let name = input.bucket.as_str();
-        if let Some(known) = call.kms.records.bucket(name)? {
+        if let Some(known) = call.core.records.bucket(name)? {
             return existing_bucket(call, input, &known);
         }
-        let count = call.kms.records.count_buckets(&call.caller.account).await?;
+        let count = call
+            .core
+            .records
+            .count_buckets(&call.caller.account)
+            .await?;
         if count >= BUCKETS_MAX {
             return Err(refusal(Code::TooManyBuckets).into());
         }
@@ -216,25 +220,30 @@ fn existing_bucket(
 fn new_bucket(call: &Call<'_>, input: &CreateBucketRequest, region: Region) -> BucketRecord {
     BucketRecord {
         tags: tags::records(initial_tags(input)),
-        ..default_record(call.kms, call.caller.account, region, input.bucket.as_str())
+        ..default_record(
+            call.core,
+            call.caller.account,
+            region,
+            input.bucket.as_str(),
+        )
     }
 }
 
 /// Returns the record of a private bucket with a new ID.
 pub(super) fn default_record(
-    kms: &Kms,
+    core: &Core,
     account: AccountId,
     region: Region,
     name: &str,
 ) -> BucketRecord {
-    let env = &kms.env;
+    let env = &core.env;
     BucketRecord {
         account,
         region,
         name: name.to_owned(),
         id: hex::encode(&env.random_bytes::<16>()),
         created: env.clock.now().into(),
-        encryption: encryption::default_rule(kms),
+        encryption: encryption::default_rule(core),
         policy: None,
         public_access: Some(PublicAccessRecord::ALL),
         ownership: Some(OwnershipRecord::BucketOwnerEnforced),
@@ -274,7 +283,7 @@ impl Operation for DeleteBucket {
             .commit(Changes::default().delete_bucket(bucket))
             .await?;
         if !call.is_dry_run
-            && let Err(failure) = used_keys::remove_all(call.kms, owner, &bucket.arn()).await
+            && let Err(failure) = used_keys::remove_all(call.core, owner, &bucket.arn()).await
         {
             tracing::warn!(%failure, "cannot forget the keys of a deleted bucket");
         }
@@ -339,7 +348,7 @@ impl Operation for ListBuckets {
         let after = after
             .map(|token| decode_token(token.as_str()))
             .transpose()?;
-        let records = &request.kms().records;
+        let records = &request.core().records;
         let read =
             |after: Option<&Cursor>, limit| records.list_owned_buckets(&account, after, limit);
         let mut owned = scan::all(read).await?;

@@ -14,8 +14,8 @@ use strongroom_aws::shape::{self, NoOutput};
 use strongroom_aws::text::s3 as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::CorsRuleRecord;
+use strongroom_core::unsealed::Core;
 
 use super::bucket_operation::{change, refusal, targets};
 use super::errors::s3_error;
@@ -91,8 +91,8 @@ impl Operation for DeleteBucketCors {
 }
 
 /// Applies the first rule that matches `request`.
-pub(super) fn evaluate(kms: &Kms, request: &MatchCors) -> Result<CorsMatch, Error> {
-    let bucket = kms.records.bucket(&request.bucket);
+pub(super) fn evaluate(core: &Core, request: &MatchCors) -> Result<CorsMatch, Error> {
+    let bucket = core.records.bucket(&request.bucket);
     let bucket = bucket.map_err(|failure| s3_error(&failure))?;
     let rules = bucket
         .as_ref()

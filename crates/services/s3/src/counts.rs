@@ -14,9 +14,9 @@ use strongroom_aws::s3::admission::{ExchangeCounts, Tasks};
 use strongroom_aws::s3::moving::MoveEnd;
 use strongroom_core::call::Source;
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 
 use self::ledger::Ledger;
 pub(crate) use self::ledger::{Answer, Count, Phase, Purpose, Question};
@@ -64,27 +64,27 @@ impl nodes::Message for Forwarded {
 }
 
 /// Handles the requests of other nodes. Does nothing on a single machine.
-pub(crate) fn serve(kms: &Arc<Kms>) {
-    kms.handle(|kms, Forwarded { request }| async move {
+pub(crate) fn serve(core: &Arc<Core>) {
+    core.handle(|core, Forwarded { request }| async move {
         let request: Request = serde_json::from_str(&request).ok()?;
-        let reply = handle(&kms, request).await;
+        let reply = handle(&core, request).await;
         serde_json::to_string(&reply).ok()
     });
 }
 
 /// Takes the report of a gateway that uses `store`, and returns its tasks.
-pub(crate) async fn exchange(kms: &Kms, store: &str, report: ExchangeCounts) -> Tasks {
-    match send(kms, Request::Exchange(store.to_owned(), report)).await {
+pub(crate) async fn exchange(core: &Core, store: &str, report: ExchangeCounts) -> Tasks {
+    match send(core, Request::Exchange(store.to_owned(), report)).await {
         Some(Reply::Tasks(tasks)) => tasks,
         Some(Reply::Answers(_)) | None => Tasks::default(),
     }
 }
 
 /// Returns an answer for each question, and has the counts renewed that are too old for `purpose`.
-pub(crate) async fn ask(kms: &Kms, purpose: Purpose, questions: &[Question]) -> Vec<Answer> {
+pub(crate) async fn ask(core: &Core, purpose: Purpose, questions: &[Question]) -> Vec<Answer> {
     let mut all = Vec::new();
     for questions in questions.chunks(QUESTIONS_MAX) {
-        match send(kms, Request::Ask(purpose, questions.to_vec())).await {
+        match send(core, Request::Ask(purpose, questions.to_vec())).await {
             Some(Reply::Answers(answers)) if answers.len() == questions.len() => {
                 all.extend(answers)
             }
@@ -95,34 +95,34 @@ pub(crate) async fn ask(kms: &Kms, purpose: Purpose, questions: &[Question]) -> 
 }
 
 /// Returns whether a gateway asks this node for tasks, and gets them.
-pub(crate) fn has_gateway(kms: &Kms) -> bool {
-    let ledger = kms.extensions.get::<Mutex<Ledger>>();
-    locked(&ledger).has_gateway(kms.env.clock.monotonic())
+pub(crate) fn has_gateway(core: &Core) -> bool {
+    let ledger = core.extensions.get::<Mutex<Ledger>>();
+    locked(&ledger).has_gateway(core.env.clock.monotonic())
 }
 
 /// Passes the moves of this node to `visit`. Only the leader has any.
-pub(crate) fn with_moves<T>(kms: &Kms, visit: impl FnOnce(&mut Moves<Mover>) -> T) -> T {
-    let moves = kms.extensions.get::<Mutex<Moves<Mover>>>();
+pub(crate) fn with_moves<T>(core: &Core, visit: impl FnOnce(&mut Moves<Mover>) -> T) -> T {
+    let moves = core.extensions.get::<Mutex<Moves<Mover>>>();
     visit(&mut locked(&moves))
 }
 
 /// Takes a gateway's report on the move `id`, and discards the counts that it has made wrong. Its end
 /// discards them too, because the caller's next search must wait for a count that began after it.
-pub(crate) fn report_move(kms: &Kms, id: &str, moved: u64, end: Option<MoveEnd>) {
+pub(crate) fn report_move(core: &Core, id: &str, moved: u64, end: Option<MoveEnd>) {
     let outdates_counts = moved > 0 || end.is_some();
-    let task = with_moves(kms, |moves| moves.report(id, moved, end).cloned());
+    let task = with_moves(core, |moves| moves.report(id, moved, end).cloned());
     if let Some(task) = task.filter(|_| outdates_counts) {
-        let ledger = kms.extensions.get::<Mutex<Ledger>>();
+        let ledger = core.extensions.get::<Mutex<Ledger>>();
         for key_arn in [task.source, task.destination] {
-            locked(&ledger).discard(kms.env.clock.monotonic(), &task.bucket.id, key_arn);
+            locked(&ledger).discard(core.env.clock.monotonic(), &task.bucket.id, key_arn);
         }
     }
 }
 
 /// Returns `None` if the leader does not answer, as one of an earlier release does not.
-async fn send(kms: &Kms, request: Request) -> Option<Reply> {
-    let Some(nodes) = kms.nodes() else {
-        return Some(handle(kms, request).await);
+async fn send(core: &Core, request: Request) -> Option<Reply> {
+    let Some(nodes) = core.nodes() else {
+        return Some(handle(core, request).await);
     };
     let (leader, request) = (nodes.leader()?, serde_json::to_string(&request).ok()?);
     let message = Forwarded { request };
@@ -130,15 +130,15 @@ async fn send(kms: &Kms, request: Request) -> Option<Reply> {
     serde_json::from_str(&reply).ok()
 }
 
-async fn handle(kms: &Kms, request: Request) -> Reply {
-    let (ledger, env) = (kms.extensions.get::<Mutex<Ledger>>(), &kms.env);
+async fn handle(core: &Core, request: Request) -> Reply {
+    let (ledger, env) = (core.extensions.get::<Mutex<Ledger>>(), &core.env);
     match request {
         Request::Exchange(store, report) => {
             let (gateway, now) = (report.gateway.clone(), env.clock.monotonic());
             let mut ledger = locked(&ledger);
             let counts = ledger.exchange(env, store, report);
             let moves = match ledger.has_gateway(now) {
-                true => with_moves(kms, |it| it.assign(now, &gateway, |id| ledger.knows(id))),
+                true => with_moves(core, |it| it.assign(now, &gateway, |id| ledger.knows(id))),
                 false => Vec::new(),
             };
             Reply::Tasks(Tasks { counts, moves })

@@ -61,10 +61,10 @@ pub(super) fn decide(request: &ObjectRequest<'_>) -> Result<Allowed, Failure> {
 
 impl<'r> Evaluation<'r> {
     fn new(request: &'r ObjectRequest<'r>) -> Result<Self, Failure> {
-        let records = &request.kms.records;
+        let records = &request.core.records;
         let caller = request.caller.now(records)?;
         let requester = Requester {
-            kms: request.kms,
+            core: request.core,
             region: &request.bucket.record.region,
             source: &request.source,
             policies: policies_of(records, &caller)?,

@@ -22,7 +22,6 @@ use strongroom_core::dependents::policies::extend_to_successor;
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search, resolve_key};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::storage::buckets::{Bucket, bucket_arn};
 use strongroom_core::storage::key::{Key, KeyName};
@@ -30,6 +29,7 @@ use strongroom_core::storage::records::{
     BucketRecord, EncryptionKeys, KeySpec, KeyState, OwnedBucketRecord,
 };
 use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::ArnParts;
 use strongroom_store::{Cursor, Table};
 
@@ -64,24 +64,24 @@ pub(crate) const BUCKETS: Kind = Kind {
 /// Remembers the key of a successful KMS call, if the gateway made it for an object.
 pub async fn remember_key_of(call: &Call<'_>) {
     if let Some(used) = used_by(call) {
-        used.remember(call.kms).await;
+        used.remember(call.core).await;
     }
 }
 
 /// Remembers the default keys, under which an earlier version may have written objects.
-pub(crate) async fn remember_default_keys(kms: &Kms) -> Result<(), Failure> {
+pub(crate) async fn remember_default_keys(core: &Core) -> Result<(), Failure> {
     let read = |after: Option<&Cursor>, limit| {
-        Ok(kms
+        Ok(core
             .records
             .list_readable(Table::Buckets, &[], after, limit)?
             .without_versions())
     };
     let remember = |bucket: BucketRecord| {
         // A damaged record has its own condition.
-        if let Ok(Some(key)) = default_key(kms, &bucket)
-            && !matches!(kms.records.key_usage(&key.name), Ok(None))
+        if let Ok(Some(key)) = default_key(core, &bucket)
+            && !matches!(core.records.key_usage(&key.name), Ok(None))
         {
-            used_key(&bucket, key.arn.clone()).enqueue(kms);
+            used_key(&bucket, key.arn.clone()).enqueue(core);
         }
         ControlFlow::Continue(())
     };
@@ -107,7 +107,7 @@ fn used_by(call: &Call<'_>) -> Option<UsedKeyRecord> {
     let Json::String(arn) = input.get("EncryptionContext")?.get(ARN)? else {
         return None;
     };
-    let bucket = call.kms.records.bucket(bucket_name(arn)?).ok()??;
+    let bucket = call.core.records.bucket(bucket_name(arn)?).ok()??;
     let mut key_arn = None;
     call.with_touched_keys(|keys| key_arn = keys.first().map(KeyName::arn));
     Some(used_key(&bucket.record, key_arn?))
@@ -124,36 +124,36 @@ fn bucket_of(work: Move<'_>) -> Result<Option<Arc<Bucket>>, Failure> {
     let Some(name) = bucket_name(work.resource_arn) else {
         return Ok(None);
     };
-    Ok(work.call.kms.records.bucket(name)?.filter(|bucket| {
+    Ok(work.call.core.records.bucket(name)?.filter(|bucket| {
         bucket.record.account == work.call.caller.account
             && bucket.record.region == work.source.name.region
             && bucket.arn() == work.resource_arn
     }))
 }
 
-fn default_key(kms: &Kms, bucket: &BucketRecord) -> Result<Option<Arc<Key>>, Failure> {
+fn default_key(core: &Core, bucket: &BucketRecord) -> Result<Option<Arc<Key>>, Failure> {
     if bucket.encryption.keys != EncryptionKeys::Kms {
         return Ok(None);
     }
     let key_id = bucket.encryption.kms_key.as_deref().unwrap_or(AWS_KEY);
-    resolve_key(kms, bucket.account, &bucket.region, key_id)
+    resolve_key(core, bucket.account, &bucket.region, key_id)
 }
 
 fn visit_bucket(search: &mut Search<'_>, owned: OwnedBucketRecord) -> Result<(), Failure> {
-    let Some(bucket) = search.kms.records.bucket(&owned.name)? else {
+    let Some(bucket) = search.core.records.bucket(&owned.name)? else {
         return Ok(());
     };
     if !is_visible(search, &bucket)? {
         return Ok(());
     }
-    if let Some(key) = default_key(search.kms, &bucket.record)? {
+    if let Some(key) = default_key(search.core, &bucket.record)? {
         search.add(&key.arn, dependent(&bucket, None));
     }
     // Without a redirect, its policy could deny the first write under the successor.
     if search.is_for_moving()
         && let [key] = search.keys
-        && has_policy_for(search.kms, &bucket.record, key)
-        && !may_have_objects(search.kms, &bucket.record, key)?
+        && has_policy_for(search.core, &bucket.record, key)
+        && !may_have_objects(search.core, &bucket.record, key)?
     {
         let mut unused = dependent(&bucket, None);
         unused.is_live = false;
@@ -163,24 +163,24 @@ fn visit_bucket(search: &mut Search<'_>, owned: OwnedBucketRecord) -> Result<(),
 }
 
 /// Returns whether the bucket's policy treats `key` differently from a successor.
-fn has_policy_for(kms: &Kms, bucket: &BucketRecord, key: &Key) -> bool {
+fn has_policy_for(core: &Core, bucket: &BucketRecord, key: &Key) -> bool {
     bucket.policy.as_deref().is_some_and(|document| {
         let mut successor = key.name.clone();
-        successor.id = KeyId::generate(&*kms.env.random);
+        successor.id = KeyId::generate(&*core.env.random);
         extend_to_successor(document, &key.name, &successor).is_some()
     })
 }
 
 /// Returns whether `key` is the bucket's default, or the bucket has used it or is adopted.
-fn may_have_objects(kms: &Kms, bucket: &BucketRecord, key: &Key) -> Result<bool, Failure> {
-    Ok(has_record(kms, bucket, &key.arn)?
-        || has_record(kms, bucket, ANY_KEY)?
-        || default_key(kms, bucket)?.is_some_and(|default| default.arn == key.arn))
+fn may_have_objects(core: &Core, bucket: &BucketRecord, key: &Key) -> Result<bool, Failure> {
+    Ok(has_record(core, bucket, &key.arn)?
+        || has_record(core, bucket, ANY_KEY)?
+        || default_key(core, bucket)?.is_some_and(|default| default.arn == key.arn))
 }
 
-fn has_record(kms: &Kms, bucket: &BucketRecord, key_arn: &str) -> Result<bool, Failure> {
+fn has_record(core: &Core, bucket: &BucketRecord, key_arn: &str) -> Result<bool, Failure> {
     let used = used_key(bucket, key_arn.to_owned());
-    Ok(used.removal(kms)?.is_some())
+    Ok(used.removal(core)?.is_some())
 }
 
 /// Adds the buckets that have used a key other than their default, unless a count has cleared them.
@@ -209,7 +209,7 @@ async fn add_counted(search: &mut Search<'_>) -> Result<(), Failure> {
         None => Purpose::Watch,
     };
     let questions = questions(search, &uses);
-    let answers = counts::ask(search.kms, purpose, &questions).await;
+    let answers = counts::ask(search.core, purpose, &questions).await;
     for ((bucket, key_arn), answer) in uses.into_iter().zip(answers) {
         let note = match answer {
             Answer::Unneeded => continue,
@@ -244,7 +244,7 @@ fn bucket_to_count(
 ) -> Result<Option<Arc<Bucket>>, Failure> {
     if (used.key_arn == ANY_KEY || search.wants(&used.key_arn))
         && let Some(name) = bucket_name(&used.resource_arn)
-        && let Some(bucket) = search.kms.records.bucket(name)?
+        && let Some(bucket) = search.core.records.bucket(name)?
         && bucket.record.account == used.account
         && is_visible(search, &bucket)?
     {
@@ -267,12 +267,13 @@ fn keys_to_count(
     });
     let mut key_arns = if key_arn == ANY_KEY {
         candidates.map(|key| key.arn.clone()).collect()
-    } else if has_record(search.kms, bucket, ANY_KEY)? && candidates.any(|key| key.arn == key_arn) {
+    } else if has_record(search.core, bucket, ANY_KEY)? && candidates.any(|key| key.arn == key_arn)
+    {
         Vec::new()
     } else {
         vec![key_arn]
     };
-    if let Ok(Some(default)) = default_key(search.kms, bucket) {
+    if let Ok(Some(default)) = default_key(search.core, bucket) {
         key_arns.retain(|arn| *arn != default.arn);
     }
     Ok(key_arns)
@@ -281,7 +282,7 @@ fn keys_to_count(
 fn questions(search: &Search<'_>, uses: &[(Arc<Bucket>, String)]) -> Vec<Question> {
     let keys = search.keys.iter();
     let phases: BTreeMap<&str, Phase> = keys
-        .map(|key| (key.arn.as_str(), phase(search.kms, key)))
+        .map(|key| (key.arn.as_str(), phase(search.core, key)))
         .collect();
     let question = |(bucket, key_arn): &(Arc<Bucket>, String)| Question {
         bucket: to_gateway_bucket(bucket),
@@ -294,9 +295,9 @@ fn questions(search: &Search<'_>, uses: &[(Arc<Bucket>, String)]) -> Vec<Questio
     uses.iter().map(question).collect()
 }
 
-fn phase(kms: &Kms, key: &Key) -> Phase {
+fn phase(core: &Core, key: &Key) -> Phase {
     match (key.record.state, key.record.deletion) {
-        (KeyState::PendingDeletion, Some(date)) if kms.is_window_over(date) => Phase::Due(date.0),
+        (KeyState::PendingDeletion, Some(date)) if core.is_window_over(date) => Phase::Due(date.0),
         (KeyState::PendingDeletion | KeyState::PendingReplicaDeletion, date) => {
             Phase::Pending(date.map(|date| date.0))
         }

@@ -14,19 +14,19 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::s3 as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{EncryptionKeys, EncryptionRuleRecord};
+use strongroom_core::unsealed::Core;
 
 use super::bucket_operation::{change, refusal, targets};
 
 /// Returns the rule of a new bucket. AWS has blocked SSE-C by default since April 2026, but a
 /// development server allows it because older tutorials rely on it.
-pub(super) fn default_rule(kms: &Kms) -> EncryptionRuleRecord {
+pub(super) fn default_rule(core: &Core) -> EncryptionRuleRecord {
     EncryptionRuleRecord {
         keys: EncryptionKeys::Owned,
         kms_key: None,
         uses_bucket_key: false,
-        blocks_customer_keys: kms.settings.development.is_none(),
+        blocks_customer_keys: core.settings.development.is_none(),
     }
 }
 

@@ -7,7 +7,7 @@ use strongroom_aws::s3::{Code, Error, Operation};
 use strongroom_core::audit::data_event::DataEvent;
 use strongroom_core::audit::pending_events::{Events, Full, Subject};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudtrail::data_events::{self, ObjectCall, truncate, write_all};
 
 use super::errors::s3_error;
@@ -35,9 +35,9 @@ pub(super) fn begin(request: &ObjectRequest<'_>) -> Result<bool, Error> {
     if events.is_empty() {
         return Ok(false);
     }
-    let kms = request.kms;
-    let added = kms.pending_events.add(
-        kms.env.clock.monotonic(),
+    let core = request.core;
+    let added = core.pending_events.add(
+        core.env.clock.monotonic(),
         &request.admission.request_id,
         events,
     );
@@ -49,22 +49,22 @@ pub(super) async fn record_refusal(
     request: &ObjectRequest<'_>,
     error: &Error,
 ) -> Result<(), Error> {
-    let kms = request.kms;
+    let core = request.core;
     let selected = select(request).map_err(|failure| s3_error(&failure))?;
-    let mut events = kms
+    let mut events = core
         .pending_events
         .take(&request.admission.request_id)
         .unwrap_or_default();
     events.extend(selected);
     let events = events.into_values().map(|event| (event, failed(error)));
-    write_all(kms, events.collect())
+    write_all(core, events.collect())
         .await
         .map_err(|failure| s3_error(&failure))
 }
 
 /// Writes the events of an admitted request. Fails with ServiceUnavailable if a restart lost them.
-pub(super) async fn finish(kms: &Kms, report: &ReportOutcome) -> Result<(), Error> {
-    let events = kms.pending_events.take(&report.request_id);
+pub(super) async fn finish(core: &Core, report: &ReportOutcome) -> Result<(), Error> {
+    let events = core.pending_events.take(&report.request_id);
     let events = events.ok_or(Code::ServiceUnavailable)?.into_iter();
     let events = events.map(|(subject, mut event)| {
         if matches!(subject, Subject::Request) && !report.response_headers.is_empty() {
@@ -75,25 +75,25 @@ pub(super) async fn finish(kms: &Kms, report: &ReportOutcome) -> Result<(), Erro
         }
         (event, outcome(report, subject))
     });
-    write_all(kms, events.collect())
+    write_all(core, events.collect())
         .await
         .map_err(|failure| s3_error(&failure))
 }
 
 /// Writes the events whose outcome the gateway has not reported in time.
-pub(crate) async fn write_overdue(kms: &Kms) -> Result<(), Failure> {
-    let events = kms.pending_events.take_overdue(kms.env.clock.monotonic());
-    write_without_outcome(kms, events).await
+pub(crate) async fn write_overdue(core: &Core) -> Result<(), Failure> {
+    let events = core.pending_events.take_overdue(core.env.clock.monotonic());
+    write_without_outcome(core, events).await
 }
 
 /// Writes the events of all running requests, which a stop or a seal would lose.
-pub(crate) async fn flush(kms: &Kms) -> Result<(), Failure> {
-    write_without_outcome(kms, kms.pending_events.take_all()).await
+pub(crate) async fn flush(core: &Core) -> Result<(), Failure> {
+    write_without_outcome(core, core.pending_events.take_all()).await
 }
 
-async fn write_without_outcome(kms: &Kms, events: Vec<DataEvent>) -> Result<(), Failure> {
+async fn write_without_outcome(core: &Core, events: Vec<DataEvent>) -> Result<(), Failure> {
     write_all(
-        kms,
+        core,
         events.into_iter().map(|event| (event, unknown())).collect(),
     )
     .await
@@ -125,7 +125,7 @@ fn select(request: &ObjectRequest<'_>) -> Result<Events<DataEvent>, Failure> {
     };
     let mut events = Events::new();
     let mut add = |subject, call: &ObjectCall<'_>| -> Result<(), Failure> {
-        events.extend(data_events::select(request.kms, call)?.map(|event| (subject, event)));
+        events.extend(data_events::select(request.core, call)?.map(|event| (subject, event)));
         Ok(())
     };
     add(Subject::Request, &call)?;

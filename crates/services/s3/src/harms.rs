@@ -87,5 +87,5 @@ fn former_policy(subject: &Subject<'_>) -> Option<String> {
 
 fn former(subject: &Subject<'_>) -> Option<Arc<Bucket>> {
     let name = subject.parameter("bucketName")?;
-    subject.kms?.records.bucket(name).ok()?
+    subject.core?.records.bucket(name).ok()?
 }

@@ -8,9 +8,9 @@ use strongroom_base::id::{Region, uuid};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::request::{self, Run, nested};
+use strongroom_core::unsealed::Core;
 use strongroom_service_kms::uses::Caching;
 use strongroom_service_kms::{SERVICE as KMS, uses};
 
@@ -24,7 +24,7 @@ pub(super) const KEY_SPEC: (&str, &str) = ("KeySpec", "AES_256");
 
 /// The caller on whose behalf S3 uses KMS.
 pub(super) struct KmsCaller<'c> {
-    pub kms: &'c Kms,
+    pub core: &'c Core,
     pub caller: &'c Caller,
     pub region: &'c Region,
 }
@@ -95,7 +95,7 @@ pub(super) async fn send(
     key: &KmsKey,
     member: (&'static str, &str),
 ) -> Result<Vec<u8>, Failure> {
-    let request_id = uuid(&*caller.kms.env.random);
+    let request_id = uuid(&*caller.core.env.random);
     let (call, run) = caller.prepare(operation, &request_id, input(key, member))?;
     request::answer(&call, run).await
 }
@@ -108,11 +108,13 @@ impl<'c> KmsCaller<'c> {
         request_id: &'c str,
         input: Json<'c>,
     ) -> Result<(Call<'c>, Run), Failure> {
-        let row = self.kms.catalog.find(&KMS, operation);
+        let row = self.core.catalog.find(&KMS, operation);
         let row = row.ok_or(Cause::Invariant("KMS lacks an operation"))?;
         let (caller, region) = (self.caller.clone(), self.region.clone());
         let (source, input) = (nested::source(PRINCIPAL), Input::Json(input));
-        let call = Call::new(self.kms, &row.op, caller, region, request_id, source, input);
+        let call = Call::new(
+            self.core, &row.op, caller, region, request_id, source, input,
+        );
         Ok((call, row.run))
     }
 }
@@ -124,7 +126,7 @@ fn call<'c>(
     region: &'c Region,
 ) -> Result<Call<'c>, Error> {
     let caller = KmsCaller {
-        kms: request.kms,
+        core: request.core,
         caller: &request.caller,
         region,
     };

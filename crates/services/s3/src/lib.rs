@@ -41,25 +41,25 @@ mod unsupported_settings;
 
 /// The operations and background work of S3.
 pub static DEFINITION: Definition = Definition {
-    prepare: |kms| {
+    prepare: |core| {
         Box::pin(async {
-            if let Err(failure) = owned_keys::prepare(kms).await {
+            if let Err(failure) = owned_keys::prepare(core).await {
                 tracing::warn!(%failure, "the SSE-S3 key will be created on first use instead");
             }
         })
     },
     serve_nodes: messages::serve_nodes,
     jobs: &[
-        Job::new("the default keys of buckets", Schedule::Start, |kms| {
-            Box::pin(dependents::remember_default_keys(kms))
+        Job::new("the default keys of buckets", Schedule::Start, |core| {
+            Box::pin(dependents::remember_default_keys(core))
         })
         .even_on_hold(),
-        Job::new("overdue data events", Schedule::Minute, |kms| {
-            Box::pin(events::write_overdue(kms))
+        Job::new("overdue data events", Schedule::Minute, |core| {
+            Box::pin(events::write_overdue(core))
         })
         .even_on_hold(),
-        Job::new("pending data events", Schedule::LocalFlush, |kms| {
-            Box::pin(events::flush(kms))
+        Job::new("pending data events", Schedule::LocalFlush, |core| {
+            Box::pin(events::flush(core))
         })
         .even_on_hold(),
     ],

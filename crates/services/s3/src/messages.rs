@@ -26,13 +26,13 @@ use strongroom_base::id::uuid;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Cause;
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes;
 use strongroom_core::operation::{AuditClass, Input};
 use strongroom_core::request;
 use strongroom_core::storage::buckets::Bucket;
 use strongroom_core::threads::join::join_all;
 use strongroom_core::threads::uncopied;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::StoreError;
 use zeroize::Zeroize;
@@ -62,15 +62,15 @@ impl nodes::Message for ChangeBucket {
 }
 
 /// Handles what other nodes leave to the leader. Does nothing on a single machine.
-pub(crate) fn serve_nodes(kms: &Arc<Kms>) {
-    owned_keys::serve(kms);
-    counts::serve(kms);
-    versions::serve(kms);
-    kms.handle(|kms, ChangeBucket { path, body }| async move {
-        let _lead = kms.lead_forwarded_call()?;
-        let reply = answer_bucket_request(&kms, &path, &decode(&body).ok()?).await;
+pub(crate) fn serve_nodes(core: &Arc<Core>) {
+    owned_keys::serve(core);
+    counts::serve(core);
+    versions::serve(core);
+    core.handle(|core, ChangeBucket { path, body }| async move {
+        let _lead = core.lead_forwarded_call()?;
+        let reply = answer_bucket_request(&core, &path, &decode(&body).ok()?).await;
         // As for any change, a retry must not be answered before all nodes have its result.
-        kms.nodes()?.settle().await;
+        core.nodes()?.settle().await;
         Some(serde_json::to_string(&reply).unwrap_or_default())
     });
 }
@@ -88,35 +88,35 @@ pub fn begins_request(path: &str) -> bool {
 
 /// Handles the message posted to `path`, and returns the status and body of the reply.
 pub async fn handle(
-    kms: &Kms,
+    core: &Core,
     (path, headers): (&str, &HeaderMap),
     body: &[u8],
 ) -> (StatusCode, Vec<u8>) {
     let store = headers.get(STORE_HEADER).and_then(|it| it.to_str().ok());
     if ![CheckStore::PATH, ClaimStore::PATH, ExchangeCounts::PATH].contains(&path)
-        && let Err(error) = object_store::require(kms, store).await
+        && let Err(error) = object_store::require(core, store).await
     {
         return refusal(&error);
     }
     let result = match path {
-        CheckStore::PATH => match object_store::check(kms, store) {
+        CheckStore::PATH => match object_store::check(core, store) {
             Ok(check) => encode::<CheckStore>(&check),
             Err(failure) => Err(s3_error(&failure)),
         },
-        ClaimStore::PATH => claim_store(kms, store, body).await,
-        ExchangeCounts::PATH => exchange_counts(kms, store, body).await,
-        AdmitAll::PATH => admit_all(kms, body).await,
-        AdmitMoves::PATH => versions::send(kms, MoveMessage::Admit(body.to_vec())).await,
-        ReportMoves::PATH => versions::send(kms, MoveMessage::Report(body.to_vec())).await,
-        FindRegion::PATH => find_region(kms, body),
-        ReportOutcome::PATH => report_outcome(kms, body).await,
+        ClaimStore::PATH => claim_store(core, store, body).await,
+        ExchangeCounts::PATH => exchange_counts(core, store, body).await,
+        AdmitAll::PATH => admit_all(core, body).await,
+        AdmitMoves::PATH => versions::send(core, MoveMessage::Admit(body.to_vec())).await,
+        ReportMoves::PATH => versions::send(core, MoveMessage::Report(body.to_vec())).await,
+        FindRegion::PATH => find_region(core, body),
+        ReportOutcome::PATH => report_outcome(core, body).await,
         MatchCors::PATH => {
-            decode(body).and_then(|message| encode::<MatchCors>(&cors::evaluate(kms, &message)?))
+            decode(body).and_then(|message| encode::<MatchCors>(&cors::evaluate(core, &message)?))
         }
-        BucketRequest::PATH | DryRun::PATH => bucket_request(kms, path, body).await,
-        VerifyChunks::PATH => decode(body).and_then(|message| verify_chunks(kms, &message)),
-        GenerateOwnedKey::PATH => generate_key(kms, body).await,
-        UnwrapOwnedKey::PATH => unwrap_key(kms, body).await,
+        BucketRequest::PATH | DryRun::PATH => bucket_request(core, path, body).await,
+        VerifyChunks::PATH => decode(body).and_then(|message| verify_chunks(core, &message)),
+        GenerateOwnedKey::PATH => generate_key(core, body).await,
+        UnwrapOwnedKey::PATH => unwrap_key(core, body).await,
         _ => Err(Code::MethodNotAllowed.into()),
     };
     result.map_or_else(|error| refusal(&error), |body| (StatusCode::OK, body))
@@ -139,45 +139,45 @@ fn encode<M: Message>(reply: &M::Reply) -> Result<Vec<u8>, Error> {
         .map_err(|_| s3_error(&Cause::Encoding("a reply to the gateway").into()))
 }
 
-async fn claim_store(kms: &Kms, store: Option<&str>, body: &[u8]) -> Result<Vec<u8>, Error> {
+async fn claim_store(core: &Core, store: Option<&str>, body: &[u8]) -> Result<Vec<u8>, Error> {
     let ClaimStore { found } = decode(body)?;
-    let claimed = object_store::claim(kms, store, found.as_ref()).await;
+    let claimed = object_store::claim(core, store, found.as_ref()).await;
     claimed.map_err(|failure| s3_error(&failure))?;
-    object_store::require(kms, store).await?;
+    object_store::require(core, store).await?;
     encode::<ClaimStore>(&Done {})
 }
 
 /// Ignores a gateway with another store. A periodic message must neither record its store nor log it.
-async fn exchange_counts(kms: &Kms, store: Option<&str>, body: &[u8]) -> Result<Vec<u8>, Error> {
+async fn exchange_counts(core: &Core, store: Option<&str>, body: &[u8]) -> Result<Vec<u8>, Error> {
     let report: ExchangeCounts = decode(body)?;
-    if !matches!(object_store::is_accepted(kms, store), Ok(true)) {
+    if !matches!(object_store::is_accepted(core, store), Ok(true)) {
         return Err(Error::new(Code::ServiceUnavailable, text::OTHER_STORE));
     }
-    let tasks = counts::exchange(kms, store.unwrap_or_default(), report).await;
+    let tasks = counts::exchange(core, store.unwrap_or_default(), report).await;
     encode::<ExchangeCounts>(&tasks)
 }
 
-async fn admit_all(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+async fn admit_all(core: &Core, body: &[u8]) -> Result<Vec<u8>, Error> {
     let AdmitAll(batch) = decode(body)?;
     // A batch mixes accounts, so the waits of refusals for the audit log must not add up.
-    let results = join_all(batch.iter().map(|admission| admit(kms, admission))).await;
+    let results = join_all(batch.iter().map(|admission| admit(core, admission))).await;
     encode::<AdmitAll>(&results)
 }
 
-fn find_region(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+fn find_region(core: &Core, body: &[u8]) -> Result<Vec<u8>, Error> {
     let FindRegion { bucket } = decode(body)?;
-    encode::<FindRegion>(&find(kms, &bucket)?.record.region.to_string())
+    encode::<FindRegion>(&find(core, &bucket)?.record.region.to_string())
 }
 
-async fn report_outcome(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+async fn report_outcome(core: &Core, body: &[u8]) -> Result<Vec<u8>, Error> {
     let report: ReportOutcome = decode(body)?;
-    events::finish(kms, &report).await?;
+    events::finish(core, &report).await?;
     encode::<ReportOutcome>(&Done {})
 }
 
 /// Fails with SignatureDoesNotMatch, also if the upload's signing key has expired.
-fn verify_chunks(kms: &Kms, message: &VerifyChunks) -> Result<Vec<u8>, Error> {
-    let upload = kms.forwards.upload(&kms.env, &message.claim.key);
+fn verify_chunks(core: &Core, message: &VerifyChunks) -> Result<Vec<u8>, Error> {
+    let upload = core.forwards.upload(&core.env, &message.claim.key);
     let upload = upload.ok_or(Code::SignatureDoesNotMatch)?;
     let (timestamp, scope) = (upload.timestamp, &upload.scope);
     let mut chunks = Chunks::after(&upload.key, timestamp, scope, &message.claim.seed);
@@ -190,16 +190,16 @@ fn verify_chunks(kms: &Kms, message: &VerifyChunks) -> Result<Vec<u8>, Error> {
     encode::<VerifyChunks>(&Done {})
 }
 
-async fn generate_key(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+async fn generate_key(core: &Core, body: &[u8]) -> Result<Vec<u8>, Error> {
     let GenerateOwnedKey { bucket } = decode(body)?;
-    let generated = owned_keys::generate(kms, &bucket).await;
+    let generated = owned_keys::generate(core, &bucket).await;
     encode_and_zeroize(generated.map_err(|failure| s3_error(&failure))?)
 }
 
 /// Fails with AccessDenied if the key was not generated for this bucket ID.
-async fn unwrap_key(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+async fn unwrap_key(core: &Core, body: &[u8]) -> Result<Vec<u8>, Error> {
     let UnwrapOwnedKey { bucket, sealed } = decode(body)?;
-    let opened = owned_keys::unwrap(kms, &bucket, &sealed).await;
+    let opened = owned_keys::unwrap(core, &bucket, &sealed).await;
     let opened = opened.map_err(|failure| s3_error(&failure))?;
     encode_and_zeroize(opened.ok_or(Code::AccessDenied)?)
 }
@@ -211,10 +211,10 @@ fn encode_and_zeroize(mut key: OwnedKey) -> Result<Vec<u8>, Error> {
 }
 
 /// Executes a bucket operation: a read here, and a change on the leader.
-async fn bucket_request(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
+async fn bucket_request(core: &Core, path: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
     let message: BucketRequest = decode(body)?;
-    let Some(nodes) = kms.nodes().filter(|_| is_change(kms, &message)) else {
-        return encode::<BucketRequest>(&answer_bucket_request(kms, path, &message).await);
+    let Some(nodes) = core.nodes().filter(|_| is_change(core, &message)) else {
+        return encode::<BucketRequest>(&answer_bucket_request(core, path, &message).await);
     };
     let (path, body) = (path.to_owned(), body.to_vec());
     match nodes.ask_leader(&ChangeBucket { path, body }).await {
@@ -226,36 +226,36 @@ async fn bucket_request(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, E
 
 /// Executes a bucket operation that changes nothing, for a client that bypasses the gateway. Any
 /// other operation fails with MethodNotAllowed.
-pub async fn read_bucket(kms: &Kms, head: Head, body: Vec<u8>) -> BucketResponse {
+pub async fn read_bucket(core: &Core, head: Head, body: Vec<u8>) -> BucketResponse {
     let message = BucketRequest { head, body };
-    if is_change(kms, &message) {
-        let request_id = uuid(&*kms.env.random);
+    if is_change(core, &message) {
+        let request_id = uuid(&*core.env.random);
         return error_response(
-            kms,
+            core,
             &message,
             &Code::MethodNotAllowed.into(),
             &request_id,
             "",
         );
     }
-    answer_bucket_request(kms, BucketRequest::PATH, &message).await
+    answer_bucket_request(core, BucketRequest::PATH, &message).await
 }
 
-fn is_change(kms: &Kms, message: &BucketRequest) -> bool {
+fn is_change(core: &Core, message: &BucketRequest) -> bool {
     let request = Request::parse(&message.head).ok();
-    let known = request.and_then(|it| kms.catalog.find(&SERVICE, it.route.operation.name()));
+    let known = request.and_then(|it| core.catalog.find(&SERVICE, it.route.operation.name()));
     known.is_some_and(|known| known.op.audit == AuditClass::Mutation)
 }
 
 /// Errors become part of the response for the client.
-async fn answer_bucket_request(kms: &Kms, path: &str, message: &BucketRequest) -> BucketResponse {
-    let request_id = uuid(&*kms.env.random);
+async fn answer_bucket_request(core: &Core, path: &str, message: &BucketRequest) -> BucketResponse {
+    let request_id = uuid(&*core.env.random);
     let host_id = STANDARD.encode(sha256(&[request_id.as_bytes()]));
     let (result, is_uncopied) =
-        uncopied::watch(pin!(execute(kms, path, message, &request_id))).await;
+        uncopied::watch(pin!(execute(core, path, message, &request_id))).await;
     let mut response = match result {
         Ok(response) => response,
-        Err(error) => error_response(kms, message, &error, &request_id, &host_id),
+        Err(error) => error_response(core, message, &error, &request_id, &host_id),
     };
     let ids = [("x-amz-request-id", request_id), ("x-amz-id-2", host_id)];
     let ids = ids.map(|(name, id)| (name.to_owned(), id));
@@ -268,7 +268,7 @@ async fn answer_bucket_request(kms: &Kms, path: &str, message: &BucketRequest) -
 }
 
 fn error_response(
-    kms: &Kms,
+    core: &Core,
     message: &BucketRequest,
     error: &Error,
     request_id: &str,
@@ -277,7 +277,7 @@ fn error_response(
     let path = message.head.target.split('?').next().unwrap_or_default();
     // SDKs use this header to find the bucket's Region, since a response to HEAD has no body.
     let address = Address::parse(path, message.head.host_bucket.as_deref()).unwrap_or_default();
-    let bucket = address.bucket.and_then(|name| find(kms, &name).ok());
+    let bucket = address.bucket.and_then(|name| find(core, &name).ok());
     let region = bucket.map(|it| {
         (
             "x-amz-bucket-region".to_owned(),
@@ -302,7 +302,7 @@ fn error_response(
 }
 
 async fn execute(
-    kms: &Kms,
+    core: &Core,
     path: &str,
     message: &BucketRequest,
     request_id: &str,
@@ -312,16 +312,16 @@ async fn execute(
     if route.executor != Executor::Service {
         return Err(Code::MethodNotAllowed.into());
     }
-    let bucket = existing_bucket(kms, &request, route.level, route.operation);
+    let bucket = existing_bucket(core, &request, route.level, route.operation);
     let known = bucket.as_ref().ok().and_then(Option::as_ref);
-    let auth = Authentication::verify(kms, &request, &region_of(known)?).await?;
+    let auth = Authentication::verify(core, &request, &region_of(known)?).await?;
     require_digest(&request, &message.body)?;
     let bucket = bucket?;
     if let Some(bucket) = &bucket {
         auth.require_region(bucket)?;
     }
     let name = route.operation.name();
-    let known = kms
+    let known = core
         .catalog
         .find(&SERVICE, name)
         .ok_or(Code::MethodNotAllowed)?;
@@ -343,7 +343,7 @@ async fn execute(
     };
     let input = Input::Json(wire::input(&request, &message.body, model.input)?);
     let source = auth.source(&message.head, &request);
-    let mut call = Call::new(kms, op, caller, region, request_id, source, input);
+    let mut call = Call::new(core, op, caller, region, request_id, source, input);
     call.is_dry_run = path == DryRun::PATH;
     let result = request::answer(&call, known.run).await;
     let output = result.map_err(|failure| {
@@ -359,7 +359,7 @@ async fn execute(
         headers,
         body,
         bucket: match route.operation {
-            Operation::CreateBucket => created_bucket(kms, &request)?,
+            Operation::CreateBucket => created_bucket(core, &request)?,
             Operation::DeleteBucket | Operation::PutBucketVersioning => bucket,
             _ => None,
         }
@@ -378,16 +378,16 @@ fn success_status(route: &Route) -> u16 {
 /// Looks up the operation's bucket, except for CreateBucket. Fails with NoSuchBucket, or in S3
 /// Control with NoSuchResource.
 fn existing_bucket(
-    kms: &Kms,
+    core: &Core,
     request: &Request,
     level: Level,
     operation: Operation,
 ) -> Result<Option<Arc<Bucket>>, Error> {
     match &request.address.bucket {
         Some(name) if level == Level::Bucket && operation != Operation::CreateBucket => {
-            find(kms, name).map(Some)
+            find(core, name).map(Some)
         }
-        Some(name) if level == Level::Control => match find(kms, name) {
+        Some(name) if level == Level::Control => match find(core, name) {
             Err(error) if error.code == Code::NoSuchBucket => Err(Code::NoSuchResource.into()),
             found => found.map(Some),
         },
@@ -395,9 +395,9 @@ fn existing_bucket(
     }
 }
 
-fn created_bucket(kms: &Kms, request: &Request) -> Result<Option<Arc<Bucket>>, Error> {
+fn created_bucket(core: &Core, request: &Request) -> Result<Option<Arc<Bucket>>, Error> {
     let name = request.address.bucket.as_deref().unwrap_or_default();
-    kms.records
+    core.records
         .bucket(name)
         .map_err(|failure| s3_error(&failure))
 }

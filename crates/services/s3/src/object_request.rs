@@ -8,15 +8,15 @@ use strongroom_aws::s3::{Request, Source as CopySource};
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::call::Source;
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::buckets::Bucket;
+use strongroom_core::unsealed::Core;
 
 use super::authentication::Authentication;
 use super::object_encryption::effective_key;
 
 /// A request that the gateway wants to execute.
 pub(super) struct ObjectRequest<'r> {
-    pub kms: &'r Kms,
+    pub core: &'r Core,
     pub admission: &'r Admit<'r>,
     pub parsed: &'r Request,
     pub auth: &'r Authentication,
@@ -51,7 +51,7 @@ impl ObjectRequest<'_> {
     pub(super) fn resolve_key(&self, name: &str) -> String {
         let region = &self.bucket.record.region;
         let reference = Reference::parse(name, Naming::KeyOrAlias, &self.caller, region).ok();
-        let key = reference.and_then(|it| resolve::key(&self.kms.records, &it).ok());
+        let key = reference.and_then(|it| resolve::key(&self.core.records, &it).ok());
         key.map_or_else(|| name.to_owned(), |key| key.arn.clone())
     }
 

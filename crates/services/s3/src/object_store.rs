@@ -11,10 +11,10 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::Nodes;
 use strongroom_core::storage::records::{BucketRecord, Millis, Stored, records};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_store::{Expect, Name, Table};
 
 use super::admission::to_gateway_bucket;
@@ -49,18 +49,18 @@ records!(ObjectStoreRecord);
 struct LastRefusal(Mutex<String>);
 
 /// Answers [`CheckStore`](strongroom_aws::s3::admission::CheckStore) for the store `name`.
-pub(super) fn check(kms: &Kms, name: Option<&str>) -> Result<StoreCheck, Failure> {
+pub(super) fn check(core: &Core, name: Option<&str>) -> Result<StoreCheck, Failure> {
     let (mut buckets, mut is_proof) = (Vec::new(), false);
-    if let Some(nodes) = kms.nodes() {
-        let record = read(kms)?.map(|stored| stored.record).unwrap_or_default();
+    if let Some(nodes) = core.nodes() {
+        let record = read(core)?.map(|stored| stored.record).unwrap_or_default();
         if let Some(reason) = mismatch(nodes, &record, name) {
             return Ok(StoreCheck::Refused(reason));
         }
         // If the witness is damaged, the other buckets must prove the store.
-        let witness = skip_damage(witness(kms, &record))?;
+        let witness = skip_damage(witness(core, &record))?;
         is_proof = !matches!(witness, Some(None));
         buckets.extend(witness.flatten());
-        buckets.extend(some_buckets(kms, record.replaced)?);
+        buckets.extend(some_buckets(core, record.replaced)?);
         buckets.dedup_by(|one, other| one.id == other.id);
         // The first gateway must have the objects from before the move to etcd.
         is_proof |= record.name.is_none() && !buckets.is_empty();
@@ -70,14 +70,14 @@ pub(super) fn check(kms: &Kms, name: Option<&str>) -> Result<StoreCheck, Failure
 
 /// Records the store `name` if it is the first, and `found` if the store has no witness.
 pub(super) async fn claim(
-    kms: &Kms,
+    core: &Core,
     name: Option<&str>,
     found: Option<&GatewayBucket>,
 ) -> Result<(), Failure> {
-    let Some(nodes) = kms.nodes() else {
+    let Some(nodes) = core.nodes() else {
         return Ok(());
     };
-    let stored = read(kms)?;
+    let stored = read(core)?;
     let before = (stored.as_ref()).map_or_else(Default::default, |it| it.record.clone());
     if mismatch(nodes, &before, name).is_some() {
         return Ok(());
@@ -86,14 +86,14 @@ pub(super) async fn claim(
     record.name = name.map(str::to_owned);
     let is_folder = name.is_some_and(|name| name.starts_with(FOLDER_PREFIX));
     record.node = is_folder.then(|| nodes.name().to_owned());
-    if let (Some(None), Some(found)) = (skip_damage(witness(kms, &record))?, found) {
+    if let (Some(None), Some(found)) = (skip_damage(witness(core, &record))?, found) {
         record.witness = Some((found.name.clone(), found.id.clone()));
     }
     if record == before {
         return Ok(());
     }
     let changes = put(stored.as_ref(), &record);
-    match kms.records.commit_from_any_node(changes).await {
+    match core.records.commit_from_any_node(changes).await {
         // Another gateway was first, and `require` compares the two.
         Err(Failure::Conflict) => Ok(()),
         result => result,
@@ -101,20 +101,20 @@ pub(super) async fn claim(
 }
 
 /// Returns whether `name` is the cluster's store, without recording it.
-pub(super) fn is_accepted(kms: &Kms, name: Option<&str>) -> Result<bool, Failure> {
-    let Some(nodes) = kms.nodes() else {
+pub(super) fn is_accepted(core: &Core, name: Option<&str>) -> Result<bool, Failure> {
+    let Some(nodes) = core.nodes() else {
         return Ok(true);
     };
-    let record = read(kms)?.map(|stored| stored.record).unwrap_or_default();
+    let record = read(core)?.map(|stored| stored.record).unwrap_or_default();
     Ok(record.name.is_some() && mismatch(nodes, &record, name).is_none())
 }
 
 /// Fails with ServiceUnavailable unless `name` is the cluster's store.
-pub(super) async fn require(kms: &Kms, name: Option<&str>) -> Result<(), Error> {
-    let Some(nodes) = kms.nodes() else {
+pub(super) async fn require(core: &Core, name: Option<&str>) -> Result<(), Error> {
+    let Some(nodes) = core.nodes() else {
         return Ok(());
     };
-    let record = recorded(kms, name).await;
+    let record = recorded(core, name).await;
     let record = record.map_err(|failure| s3_error(&failure))?;
     let reason = match (mismatch(nodes, &record, name), &record.name) {
         (None, Some(_)) => return Ok(()),
@@ -123,7 +123,7 @@ pub(super) async fn require(kms: &Kms, name: Option<&str>) -> Result<(), Error> 
         }
         (Some(reason), _) => reason,
     };
-    let last = kms.extensions.get::<LastRefusal>();
+    let last = core.extensions.get::<LastRefusal>();
     let mut last = last.0.lock().unwrap_or_else(PoisonError::into_inner);
     if *last != reason {
         tracing::error!(reason, "refusing the requests of an S3 gateway");
@@ -133,41 +133,41 @@ pub(super) async fn require(kms: &Kms, name: Option<&str>) -> Result<(), Error> 
 }
 
 /// Lets the next gateway record its store, and audits that as `ForgetObjectStore`.
-pub async fn forget(kms: &Kms) -> Result<(), Unchanged> {
-    if kms.nodes().is_none() {
+pub async fn forget(core: &Core) -> Result<(), Unchanged> {
+    if core.nodes().is_none() {
         let reason =
             "a single server does not record its store; start the gateway with the new one";
         return Err(Unchanged::Refused(reason.to_owned()));
     }
-    kms.check_room()?;
+    core.check_room()?;
     let record = ObjectStoreRecord {
-        replaced: Some(kms.env.clock.now().into()),
+        replaced: Some(core.env.clock.now().into()),
         ..ObjectStoreRecord::default()
     };
-    let event = server_events::of_server(&kms.env, "ForgetObjectStore").map_err(Failure::from)?;
+    let event = server_events::of_server(&core.env, "ForgetObjectStore").map_err(Failure::from)?;
     let encoded = server_events::encoded(&event)?;
-    let changes = put(read(kms)?.as_ref(), &record).put_outbox(&event.event_id, &encoded);
-    Ok(kms.records.commit(changes).await?)
+    let changes = put(read(core)?.as_ref(), &record).put_outbox(&event.event_id, &encoded);
+    Ok(core.records.commit(changes).await?)
 }
 
 /// Returns the record. If it names no store and there are no buckets to prove one, `name` is first
 /// written to it.
-async fn recorded(kms: &Kms, name: Option<&str>) -> Result<ObjectStoreRecord, Failure> {
-    let current = || Ok::<_, Failure>(read(kms)?.map(|it| it.record).unwrap_or_default());
+async fn recorded(core: &Core, name: Option<&str>) -> Result<ObjectStoreRecord, Failure> {
+    let current = || Ok::<_, Failure>(read(core)?.map(|it| it.record).unwrap_or_default());
     let record = current()?;
-    if record.name.is_some() || !some_buckets(kms, record.replaced)?.is_empty() {
+    if record.name.is_some() || !some_buckets(core, record.replaced)?.is_empty() {
         return Ok(record);
     }
-    claim(kms, name, None).await?;
+    claim(core, name, None).await?;
     current()
 }
 
 /// Returns the bucket that the store is known to hold, unless it has been deleted.
-fn witness(kms: &Kms, record: &ObjectStoreRecord) -> Result<Option<GatewayBucket>, Failure> {
+fn witness(core: &Core, record: &ObjectStoreRecord) -> Result<Option<GatewayBucket>, Failure> {
     let Some((name, id)) = &record.witness else {
         return Ok(None);
     };
-    let bucket = kms.records.bucket(name)?.filter(|it| it.record.id == *id);
+    let bucket = core.records.bucket(name)?.filter(|it| it.record.id == *id);
     Ok(bucket.as_deref().map(to_gateway_bucket))
 }
 
@@ -195,12 +195,12 @@ fn mismatch(nodes: &Nodes, record: &ObjectStoreRecord, name: Option<&str>) -> Op
 }
 
 /// Returns some of the buckets that were created after the store was last replaced.
-fn some_buckets(kms: &Kms, replaced: Option<Millis>) -> Result<Vec<GatewayBucket>, Failure> {
+fn some_buckets(core: &Core, replaced: Option<Millis>) -> Result<Vec<GatewayBucket>, Failure> {
     let is_newer =
         |created| replaced.is_none_or(|it| UnixMillis::from(it) < UnixMillis::from(created));
     let (mut buckets, mut after, mut completeness) = (Vec::new(), None, Ok(()));
     loop {
-        let page = kms.records.list_readable::<BucketRecord>(
+        let page = core.records.list_readable::<BucketRecord>(
             Table::Buckets,
             &[],
             after.as_ref(),
@@ -213,7 +213,7 @@ fn some_buckets(kms: &Kms, replaced: Option<Millis>) -> Result<Vec<GatewayBucket
             .map(|stored| &stored.record)
             .filter(|record| is_newer(record.created));
         for record in newer.take(PROOF_BUCKETS_MAX - buckets.len()) {
-            let bucket = kms.records.bucket(&record.name)?;
+            let bucket = core.records.bucket(&record.name)?;
             buckets.extend(bucket.as_deref().map(to_gateway_bucket));
         }
         after = page.next;
@@ -227,8 +227,8 @@ fn some_buckets(kms: &Kms, replaced: Option<Millis>) -> Result<Vec<GatewayBucket
     }
 }
 
-fn read(kms: &Kms) -> Result<Option<Stored<ObjectStoreRecord>>, Failure> {
-    kms.records.read(&Name::new(Table::ObjectStore, &[]))
+fn read(core: &Core) -> Result<Option<Stored<ObjectStoreRecord>>, Failure> {
+    core.records.read(&Name::new(Table::ObjectStore, &[]))
 }
 
 fn put(stored: Option<&Stored<ObjectStoreRecord>>, record: &ObjectStoreRecord) -> Changes {

@@ -10,11 +10,11 @@ use strongroom_aws::s3::PRINCIPAL;
 use strongroom_aws::s3::admission::OwnedKey;
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::CallError;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::Message;
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::storage::records::ServiceKeyRecord;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::Code as HsmCode;
 use strongroom_key_protocol::command::{Decrypt, GenerateDataKey, GenerateKey};
 use strongroom_key_protocol::context::canonical;
@@ -39,11 +39,11 @@ impl Message for CreateKey {
 }
 
 /// Creates the service's key for other nodes while this node leads.
-pub(super) fn serve(kms: &Arc<Kms>) {
-    kms.handle(|kms, CreateKey| async move {
-        let _lead = kms.lead()?;
-        let created = create_key(&kms).await;
-        kms.nodes()?.settle().await;
+pub(super) fn serve(core: &Arc<Core>) {
+    core.handle(|core, CreateKey| async move {
+        let _lead = core.lead()?;
+        let created = create_key(&core).await;
+        core.nodes()?.settle().await;
         let log = |failure: &Failure| tracing::warn!(%failure, "cannot create the SSE-S3 key");
         Some(created.inspect_err(log).is_ok())
     });
@@ -51,18 +51,18 @@ pub(super) fn serve(kms: &Arc<Kms>) {
 
 /// Creates the service's key if S3 is configured, so that even a backup from before the first
 /// object can open SSE-S3 objects. Otherwise the key is created on first use.
-pub(crate) async fn prepare(kms: &Kms) -> Result<(), Failure> {
-    if kms.hooks().is_none()
-        && kms.services.iter().any(|it| it == PRINCIPAL)
-        && let Some(_lead) = kms.lead()
+pub(crate) async fn prepare(core: &Core) -> Result<(), Failure> {
+    if core.hooks().is_none()
+        && core.services.iter().any(|it| it == PRINCIPAL)
+        && let Some(_lead) = core.lead()
     {
-        create_key(kms).await?;
+        create_key(core).await?;
     }
     Ok(())
 }
 
 /// Generates a wrapping key for the bucket with this ID.
-pub(super) async fn generate(kms: &Kms, bucket: &str) -> Result<OwnedKey, Failure> {
+pub(super) async fn generate(core: &Core, bucket: &str) -> Result<OwnedKey, Failure> {
     let context = &context(bucket);
     let generate = |token: Vec<u8>| async move {
         let command = GenerateDataKey {
@@ -71,18 +71,18 @@ pub(super) async fn generate(kms: &Kms, bucket: &str) -> Result<OwnedKey, Failur
             length: WRAPPING_KEY_BYTES,
             recipient: &[],
         };
-        let generated = kms.key_process.call(&command).await?;
+        let generated = core.key_process.call(&command).await?;
         Ok(OwnedKey {
             plaintext: STANDARD.encode(generated.plaintext.expose()),
             sealed: STANDARD.encode(&generated.ciphertext),
         })
     };
-    with_token(kms, generate).await
+    with_token(core, generate).await
 }
 
 /// Unwraps a wrapping key. Returns `None` unless it was generated for the bucket with this ID.
 pub(super) async fn unwrap(
-    kms: &Kms,
+    core: &Core,
     bucket: &str,
     sealed: &str,
 ) -> Result<Option<OwnedKey>, Failure> {
@@ -98,7 +98,7 @@ pub(super) async fn unwrap(
             ciphertext,
             recipient: &[],
         };
-        match kms.key_process.call(&command).await {
+        match core.key_process.call(&command).await {
             Ok(opened) => Ok(Some(OwnedKey {
                 plaintext: STANDARD.encode(opened.plaintext.expose()),
                 sealed: sealed.to_owned(),
@@ -107,18 +107,18 @@ pub(super) async fn unwrap(
             Err(error) => Err(error.into()),
         }
     };
-    with_token(kms, decrypt).await
+    with_token(core, decrypt).await
 }
 
 /// Calls `work` with the token of the service's key, and retries if a domain key rotation has made
 /// the token stale.
 async fn with_token<T, F: Future<Output = Result<T, Failure>>>(
-    kms: &Kms,
+    core: &Core,
     work: impl Fn(Vec<u8>) -> F,
 ) -> Result<T, Failure> {
     let mut error = Failure::Conflict;
     for _ in 0..ATTEMPTS_MAX {
-        match work(token(kms).await?).await {
+        match work(token(core).await?).await {
             Err(stale @ Failure::Stale(_)) => error = stale,
             done => return done,
         }
@@ -131,23 +131,23 @@ fn context(bucket: &str) -> Vec<u8> {
 }
 
 /// Returns the token of the service's key, and creates the key on first use.
-async fn token(kms: &Kms) -> Result<Vec<u8>, Failure> {
-    let Some(nodes) = kms.nodes() else {
-        return create_key(kms).await;
+async fn token(core: &Core) -> Result<Vec<u8>, Failure> {
+    let Some(nodes) = core.nodes() else {
+        return create_key(core).await;
     };
-    let mut known = kms.records.service_key(PRINCIPAL)?;
+    let mut known = core.records.service_key(PRINCIPAL)?;
     if known.is_none() && matches!(nodes.ask_leader(&CreateKey).await, Ok(true)) {
-        known = kms.records.service_key(PRINCIPAL)?;
+        known = core.records.service_key(PRINCIPAL)?;
     }
     Ok(known.ok_or(Failure::Conflict)?.record.token)
 }
 
 /// Creates the service's key unless it exists, and returns its token.
-async fn create_key(kms: &Kms) -> Result<Vec<u8>, Failure> {
-    if let Some(known) = kms.records.service_key(PRINCIPAL)? {
+async fn create_key(core: &Core) -> Result<Vec<u8>, Failure> {
+    if let Some(known) = core.records.service_key(PRINCIPAL)? {
         return Ok(known.record.token);
     }
-    let _making = kms.making_token();
+    let _making = core.making_token();
     let command = GenerateKey {
         attributes: Attributes {
             identity: IDENTITY,
@@ -163,14 +163,14 @@ async fn create_key(kms: &Kms) -> Result<Vec<u8>, Failure> {
     };
     let record = ServiceKeyRecord {
         principal: PRINCIPAL.to_owned(),
-        token: kms.key_process.call(&command).await?.token,
+        token: core.key_process.call(&command).await?.token,
     };
     let changes = Changes::default().put_service_key(Expect::Absent, &record);
-    match kms.records.commit(changes).await {
+    match core.records.commit(changes).await {
         Ok(()) => Ok(record.token),
         // A concurrent request created the key first, so use that one.
         Err(Failure::Conflict) => {
-            let known = kms.records.service_key(PRINCIPAL)?;
+            let known = core.records.service_key(PRINCIPAL)?;
             known
                 .map(|known| known.record.token)
                 .ok_or(Failure::Conflict)

@@ -51,7 +51,7 @@ impl Operation for GetBucketPolicy {
         let document = record.policy.as_ref();
         let document = document.ok_or_else(|| refusal(Code::NoSuchBucketPolicy))?;
         let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
-        let readable = show(&request.kms().records, &policy, record.region.partition())?;
+        let readable = show(&request.core().records, &policy, record.region.partition())?;
         Ok(GetBucketPolicyOutput {
             policy: Some(compact(&readable.to_pretty()).into()),
         })
@@ -93,7 +93,7 @@ impl Operation for PutBucketPolicy {
         let policy = parse(request.input())?;
         validate(&policy, &bucket.arn())
             .map_err(|invalid| refuse_with(Code::MalformedPolicy, invalid.to_string()))?;
-        call.kms
+        call.core
             .records
             .require_storable(&policy, |text| refuse_with(Code::MalformedPolicy, text))?;
         let blocked = bucket.record.public_access;
@@ -102,7 +102,7 @@ impl Operation for PutBucketPolicy {
             return Err(refuse_with(Code::AccessDenied, text));
         }
         let partition = bucket.record.region.partition();
-        let bound = bind_or_name(call.kms, &policy, partition)?;
+        let bound = bind_or_name(call.core, &policy, partition)?;
         let bound =
             bound.map_err(|_| Refusal::new(Code::MalformedPolicy, text::INVALID_PRINCIPAL))?;
         change(&request, |record| record.policy = Some(bound.to_pretty())).await

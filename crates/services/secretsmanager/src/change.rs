@@ -6,12 +6,12 @@ use std::sync::Arc;
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Operation};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::request;
 use strongroom_core::storage::records::Record;
 use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::secrets::{Secret, SecretName};
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
+use strongroom_core::unsealed::Core;
 
 use super::draft::Draft;
 use super::queries::SecretQueries;
@@ -43,8 +43,8 @@ pub(super) async fn lock_name<'r, O: Operation>(
 }
 
 /// Locks a secret for a change that the server makes itself.
-pub(super) async fn lock_for_timer(kms: &Kms, name: &SecretName) -> WriteGuard {
-    kms.locks
+pub(super) async fn lock_for_timer(core: &Core, name: &SecretName) -> WriteGuard {
+    core.locks
         .write(SECRET_LOCK, &(name.account, &name.name))
         .await
 }
@@ -55,32 +55,32 @@ pub(super) async fn save<O: Operation>(
     request: &Authorized<'_, O>,
     mut draft: Draft,
 ) -> Result<SecretRecord, Failure> {
-    let kms = request.kms();
-    draft.record.changed = kms.env.clock.now().into();
+    let core = request.core();
+    draft.record.changed = core.env.clock.now().into();
     retention::settle(request.call(), draft.old.as_deref(), &mut draft.record)?;
     if draft.new_version.is_some() {
-        retention::make_room(kms, &mut draft.record);
+        retention::make_room(core, &mut draft.record);
     }
     versions::check_limits(&draft.record)?;
-    deleted_versions::require_storable(&kms.records, &draft.record)?;
+    deleted_versions::require_storable(&core.records, &draft.record)?;
     replication::prepare(request.call(), &mut draft).await?;
     if draft.record.to_bytes().len() > RECORD_BYTES_MAX {
         return Err(limit_exceeded(text::METADATA_TOO_LARGE));
     }
-    let copies = replication::copied_bytes(kms, &draft)?;
+    let copies = replication::copied_bytes(core, &draft)?;
     // A restored server updates replicas from this commit. Those updates also carry revocations, so
     // they do not wait for the journal themselves.
     if draft.new_version.is_some() || !draft.new_replicas.is_empty() {
         draft.changes = draft.changes.with_key_material();
     }
     let (old, record) = (draft.old.as_deref(), draft.record);
-    let changes = kms
+    let changes = core
         .records
         .change_secret(draft.changes, old, Some(&record))?;
     request.commit(changes.causing_copies(copies)).await?;
     // The call has succeeded. If this fails, the secret's timer repeats it.
     if !record.replicas.is_empty()
-        && let Err(failure) = replication::synchronize(kms, &record.full_name()).await
+        && let Err(failure) = replication::synchronize(core, &record.full_name()).await
     {
         tracing::warn!(%failure, secret = record.arn(), "replication is delayed");
     }
@@ -88,14 +88,14 @@ pub(super) async fn save<O: Operation>(
 }
 
 /// Commits a change that the server makes itself. The secret's timer updates the replicas.
-pub(super) async fn save_for_timer(kms: &Kms, mut draft: Draft) -> Result<(), Failure> {
+pub(super) async fn save_for_timer(core: &Core, mut draft: Draft) -> Result<(), Failure> {
     for replica in &mut draft.record.replicas {
         replica.is_behind = true;
     }
-    let copies = replication::copied_bytes(kms, &draft)?;
+    let copies = replication::copied_bytes(core, &draft)?;
     let (old, new) = (draft.old.as_deref(), Some(&draft.record));
-    let changes = kms.records.change_secret(draft.changes, old, new)?;
-    kms.records
+    let changes = core.records.change_secret(draft.changes, old, new)?;
+    core.records
         .commit_scheduled(draft.record.account, changes.causing_copies(copies))
         .await
 }

@@ -60,13 +60,13 @@ impl Operation for CreateSecret {
         let name = record.full_name();
         let (_guard, request) = lock_name(request, &name).await?;
         let version_id = writing::version_id(call, input.client_request_token.as_ref());
-        if let Some(secret) = call.kms.records.secret(&name)? {
+        if let Some(secret) = call.core.records.secret(&name)? {
             require_retry(call, input, &secret, &version_id, value).await?;
             call.note_resource(secret.arn.clone());
             return Ok(response(&secret.record, Some(version_id)));
         }
         if call
-            .kms
+            .core
             .records
             .view::<Catalog>(&name.place())
             .await?
@@ -117,8 +117,8 @@ fn new_record(call: &Call<'_>, input: &CreateSecretRequest) -> Result<SecretReco
         &(call.caller.account, call.region.clone()),
         input.name.as_str(),
     );
-    let suffix = passwords::alphanumeric(&call.kms.env, SUFFIX_LENGTH);
-    let mut record = SecretRecord::new(name, suffix, call.kms.env.clock.now().into());
+    let suffix = passwords::alphanumeric(&call.core.env, SUFFIX_LENGTH);
+    let mut record = SecretRecord::new(name, suffix, call.core.env.clock.now().into());
     record.description =
         (input.description.as_ref()).and_then(|it| writing::non_empty(it.as_str()));
     record.kms_key_id = (input.kms_key_id.as_ref()).and_then(|it| writing::non_empty(it.as_str()));
@@ -153,7 +153,7 @@ async fn require_retry(
         require_on_secret(call, ACTION, secret, &|keys| {
             CreateSecret::condition_keys(input, 0, keys)
         })?;
-        let stored = call.kms.records.secret_value(secret, stored)?;
+        let stored = call.core.records.secret_value(secret, stored)?;
         if (Keyring {
             call,
             arn: &secret.arn,

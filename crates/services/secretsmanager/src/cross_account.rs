@@ -53,7 +53,7 @@ impl Operation for AssociateCrossAccountReplica {
         {
             return Err(invalid_request(text::CROSS_ACCOUNT_PRIMARY));
         }
-        let copy = replication::linked(&call.kms.records, &secret.arn, arn)?;
+        let copy = replication::linked(&call.core.records, &secret.arn, arn)?;
         let copy = copy.filter(|copy| copy.record.deletion.is_none());
         let kms_key_id = copy.and_then(|copy| copy.record.kms_key_id.clone());
         let key_id = kms_key_id.ok_or_else(|| not_found(text::CROSS_ACCOUNT_REPLICA))?;

@@ -43,8 +43,8 @@ impl Operation for DeleteSecret {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DeleteSecretResponse, Failure> {
-        let (kms, input) = (request.kms(), request.input());
-        let (window, now) = (recovery_window(input)?, kms.env.clock.now());
+        let (core, input) = (request.core(), request.input());
+        let (window, now) = (recovery_window(input)?, core.env.clock.now());
         let named = SecretName::of_partial_arn(input.secret_id.as_str());
         // A secret of another Region may well exist.
         let is_elsewhere = named.is_some_and(|name| name.region != request.call().region);
@@ -52,8 +52,8 @@ impl Operation for DeleteSecret {
             return Ok(deleted_already(&request, now));
         }
         let (_guard, request, secret) = lock(request).await?;
-        require_unreplicated(kms, &secret)?;
-        let due = window.map_or(now, |window| kms.later_time().plus(window));
+        require_unreplicated(core, &secret)?;
+        let due = window.map_or(now, |window| core.later_time().plus(window));
         if window.is_some() {
             let mut draft = Draft::of(&secret);
             let (requested, due) = (now.into(), due.into());
@@ -62,7 +62,7 @@ impl Operation for DeleteSecret {
             deleted_versions::keep_one(&mut draft.record);
             save(&request, draft).await?;
         } else {
-            let changes = kms
+            let changes = core
                 .records
                 .change_secret(Changes::default(), Some(&secret), None)?;
             request.commit(changes).await?;

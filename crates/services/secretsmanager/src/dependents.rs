@@ -125,7 +125,7 @@ fn version_losses(
     secret: &SecretRecord,
 ) -> Result<BTreeMap<String, Loss>, Failure> {
     let mut losses = BTreeMap::new();
-    let versions = version_keys(&search.kms.records, secret)?;
+    let versions = version_keys(&search.core.records, secret)?;
     for (version, keys) in &versions {
         for key in keys {
             let mut loss = match secret.labels_of(version).next() {

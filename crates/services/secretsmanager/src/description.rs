@@ -12,9 +12,9 @@ use strongroom_aws::secretsmanager::{
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::secrets::{ReplicaRecord, RulesRecord, SecretRecord};
 use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::unsealed::Core;
 
 use super::rules::{existing, is_regional_replica, targets};
 use super::{accesses, replication};
@@ -31,13 +31,13 @@ impl Operation for DescribeSecret {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeSecretResponse, Failure> {
-        let (kms, secret) = (request.kms(), existing(&request)?);
+        let (core, secret) = (request.core(), existing(&request)?);
         // Clients read a version as soon as they see its label, for example after a rotation.
-        if kms.may_nodes_lack(&secret.propagation, secret.record.changed.into()) {
-            kms.records.propagate(&secret.propagation).await;
+        if core.may_nodes_lack(&secret.propagation, secret.record.changed.into()) {
+            core.records.propagate(&secret.propagation).await;
         }
-        let entry = entry(kms, &secret);
-        let replicas = cross_account_replicas(kms, &secret)?;
+        let entry = entry(core, &secret);
+        let replicas = cross_account_replicas(core, &secret)?;
         Ok(DescribeSecretResponse {
             arn: entry.arn,
             name: entry.name,
@@ -55,8 +55,8 @@ impl Operation for DescribeSecret {
             version_ids_to_stages: entry.secret_versions_to_stages,
             created_date: entry.created_date,
             primary_region: entry.primary_region,
-            replication_status: regional_replicas(kms, &secret)?,
-            cross_account_primary: cross_account_primary(kms, &secret)?,
+            replication_status: regional_replicas(core, &secret)?,
+            cross_account_primary: cross_account_primary(core, &secret)?,
             cross_account_replicas: (!replicas.is_empty())
                 .then_some(CrossAccountReplicaListType(replicas)),
             ..DescribeSecretResponse::default()
@@ -65,7 +65,7 @@ impl Operation for DescribeSecret {
 }
 
 /// Returns a secret as ListSecrets shows it.
-pub(super) fn entry(kms: &Kms, secret: &Secret) -> SecretListEntry {
+pub(super) fn entry(core: &Core, secret: &Secret) -> SecretListEntry {
     let record = &secret.record;
     let rotation = record.rotation.as_deref();
     let tags = record.tags.iter().map(|tag| Tag {
@@ -87,7 +87,7 @@ pub(super) fn entry(kms: &Kms, secret: &Secret) -> SecretListEntry {
         last_rotated_date: rotation
             .and_then(|it| Some(LastRotatedDateType(it.last_rotated?.into()))),
         last_changed_date: Some(LastChangedDateType(record.changed.into())),
-        last_accessed_date: accesses::last(kms, record, None).map(LastAccessedDateType),
+        last_accessed_date: accesses::last(core, record, None).map(LastAccessedDateType),
         deleted_date: record
             .deletion
             .map(|deletion| DeletedDateType(deletion.requested.into())),
@@ -136,7 +136,7 @@ pub(super) fn status(replica: &ReplicaRecord) -> (StatusType, Option<StatusMessa
 }
 
 fn regional_replicas(
-    kms: &Kms,
+    core: &Core,
     secret: &Secret,
 ) -> Result<Option<ReplicationStatusListType>, Failure> {
     let mut list = replication_status(&secret.record);
@@ -151,15 +151,15 @@ fn regional_replicas(
             ..secret.record.full_name()
         }
         .arn(&secret.record.suffix);
-        let copy = replication::linked(&kms.records, &secret.arn, &arn)?;
-        let day = copy.and_then(|copy| accesses::last(kms, &copy.record, None));
+        let copy = replication::linked(&core.records, &secret.arn, &arn)?;
+        let day = copy.and_then(|copy| accesses::last(core, &copy.record, None));
         status.last_accessed_date = day.map(LastAccessedDateType);
     }
     Ok((!list.0.is_empty()).then_some(list))
 }
 
 fn cross_account_replicas(
-    kms: &Kms,
+    core: &Core,
     secret: &Secret,
 ) -> Result<Vec<CrossAccountReplicaEntry>, Failure> {
     let mut entries = Vec::new();
@@ -169,7 +169,7 @@ fn cross_account_replicas(
             continue;
         }
         let (status, status_message) =
-            match replication::linked(&kms.records, &secret.arn, &replica.arn)? {
+            match replication::linked(&core.records, &secret.arn, &replica.arn)? {
                 Some(_) => status(replica),
                 None => (StatusType::Detached, None),
             };
@@ -184,14 +184,14 @@ fn cross_account_replicas(
 }
 
 fn cross_account_primary(
-    kms: &Kms,
+    core: &Core,
     secret: &Secret,
 ) -> Result<Option<CrossAccountPrimaryType>, Failure> {
     let link = secret.record.primary.as_ref();
     let Some(link) = link.filter(|_| !is_regional_replica(&secret.record)) else {
         return Ok(None);
     };
-    let primary = kms.records.secret_with_arn(&link.arn)?;
+    let primary = core.records.secret_with_arn(&link.arn)?;
     let mut replicas = primary.iter().flat_map(|primary| &primary.record.replicas);
     // The message is omitted, because it may name the KMS key of the other account.
     let status = match replicas.find(|replica| replica.arn == secret.arn) {

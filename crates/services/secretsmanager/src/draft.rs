@@ -66,8 +66,8 @@ impl Draft {
         let key_arn = value.keys.first().map(|key| key.key_arn.clone());
         let key_arn = key_arn.ok_or(Cause::Invariant("a new value has no data key"))?;
         let value_bytes = value.size();
-        let value = self.add_value(&call.kms.env, &value);
-        versions::add(&mut self.record, id, value, call.kms.later_time().into());
+        let value = self.add_value(&call.core.env, &value);
+        versions::add(&mut self.record, id, value, call.core.later_time().into());
         if let Some(added) = self.record.versions.last_mut() {
             added.is_placeholder = plaintext.is_placeholder().then_some(true);
         }
@@ -95,7 +95,7 @@ impl Draft {
         new: Option<&SecretRecord>,
     ) -> Result<(), Failure> {
         let changes = std::mem::take(&mut self.changes);
-        self.changes = call.kms.records.change_secret(changes, old, new)?;
+        self.changes = call.core.records.change_secret(changes, old, new)?;
         Ok(())
     }
 }

@@ -276,7 +276,7 @@ impl Keyring<'_> {
         let key_id = qualified_key_id(account, &region, key_id.unwrap_or(DEFAULT_KEY));
         let key = Reference::parse(&key_id, Naming::KeyOrAlias, &self.call.caller, &region)
             .map_err(Failure::from)
-            .and_then(|reference| resolve::key(&self.call.kms.records, &reference));
+            .and_then(|reference| resolve::key(&self.call.core.records, &reference));
         match key {
             Ok(key) => Ok(Some(key)),
             Err(Failure::Refused(_)) => Ok(None),
@@ -295,7 +295,7 @@ impl Keyring<'_> {
             return relay(failure).into();
         }
         // KMS reports the failures of a custom key store with the exception for key states.
-        let state = |key| self.call.kms.as_of_now(key).state();
+        let state = |key| self.call.core.as_of_now(key).state();
         match self.key(key_id).map(|key| key.map(state)) {
             Ok(Some(KeyState::Enabled)) => KeyError::Transient(relay(failure)),
             Ok(_) => KeyError::Unusable(relay(failure)),
@@ -307,7 +307,7 @@ impl Keyring<'_> {
     /// Returns the key's ARN.
     pub(super) async fn require_decryption(self, key_id: Option<&str>) -> Result<String, KeyError> {
         // Not `TEST_VERSION`, which a policy may allow to a caller who only writes.
-        let version_id = uuid(&*self.call.kms.env.random);
+        let version_id = uuid(&*self.call.core.env.random);
         self.require_decryption_of(key_id, &version_id).await
     }
 
@@ -331,7 +331,7 @@ impl Keyring<'_> {
         version_id: &str,
     ) -> Result<String, KeyError> {
         let input = self.input(key_id, version_id, ("CiphertextBlob", PLACEHOLDER))?;
-        let request_id = uuid(&*self.call.kms.env.random);
+        let request_id = uuid(&*self.call.core.env.random);
         let (call, _) = self
             .request("Decrypt", Json::Null)?
             .prepare(self.call, &request_id)?;
@@ -348,7 +348,7 @@ impl Keyring<'_> {
     /// Checks that the caller may encrypt data keys under `key_id`, without using the key.
     pub(super) async fn require_encryption(self, key_id: &str) -> Result<(), KeyError> {
         let input = self.input(Some(key_id), TEST_VERSION, ("Plaintext", PLACEHOLDER))?;
-        let request_id = uuid(&*self.call.kms.env.random);
+        let request_id = uuid(&*self.call.core.env.random);
         let (call, _) = self
             .request("Encrypt", Json::Null)?
             .prepare(self.call, &request_id)?;
@@ -365,7 +365,7 @@ impl Keyring<'_> {
         version_id: &str,
     ) -> Result<(), Failure> {
         let input = self.input(key_id, version_id, ("KeySpec", "AES_256"))?;
-        let request_id = uuid(&*self.call.kms.env.random);
+        let request_id = uuid(&*self.call.core.env.random);
         let (call, _) = self
             .request("GenerateDataKey", Json::Null)?
             .prepare(self.call, &request_id)?;

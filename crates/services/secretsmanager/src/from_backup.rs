@@ -8,13 +8,13 @@ use minicbor::{Decode, Encode};
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::secrets::{
     DeletionRecord, SecretRecord, SecretValueRecord, VersionRecord,
 };
 use strongroom_core::storage::records::{Record, Stored};
 use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::storage::secrets::{CURRENT, Secret};
+use strongroom_core::unsealed::Core;
 
 use super::change::{RECORD_BYTES_MAX, lock_for_timer, save_for_timer};
 use super::creation::SECRETS_MAX;
@@ -61,21 +61,21 @@ impl SavedSecret {
     }
 
     /// Stores what the server lacks, with `audit` in the first commit. Returns notes for the operator.
-    pub async fn recover(&self, kms: &Kms, audit: Changes) -> Result<Vec<String>, Unchanged> {
+    pub async fn recover(&self, core: &Core, audit: Changes) -> Result<Vec<String>, Unchanged> {
         let name = self.record.full_name();
-        let _guard = lock_for_timer(kms, &name).await;
-        let mut draft = self.begin(kms).await?;
+        let _guard = lock_for_timer(core, &name).await;
+        let mut draft = self.begin(core).await?;
         let missing = self.missing(&draft)?;
         let notes = notes(&draft, &missing);
         let is_new = draft.old.is_none();
         let mut batches = missing.chunks(VALUES_PER_COMMIT);
         draft.changes = audit;
-        self.store(kms, draft, batches.next().unwrap_or_default(), is_new)
+        self.store(core, draft, batches.next().unwrap_or_default(), is_new)
             .await?;
         let rest = async {
             for batch in batches {
-                let secret = kms.records.secret(&name)?.ok_or(Failure::Conflict)?;
-                self.store(kms, Draft::of(&secret), batch, is_new).await?;
+                let secret = core.records.secret(&name)?.ok_or(Failure::Conflict)?;
+                self.store(core, Draft::of(&secret), batch, is_new).await?;
             }
             Ok(notes)
         };
@@ -87,9 +87,9 @@ impl SavedSecret {
         })
     }
 
-    async fn begin(&self, kms: &Kms) -> Result<Draft, Unchanged> {
+    async fn begin(&self, core: &Core) -> Result<Draft, Unchanged> {
         let name = self.record.full_name();
-        let reason = match kms.records.secret(&name) {
+        let reason = match core.records.secret(&name) {
             Ok(Some(secret)) if secret.record.suffix != self.record.suffix => format!(
                 "its name now belongs to {}; copy that secret's value to another name, delete it \
                  with ForceDeleteWithoutRecovery, and try again",
@@ -100,8 +100,8 @@ impl SavedSecret {
                 None => return Ok(Draft::of(&secret)),
             },
             Ok(None) => {
-                if kms.records.view::<Catalog>(&name.place()).await?.count() < SECRETS_MAX {
-                    return Ok(Draft::new(self.without_versions(kms)));
+                if core.records.view::<Catalog>(&name.place()).await?.count() < SECRETS_MAX {
+                    return Ok(Draft::new(self.without_versions(core)));
                 }
                 format!("the account has {SECRETS_MAX} secrets in this Region; delete one first")
             }
@@ -114,7 +114,7 @@ impl SavedSecret {
     }
 
     /// Returns a secret that stands alone, and that nobody can read before RestoreSecret.
-    fn without_versions(&self, kms: &Kms) -> SecretRecord {
+    fn without_versions(&self, core: &Core) -> SecretRecord {
         let mut record = self.record.clone();
         runs::turn_off(&mut record);
         if let Some(primary) = record.primary.take() {
@@ -132,8 +132,8 @@ impl SavedSecret {
             labels: Vec::new(),
             replicas: Vec::new(),
             deletion: Some(DeletionRecord {
-                requested: kms.env.clock.now().into(),
-                due: kms.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
+                requested: core.env.clock.now().into(),
+                due: core.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
             }),
             ..record
         }
@@ -196,7 +196,7 @@ impl SavedSecret {
 
     async fn store(
         &self,
-        kms: &Kms,
+        core: &Core,
         mut draft: Draft,
         batch: &[VersionRecord],
         with_labels: bool,
@@ -205,7 +205,7 @@ impl SavedSecret {
         for mut version in batch.iter().cloned() {
             let value = self.values.get(&version.id).ok_or(NO_VALUE)?;
             // It gets a new ID, because the old one may still be listed for deletion.
-            version.value = Some(draft.add_value(&kms.env, value));
+            version.value = Some(draft.add_value(&core.env, value));
             let record = &mut draft.record;
             if is_number_taken(record, &version) {
                 record.last_number = record.last_number.saturating_add(1);
@@ -226,14 +226,14 @@ impl SavedSecret {
             .record
             .versions
             .sort_by_key(|version| (version.created, version.number));
-        draft.record.changed = kms.env.clock.now().into();
+        draft.record.changed = core.env.clock.now().into();
         draft.changes = draft.changes.with_key_material();
-        deleted_versions::require_storable(&kms.records, &draft.record)?;
-        retention::require_storable(&kms.records, draft.old.as_deref(), &draft.record)?;
+        deleted_versions::require_storable(&core.records, &draft.record)?;
+        retention::require_storable(&core.records, draft.old.as_deref(), &draft.record)?;
         if draft.record.custom_metadata.is_some() {
-            super::vault_metadata::require_storable(&kms.records)?;
+            super::vault_metadata::require_storable(&core.records)?;
         }
-        save_for_timer(kms, draft).await
+        save_for_timer(core, draft).await
     }
 }
 

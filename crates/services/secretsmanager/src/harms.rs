@@ -174,5 +174,5 @@ fn may_deny_deletion(subject: &Subject<'_>) -> bool {
 
 /// Returns `None` if the call has changed nothing.
 fn former(subject: &Subject<'_>) -> Option<Arc<Secret>> {
-    subject.kms?.records.secret_with_arn(subject.arn()).ok()?
+    subject.core?.records.secret_with_arn(subject.arn()).ok()?
 }

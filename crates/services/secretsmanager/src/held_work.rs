@@ -3,9 +3,9 @@
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::Failure;
 use strongroom_core::held_work::{HeldWork, Kind};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 
 use crate::change::{lock_for_timer, save_for_timer};
 use crate::deleted_versions::needs_rescue;
@@ -14,25 +14,25 @@ use crate::queries;
 use crate::records::SecretTimerRecord;
 use crate::views::timers::SecretTimers;
 
-pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure> {
-    let timers = kms.records.view::<SecretTimers>(&()).await?;
+pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
+    let timers = core.records.view::<SecretTimers>(&()).await?;
     let mut names = timers.due(UnixMillis(i64::MAX), usize::MAX);
     names.extend(timers.due_steps(UnixMillis(i64::MAX), usize::MAX));
     drop(timers);
-    let mut damaged = queries::with_damaged_timers(&kms.records).await?;
+    let mut damaged = queries::with_damaged_timers(&core.records).await?;
     damaged.retain(|name| !names.contains(name));
     names.extend(damaged);
     for name in names {
-        let result = review_secret(kms, work, &name).await;
+        let result = review_secret(core, work, &name).await;
         work.skip_damage(&name.arn("??????"), result)?;
         aside().await;
     }
     Ok(())
 }
 
-async fn review_secret(kms: &Kms, work: &mut HeldWork, name: &SecretName) -> Result<(), Failure> {
-    let _guard = lock_for_timer(kms, name).await;
-    let Some(secret) = kms.records.secret(name)? else {
+async fn review_secret(core: &Core, work: &mut HeldWork, name: &SecretName) -> Result<(), Failure> {
+    let _guard = lock_for_timer(core, name).await;
+    let Some(secret) = core.records.secret(name)? else {
         return Ok(());
     };
     if needs_rescue(&secret.record) {
@@ -51,5 +51,5 @@ async fn review_secret(kms: &Kms, work: &mut HeldWork, name: &SecretName) -> Res
     deletion.due = date;
     let mut draft = Draft::of(&secret);
     draft.record.deletion = Some(deletion);
-    save_for_timer(kms, draft).await
+    save_for_timer(core, draft).await
 }

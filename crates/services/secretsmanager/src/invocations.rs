@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use serde_json::json;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::storage::records::secrets::RunRecord;
 use strongroom_core::storage::secrets::{Secret, SecretName};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_store::StoreError;
 
 use super::change::{lock_for_timer, save_for_timer};
@@ -38,8 +38,8 @@ impl Drop for Task {
 }
 
 /// Starts a task that runs the due steps of `secret`, unless it has one or its function is busy.
-pub(super) fn spawn(kms: &Arc<Kms>, secret: &Secret) {
-    let (tasks, name) = (kms.extensions.get::<Tasks>(), secret.record.full_name());
+pub(super) fn spawn(core: &Arc<Core>, secret: &Secret) {
+    let (tasks, name) = (core.extensions.get::<Tasks>(), secret.record.full_name());
     let function = secret.record.rotation_function().unwrap_or_default();
     let mut running = locked(&tasks.0);
     let load = running.values().filter(|known| *known == function).count();
@@ -48,9 +48,9 @@ pub(super) fn spawn(kms: &Arc<Kms>, secret: &Secret) {
     }
     running.insert(name.clone(), function.to_owned());
     drop(running);
-    let (kms, task) = (Arc::downgrade(kms), Task { tasks, name });
+    let (core, task) = (Arc::downgrade(core), Task { tasks, name });
     tokio::spawn(async move {
-        match run_steps(&kms, &task.name).await {
+        match run_steps(&core, &task.name).await {
             Ok(()) | Err(Failure::Conflict) => {}
             // The new leader goes on at the deadline of the open step.
             Err(failure) if failure.is_not_leader() => {}
@@ -63,23 +63,23 @@ pub(super) fn spawn(kms: &Arc<Kms>, secret: &Secret) {
 
 /// Returns the number of running tasks.
 #[cfg(test)]
-pub(super) fn count(kms: &Kms) -> usize {
-    locked(&kms.extensions.get::<Tasks>().0).len()
+pub(super) fn count(core: &Core) -> usize {
+    locked(&core.extensions.get::<Tasks>().0).len()
 }
 
 /// Returns whether a step of the secret's rotation is due.
-pub(super) fn is_due(kms: &Kms, secret: &Secret) -> bool {
+pub(super) fn is_due(core: &Core, secret: &Secret) -> bool {
     let run = runs::current(&secret.record).filter(|_| secret.record.deletion.is_none());
-    run.is_some_and(|run| run.due <= kms.domain_time().into() && !runs::is_held(kms, run))
+    run.is_some_and(|run| run.due <= core.domain_time().into() && !runs::is_held(core, run))
 }
 
-async fn run_steps(service: &Weak<Kms>, name: &SecretName) -> Result<(), Failure> {
-    while let Some(kms) = service.upgrade() {
-        let Some((secret, run)) = open_step(&kms, name).await? else {
+async fn run_steps(service: &Weak<Core>, name: &SecretName) -> Result<(), Failure> {
+    while let Some(core) = service.upgrade() {
+        let Some((secret, run)) = open_step(&core, name).await? else {
             break;
         };
-        let functions = Arc::clone(&kms.settings.rotation_functions);
-        drop(kms);
+        let functions = Arc::clone(&core.settings.rotation_functions);
+        drop(core);
         let event = json!({
             "SecretId": secret.arn,
             "ClientRequestToken": run.version_id,
@@ -91,49 +91,49 @@ async fn run_steps(service: &Weak<Kms>, name: &SecretName) -> Result<(), Failure
             Some(function) => function.invoke(&event).await,
             None => Err(format!("no [[rotation]] table has the function {arn}")),
         };
-        if let Some(kms) = service.upgrade() {
-            close_step(&kms, name, &run, &result).await?;
+        if let Some(core) = service.upgrade() {
+            close_step(&core, name, &run, &result).await?;
         }
     }
     Ok(())
 }
 
 async fn open_step(
-    kms: &Kms,
+    core: &Core,
     name: &SecretName,
 ) -> Result<Option<(Arc<Secret>, RunRecord)>, Failure> {
-    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
-    let _guard = lock_for_timer(kms, name).await;
-    let Some(secret) = kms
+    let _lead = core.lead().ok_or(StoreError::NotLeader)?;
+    let _guard = lock_for_timer(core, name).await;
+    let Some(secret) = core
         .records
         .secret(name)?
-        .filter(|secret| is_due(kms, secret))
+        .filter(|secret| is_due(core, secret))
     else {
         return Ok(None);
     };
     let arn = secret.record.rotation_function().unwrap_or_default();
-    let function = kms
+    let function = core
         .settings
         .rotation_functions
         .find(arn, name.account, &name.region);
     let timeout = function.map_or(Duration::ZERO, |function| function.timeout);
     let mut draft = Draft::of(&secret);
-    let run = runs::open_step(kms, &mut draft, timeout)?;
-    save_for_timer(kms, draft).await?;
+    let run = runs::open_step(core, &mut draft, timeout)?;
+    save_for_timer(core, draft).await?;
     Ok(run.map(|run| (secret, run)))
 }
 
 /// Commits the result of `run`'s open step, unless the rotation was cancelled or replaced meanwhile.
 async fn close_step(
-    kms: &Kms,
+    core: &Core,
     name: &SecretName,
     run: &RunRecord,
     result: &Result<(), String>,
 ) -> Result<(), Failure> {
-    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
-    let _guard = lock_for_timer(kms, name).await;
+    let _lead = core.lead().ok_or(StoreError::NotLeader)?;
+    let _guard = lock_for_timer(core, name).await;
     for _ in 0..ATTEMPTS_MAX {
-        let Some(secret) = kms.records.secret(name)? else {
+        let Some(secret) = core.records.secret(name)? else {
             break;
         };
         let mut draft = Draft::of(&secret);
@@ -145,18 +145,18 @@ async fn close_step(
         {
             Some(stored) if stored == run => {
                 runs::close_step(
-                    kms,
+                    core,
                     &mut draft,
                     result.as_ref().copied().map_err(String::as_str),
                 )?;
             }
             // The successor has waited for this invocation.
             Some(stored) if !stored.is_open && stored.due == run.due => {
-                stored.due = kms.domain_time().into();
+                stored.due = core.domain_time().into();
             }
             _ => break,
         }
-        match save_for_timer(kms, draft).await {
+        match save_for_timer(core, draft).await {
             // An access date was stored meanwhile.
             Err(Failure::Conflict) => {}
             saved => return saved,

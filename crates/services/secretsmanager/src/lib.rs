@@ -67,16 +67,16 @@ const SECRET: &str = "the secret, of any account";
 /// The operations and background work of Secrets Manager.
 pub static DEFINITION: Definition = Definition {
     jobs: &[
-        Job::new("secret timers", Schedule::Tick, |kms| {
-            Box::pin(timers::tick(kms))
+        Job::new("secret timers", Schedule::Tick, |core| {
+            Box::pin(timers::tick(core))
         })
         .even_on_hold(),
-        Job::new("access dates of secrets", Schedule::StoreFlush, |kms| {
-            Box::pin(timers::settle(kms))
+        Job::new("access dates of secrets", Schedule::StoreFlush, |core| {
+            Box::pin(timers::settle(core))
         })
         .even_on_hold(),
     ],
-    held_work: |kms, work| Box::pin(held_work::review(kms, work)),
+    held_work: |core, work| Box::pin(held_work::review(core, work)),
     dependents: &[dependents::SECRETS],
     needs: needs::NEEDS,
     ..Definition::new(&SERVICE, &[OPERATIONS])

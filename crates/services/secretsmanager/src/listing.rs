@@ -55,7 +55,7 @@ impl Operation for ListSecrets {
         let (secrets, next_token) = query.page(call, input.next_token.as_ref(), limit).await?;
         let entries = secrets
             .iter()
-            .map(|secret| description::entry(call.kms, secret));
+            .map(|secret| description::entry(call.core, secret));
         Ok(ListSecretsResponse {
             secret_list: Some(SecretListType(entries.collect())),
             next_token,
@@ -101,14 +101,14 @@ impl Query<'_> {
             .map(Filter::parse)
             .collect::<Result<_, _>>()?;
         let (records, place) = (
-            &call.kms.records,
+            &call.core.records,
             (call.caller.account, call.region.clone()),
         );
         let list = format!("{} {} {self:?}", place.0, place.1);
         let after = token.map(|token| position(&list, token).ok_or_else(invalid_next_token));
         let (after, limit) = (after.transpose()?, usize::try_from(limit).unwrap_or(1));
         if after.is_none() && self.order.0 == SortByType::LastAccessedDate {
-            accesses::settle(call.kms, &place).await;
+            accesses::settle(call.core, &place).await;
         }
         let mut found = self
             .find(records, &place, &filters, after, limit + 1)

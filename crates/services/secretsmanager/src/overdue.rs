@@ -4,11 +4,11 @@
 use std::sync::Mutex;
 
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::MetricKind;
 use strongroom_core::storage::repository::Series;
 use strongroom_core::storage::secrets::{Place, SecretName};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::{Minute, note_sample};
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
 
@@ -21,39 +21,44 @@ use super::views::timers::SecretTimers;
 struct LastCount(Mutex<Option<(usize, Minute)>>);
 
 /// Returns the number of overdue rotations of all accounts, once they have been counted.
-pub fn total(kms: &Kms) -> Option<usize> {
-    let last = kms.extensions.get::<LastCount>();
+pub fn total(core: &Core) -> Option<usize> {
+    let last = core.extensions.get::<LastCount>();
     locked(&last.0).map(|(total, _)| total)
 }
 
 /// Updates the total. The leader also samples CloudWatch's metric, once in a minute.
-pub(super) async fn count(kms: &Kms) -> Result<(), Failure> {
-    let timers = kms.records.view::<SecretTimers>(&()).await?;
+pub(super) async fn count(core: &Core) -> Result<(), Failure> {
+    let timers = core.records.view::<SecretTimers>(&()).await?;
     let total = timers.overdue().map(|(_, count)| count).sum();
     let findings = timers.overdue_secrets(OCCURRENCES_MAX).map(finding);
-    kms.health.post("overdue secret rotations", findings);
+    core.health.post("overdue secret rotations", findings);
     let findings = timers.failed_replicas(OCCURRENCES_MAX).map(replica_finding);
-    kms.health.post("failed secret replicas", findings);
+    core.health.post("failed secret replicas", findings);
     let nearly_full = timers.nearly_full(OCCURRENCES_MAX);
-    let findings = Vec::from_iter(nearly_full.filter_map(|secret| room_finding(kms, secret)));
-    kms.health.post("nearly full secrets", findings);
+    let findings = Vec::from_iter(nearly_full.filter_map(|secret| room_finding(core, secret)));
+    core.health.post("nearly full secrets", findings);
     drop(timers);
-    let minute = Minute::of(kms.env.clock.now());
-    let last = kms.extensions.get::<LastCount>();
+    let minute = Minute::of(core.env.clock.now());
+    let last = core.extensions.get::<LastCount>();
     let previous = locked(&last.0).replace((total, minute));
-    if previous.is_none_or(|(_, counted)| counted != minute) && kms.lead().is_some() {
-        sample(kms).await?;
+    if previous.is_none_or(|(_, counted)| counted != minute) && core.lead().is_some() {
+        sample(core).await?;
     }
     Ok(())
 }
 
 /// Records the number of overdue rotations of each account and Region that has any.
-pub async fn sample(kms: &Kms) -> Result<(), Failure> {
-    let timers = kms.records.view::<SecretTimers>(&()).await?;
+pub async fn sample(core: &Core) -> Result<(), Failure> {
+    let timers = core.records.view::<SecretTimers>(&()).await?;
     for ((account, region), count) in timers.overdue() {
         let metric = MetricKind::OverdueSecretRotations;
         let series = Series::in_region(*account, region, metric, Vec::new());
-        note_sample(&kms.measurements, series, kms.env.clock.now(), count as f64);
+        note_sample(
+            &core.measurements,
+            series,
+            core.env.clock.now(),
+            count as f64,
+        );
     }
     Ok(())
 }
@@ -76,9 +81,9 @@ fn replica_finding(((account, region), name): (&Place, &String)) -> Finding {
 }
 
 /// Reads the secret, because an older program changes it without updating its timer.
-fn room_finding(kms: &Kms, (place, name): (&Place, &String)) -> Option<Finding> {
+fn room_finding(core: &Core, (place, name): (&Place, &String)) -> Option<Finding> {
     // A damaged secret has a condition of its own.
-    let secret = kms.records.secret(&SecretName::at(place, name)).ok()??;
+    let secret = core.records.secret(&SecretName::at(place, name)).ok()??;
     let ((account, region), left) = (place, writes_left(&secret.record)?);
     let finding = Condition::SecretNearlyFull.found(
         format!(

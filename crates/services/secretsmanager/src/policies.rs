@@ -95,7 +95,7 @@ impl Operation for GetResourcePolicy {
         };
         if let Some(document) = &record.policy {
             let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
-            let policy = show(&request.kms().records, &policy, record.region.partition())?;
+            let policy = show(&request.core().records, &policy, record.region.partition())?;
             response.resource_policy = Some(policy.to_pretty().into());
             response.policy_name = Some(NAME.into());
         }
@@ -240,9 +240,9 @@ fn parse(call: &Call<'_>, document: &NonEmptyResourcePolicyType) -> Result<Polic
     let malformed = |message: &str| refuse_with(SecretsException::MalformedPolicyDocument, message);
     let policy = Policy::parse(document.as_str(), Grammar::Key);
     let policy = policy.map_err(|error| malformed(&text::malformed_policy(&error.to_string())))?;
-    call.kms.records.require_storable(&policy, |text| {
+    call.core.records.require_storable(&policy, |text| {
         refuse_with(SecretsException::MalformedPolicyDocument, text)
     })?;
-    let bound = bind_or_name(call.kms, &policy, call.region.partition())?;
+    let bound = bind_or_name(call.core, &policy, call.region.partition())?;
     bound.map_err(|_| malformed(text::UNSUPPORTED_PRINCIPAL))
 }

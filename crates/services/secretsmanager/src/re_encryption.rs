@@ -95,7 +95,7 @@ pub(crate) async fn transfer(step: Move<'_>) -> Result<Progress, Failure> {
 /// Returns whether new versions get the former key, and the versions under it, unless neither applies.
 fn needs_of(step: Move<'_>) -> Result<Option<(bool, Vec<String>)>, Failure> {
     let (call, source) = (step.call, step.source.arn.as_str());
-    let secret = call.kms.records.secret_with_arn(step.resource_arn)?;
+    let secret = call.core.records.secret_with_arn(step.resource_arn)?;
     let Some(secret) = secret.filter(|secret| secret.record.account == call.caller.account) else {
         return Ok(None);
     };
@@ -105,7 +105,7 @@ fn needs_of(step: Move<'_>) -> Result<Option<(bool, Vec<String>)>, Failure> {
         secret.record.kms_key_id.as_deref(),
         source,
     )?;
-    let mut versions = version_keys(&call.kms.records, &secret.record)?;
+    let mut versions = version_keys(&call.core.records, &secret.record)?;
     versions.retain(|(_, keys)| keys.iter().any(|key| key == source));
     let versions = Vec::from_iter(versions.into_iter().map(|(id, _)| id));
     Ok((is_setting || !versions.is_empty()).then_some((is_setting, versions)))
@@ -142,14 +142,14 @@ impl Operation for ReEncryptSecret {
             let Some(id) = version.value.filter(|_| is_named(version)) else {
                 continue;
             };
-            let old = call.kms.records.secret_value(&primary, id)?;
+            let old = call.core.records.secret_value(&primary, id)?;
             if call.is_dry_run {
                 rehearse(call, &draft.record, &old, change).await?;
                 continue;
             }
             let (value, data_key) = re_encrypt(call, &primary.arn, &old, change).await?;
             resend(call, &mut draft.record, version, &data_key).await?;
-            let id = draft.add_value(&call.kms.env, &value);
+            let id = draft.add_value(&call.core.env, &value);
             let version = draft.record.versions.get_mut(index);
             version
                 .ok_or(Cause::Invariant("a key change lost a version"))?
@@ -175,7 +175,7 @@ impl KeyChange<'_> {
 /// Makes the secret's resource policy say the same of both keys. A condition on the key would
 /// otherwise lock readers out, or stop keeping others out.
 async fn extend_policy(step: Move<'_>) -> Result<(), Failure> {
-    let (call, records) = (step.call, &step.call.kms.records);
+    let (call, records) = (step.call, &step.call.core.records);
     let extend = |policy: &str| extend_to_successor(policy, &step.source.name, &step.successor());
     let Some(secret) = records.secret_with_arn(step.resource_arn)? else {
         return Ok(());
@@ -216,7 +216,7 @@ fn primary_of(call: &Call<'_>, secret: &Arc<Secret>) -> Result<Arc<Secret>, Fail
     let Some(link) = &secret.record.primary else {
         return Ok(Arc::clone(secret));
     };
-    let primary = call.kms.records.secret_with_arn(&link.arn)?;
+    let primary = call.core.records.secret_with_arn(&link.arn)?;
     let Some(primary) = primary.filter(|_| is_regional_replica(&secret.record)) else {
         return Err(invalid_request(
             "It is a replica of another account's secret. Delete it, and create the replica again \
@@ -317,7 +317,7 @@ async fn resend(
 ) -> Result<(), Failure> {
     let primary_arn = primary.arn();
     for replica in &mut primary.replicas {
-        let copy = linked(&call.kms.records, &primary_arn, &replica.arn)?;
+        let copy = linked(&call.core.records, &primary_arn, &replica.arn)?;
         let pending = replica
             .keys
             .extract_if(.., |key| key.version_id == version.id);

@@ -62,14 +62,14 @@ impl Operation for GetSecretValue {
             Ok(_) => return Err(not_found(deleted_versions::DELETED)),
             Err(failure) => return Err(failure),
         };
-        let value = call.kms.records.secret_value(&secret, value)?;
+        let value = call.core.records.secret_value(&secret, value)?;
         let mut plaintext = Keyring {
             call,
             arn: &secret.arn,
         }
         .decrypt(&value)
         .await?;
-        accesses::note(call.kms, record, version);
+        accesses::note(call.core, record, version);
         let mut response = GetSecretValueResponse {
             arn: Some(secret.arn.as_str().into()),
             name: Some(record.name.as_str().into()),
@@ -203,10 +203,10 @@ async fn select_batch(
 }
 
 async fn get_one(batch: &Call<'_>, id: &SecretIdType) -> Result<SecretValueEntry, Failure> {
-    let row = batch.kms.catalog.find(batch.op.service, "GetSecretValue");
+    let row = batch.core.catalog.find(batch.op.service, "GetSecretValue");
     let row = row.ok_or(Cause::Invariant("GetSecretValue is missing"))?;
     let json = Json::Object(vec![("SecretId".into(), Json::String(id.as_str().into()))]);
-    let request_id = uuid(&*batch.kms.env.random);
+    let request_id = uuid(&*batch.core.env.random);
     let (caller, region, source) = (
         batch.caller.clone(),
         batch.region.clone(),
@@ -214,7 +214,7 @@ async fn get_one(batch: &Call<'_>, id: &SecretIdType) -> Result<SecretValueEntry
     );
     let input = Input::Json(json.clone());
     let call = Call::new(
-        batch.kms,
+        batch.core,
         &row.op,
         caller,
         region,

@@ -7,10 +7,10 @@ use strongroom_aws::time::iso8601;
 use strongroom_core::access::authorize::secrets::look_up;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::{Secret, SecretName};
 use strongroom_core::threads::locks::WriteGuard;
+use strongroom_core::unsealed::Core;
 
 use super::change::{lock_for_timer, save_for_timer};
 use super::draft::Draft;
@@ -19,16 +19,16 @@ use super::replication;
 use super::rules::is_regional_replica;
 
 /// Returns the secret with this complete or partial ARN, unless it copies another secret's policy.
-pub fn find(kms: &Kms, arn: &str) -> Result<Arc<Secret>, Unchanged> {
+pub fn find(core: &Core, arn: &str) -> Result<Arc<Secret>, Unchanged> {
     let secret = match SecretName::of_partial_arn(arn) {
-        Some(name) => look_up(kms, (name.account, &name.region), arn)?,
+        Some(name) => look_up(core, (name.account, &name.region), arn)?,
         None => None,
     };
     let absent = "there is no such secret; ListSecrets shows the ARNs in a Region";
     let secret = secret.ok_or_else(|| Unchanged::Refused(absent.to_owned()))?;
     if let Some(link) = &secret.record.primary
         && is_regional_replica(&secret.record)
-        && let Some(primary) = kms.records.secret_with_arn(&link.arn)?
+        && let Some(primary) = core.records.secret_with_arn(&link.arn)?
         && primary
             .record
             .replicas
@@ -44,14 +44,14 @@ pub fn find(kms: &Kms, arn: &str) -> Result<Arc<Secret>, Unchanged> {
 }
 
 /// Locks `secret` and its replicas. Read the secret again afterwards.
-pub async fn lock(kms: &Kms, secret: &Secret) -> WriteGuard {
-    lock_for_timer(kms, &secret.record.full_name()).await
+pub async fn lock(core: &Core, secret: &Secret) -> WriteGuard {
+    lock_for_timer(core, &secret.record.full_name()).await
 }
 
 /// Commits `changes` with the deletion of the policy of `secret`, which must be locked, and updates
 /// its replicas. Returns notes for the operator.
 pub async fn reset_policy(
-    kms: &Kms,
+    core: &Core,
     changes: Changes,
     secret: &Arc<Secret>,
 ) -> Result<Vec<String>, Failure> {
@@ -59,8 +59,8 @@ pub async fn reset_policy(
     draft.changes = changes;
     draft.record.policy = None;
     draft.record.policy_origins = None;
-    draft.record.changed = kms.env.clock.now().into();
-    save_for_timer(kms, draft).await?;
+    draft.record.changed = core.env.clock.now().into();
+    save_for_timer(core, draft).await?;
 
     let record = &secret.record;
     let mut notes = vec![format!(
@@ -68,7 +68,7 @@ pub async fn reset_policy(
         secret.arn
     )];
     // The recovery has succeeded. If this fails, the secret's timer repeats it.
-    if let Err(failure) = replication::synchronize(kms, &record.full_name()).await {
+    if let Err(failure) = replication::synchronize(core, &record.full_name()).await {
         notes.push(format!(
             "Its replicas keep the old policy until the server can update them: {failure}."
         ));

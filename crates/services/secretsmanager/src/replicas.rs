@@ -92,7 +92,8 @@ impl Operation for RemoveRegionsFromReplication {
         };
         let removed: Vec<_> = draft.record.replicas.extract_if(.., is_named).collect();
         for replica in removed {
-            if let Some(copy) = replication::linked(&call.kms.records, &secret.arn, &replica.arn)? {
+            if let Some(copy) = replication::linked(&call.core.records, &secret.arn, &replica.arn)?
+            {
                 draft.change_other(call, Some(&copy), None)?;
             }
         }
@@ -123,7 +124,7 @@ impl Operation for StopReplicationToReplica {
         let link = link.ok_or_else(|| invalid_request(text::NOT_A_REPLICA))?;
         // The function and the schedule belong to the primary's Region.
         draft.record.rotation = None;
-        let primary = call.kms.records.secret_with_arn(&link.arn)?;
+        let primary = call.core.records.secret_with_arn(&link.arn)?;
         if !is_regional_replica(&secret.record) {
             require_on_secret(
                 call,
@@ -201,7 +202,7 @@ pub(super) async fn add(
             .extract_if(.., |known| known.arn == arn)
             .next();
         let is_linked =
-            replication::linked(&call.kms.records, &draft.record.arn(), &arn)?.is_some();
+            replication::linked(&call.core.records, &draft.record.arn(), &arn)?.is_some();
         let replica = match known.filter(|_| is_linked) {
             Some(known) if known.kms_key_id != key_id => {
                 return Err(invalid_parameter(text::REPLICA_HAS_OTHER_KEY));
@@ -232,7 +233,7 @@ async fn create(
     name: SecretName,
     (regions, force): (&AddReplicaRegionListType, Option<BooleanType>),
 ) -> Result<Option<String>, Failure> {
-    let old = call.kms.records.secret(&name)?;
+    let old = call.core.records.secret(&name)?;
     if let Some(old) = &old {
         if !force.is_some_and(|force| force.0) || is_replicated(&old.record) {
             return Ok(Some(text::replica_name_taken(&name.name)));
@@ -275,7 +276,7 @@ fn empty_copy(
         ..SecretRecord::new(
             name,
             primary.suffix.clone(),
-            call.kms.env.clock.now().into(),
+            call.core.env.clock.now().into(),
         )
     }
 }

@@ -13,7 +13,6 @@ use strongroom_core::call::Call;
 use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::identity::Identity;
-use strongroom_core::kms::Kms;
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::storage::records::secrets::{
     PendingKeyRecord, ReplicaRecord, SecretRecord, SecretValueRecord, ValueId, VersionRecord,
@@ -21,6 +20,7 @@ use strongroom_core::storage::records::secrets::{
 use strongroom_core::storage::records::{Record, Stored};
 use strongroom_core::storage::repository::{Changes, ROW_BYTES, Repository};
 use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret, SecretName};
+use strongroom_core::unsealed::Core;
 
 use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
@@ -104,7 +104,7 @@ pub(super) async fn admit(
     }
     .require_encryption(&replica.kms_key_id)
     .await?;
-    let copy = linked(&call.kms.records, arn, &replica.arn)?;
+    let copy = linked(&call.core.records, arn, &replica.arn)?;
     for version in missing(labelled_versions(&draft.record), replica, copy.as_deref()) {
         add_key(call, draft, replica, version).await?;
     }
@@ -130,7 +130,7 @@ pub(super) async fn admit(
 pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Failure> {
     let mut replicas = std::mem::take(&mut draft.record.replicas);
     for replica in &mut replicas {
-        let copy = linked(&call.kms.records, &draft.record.arn(), &replica.arn)?;
+        let copy = linked(&call.core.records, &draft.record.arn(), &replica.arn)?;
         if copy.is_none() && !draft.new_replicas.contains(&replica.arn) {
             continue;
         }
@@ -155,7 +155,7 @@ pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Fa
         replica.error = needed_admission(call, &draft.record, replica, copy.as_deref())?
             .map(text::replication_failed);
         for version in missing(labelled_versions(&draft.record), replica, copy.as_deref()) {
-            if !may_copy(&call.kms.records, draft, replica, version)? {
+            if !may_copy(&call.core.records, draft, replica, version)? {
                 replica.error = Some(text::REPLICA_LACKS_VERSION.to_owned());
             } else if let Err(error) = add_key(call, draft, replica, version).await {
                 replica.error = Some(explain(error)?);
@@ -187,7 +187,7 @@ async fn readmit(
     }
     let mut is_needed = has_key_changed(call, &draft.record, replica)?;
     for version in missing(labelled_versions(&draft.record), replica, copy) {
-        is_needed |= !may_copy(&call.kms.records, draft, replica, version)?;
+        is_needed |= !may_copy(&call.core.records, draft, replica, version)?;
     }
     if !is_needed {
         return Ok(());
@@ -235,7 +235,7 @@ fn has_key_changed(
     // The AWS managed key does not exist before its first use.
     let is_default = is_default(primary.kms_key_id.as_deref());
     key_arn.map_or(Ok(is_default), |key_arn| {
-        let admitted = admitted_keys(&call.kms.records, replica)?;
+        let admitted = admitted_keys(&call.core.records, replica)?;
         Ok(!admitted.contains(&key_arn))
     })
 }
@@ -279,8 +279,8 @@ pub(super) fn status_message(error: KeyError) -> Result<String, Failure> {
 }
 
 /// Estimates how much of etcd's space [`synchronize`] will take after `draft` is committed.
-pub(super) fn copied_bytes(kms: &Kms, draft: &Draft) -> Result<usize, Failure> {
-    if draft.record.replicas.is_empty() || kms.nodes().is_none() {
+pub(super) fn copied_bytes(core: &Core, draft: &Draft) -> Result<usize, Failure> {
+    if draft.record.replicas.is_empty() || core.nodes().is_none() {
         return Ok(0);
     }
     // Each commit writes the records of a replica and of the primary.
@@ -292,7 +292,7 @@ pub(super) fn copied_bytes(kms: &Kms, draft: &Draft) -> Result<usize, Failure> {
             let value_bytes = match (&draft.new_version, &draft.old) {
                 (Some(new), _) if new.id == key.version_id => new.value_bytes,
                 // A damaged value must not block a change that ends access.
-                (_, Some(old)) => skip_damage(value_of(&kms.records, old, &key.version_id))?
+                (_, Some(old)) => skip_damage(value_of(&core.records, old, &key.version_id))?
                     .flatten()
                     .map_or(0, |value| value.size()),
                 (_, None) => 0,
@@ -304,20 +304,20 @@ pub(super) fn copied_bytes(kms: &Kms, draft: &Draft) -> Result<usize, Failure> {
 }
 
 /// Updates every replica of the secret that is behind. The secret must be locked.
-pub(super) async fn synchronize(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
+pub(super) async fn synchronize(core: &Core, name: &SecretName) -> Result<(), Failure> {
     let mut conflicts = 0;
     // Each commit removes keys or clears a flag, so this ends.
-    while let Some(primary) = kms.records.secret(name)? {
+    while let Some(primary) = core.records.secret(name)? {
         let mut record = primary.record.clone();
         let Some(replica) = record.replicas.iter_mut().find(|one| one.is_behind) else {
             break;
         };
-        let changes = advance(kms, &primary, replica)?;
-        let changes = kms
+        let changes = advance(core, &primary, replica)?;
+        let changes = core
             .records
             .change_secret(changes, Some(&primary), Some(&record))?;
         // The change of the primary may have ended access.
-        match kms.records.commit(changes.using_reserve()).await {
+        match core.records.commit(changes.using_reserve()).await {
             // An access date was stored meanwhile.
             Err(Failure::Conflict) if conflicts < ATTEMPTS_MAX => conflicts += 1,
             result => result?,
@@ -370,7 +370,7 @@ pub(super) async fn add_key(
     let data_key = match &draft.new_version {
         Some(new) if new.id == version.id => &new.data_key,
         _ => {
-            let value = stored_value(&call.kms.records, draft, version)?;
+            let value = stored_value(&call.core.records, draft, version)?;
             let arn = &draft.record.arn();
             decrypted = Keyring { call, arn }.data_key(&value).await?;
             &decrypted
@@ -386,9 +386,9 @@ pub(super) async fn add_key(
 }
 
 /// Returns the next changes of a replica, and notes the progress in `replica`.
-fn advance(kms: &Kms, primary: &Secret, replica: &mut ReplicaRecord) -> Result<Changes, Failure> {
+fn advance(core: &Core, primary: &Secret, replica: &mut ReplicaRecord) -> Result<Changes, Failure> {
     let mut changes = Changes::default();
-    let Some(old) = linked(&kms.records, &primary.arn, &replica.arn)? else {
+    let Some(old) = linked(&core.records, &primary.arn, &replica.arn)? else {
         replica.is_behind = false;
         replica.keys.clear();
         replica
@@ -402,11 +402,11 @@ fn advance(kms: &Kms, primary: &Secret, replica: &mut ReplicaRecord) -> Result<C
         .drain(..replica.keys.len().min(COPIED_VALUES_MAX))
     {
         let version = primary.record.version(&pending.version_id);
-        let value = value_of(&kms.records, primary, &pending.version_id)?;
+        let value = value_of(&core.records, primary, &pending.version_id)?;
         let Some((version, value)) = version.zip(value) else {
             continue;
         };
-        let (id, keys) = (ValueId(kms.env.random_bytes()), vec![pending.key]);
+        let (id, keys) = (ValueId(core.env.random_bytes()), vec![pending.key]);
         let value = SecretValueRecord {
             keys,
             ..Arc::unwrap_or_clone(value)
@@ -439,11 +439,11 @@ fn advance(kms: &Kms, primary: &Secret, replica: &mut ReplicaRecord) -> Result<C
         stale
             .labels
             .retain(|one| primary.record.labelled(&one.label) == Some(&one.version_id));
-        return kms
+        return core
             .records
             .change_secret(Changes::default(), Some(&old), Some(&stale));
     }
-    kms.records.change_secret(changes, Some(&old), Some(&copy))
+    core.records.change_secret(changes, Some(&old), Some(&copy))
 }
 
 /// This happens even if values could not be copied, so that a revoked permission always arrives.

@@ -11,12 +11,12 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Keys, require_on_secret};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::secrets::{Retention, SecretRecord, VersionRecord};
 use strongroom_core::storage::records::{Stored, TagRecord};
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::{PREVIOUS, Secret};
+use strongroom_core::unsealed::Core;
 use strongroom_store::StoreVersion;
 
 use super::rules::{TAGS_MAX, invalid_parameter, invalid_request, require_unreplicated};
@@ -66,16 +66,16 @@ pub(super) fn settle(
         false => record.retention.max(old.and_then(|old| of(&old.record))),
     };
     authorize(call, old, record)?;
-    require_storable(&call.kms.records, old, record)
+    require_storable(&call.core.records, old, record)
 }
 
 /// Destroys the versions that a new one displaces.
-pub(super) fn make_room(kms: &Kms, record: &mut SecretRecord) {
+pub(super) fn make_room(core: &Core, record: &mut SecretRecord) {
     // A restored server may have settings that were changed since. A later write catches up.
-    if kms.may(Activity::Destroy) {
+    if core.may(Activity::Destroy) {
         match max_versions(record) {
             Some(limit) => prune(record, limit),
-            None if !keeps_versions(record) => delete_deprecated(record, kms.deletion_time()),
+            None if !keeps_versions(record) => delete_deprecated(record, core.deletion_time()),
             None => {}
         }
     }
@@ -161,7 +161,7 @@ fn authorize(call: &Call<'_>, old: Option<&Secret>, record: &SecretRecord) -> Re
     let drops_oldest = |record: &SecretRecord| of(record) == Some(Retention::Newest);
     if limit.is_some_and(|new| max_versions(&old.record).is_none_or(|former| new < former)) {
         require_destroyer(old)?;
-        require_unreplicated(call.kms, old).map_err(|failure| match failure {
+        require_unreplicated(call.core, old).map_err(|failure| match failure {
             Failure::Refused(_) => invalid_parameter(
                 "A limit destroys versions, so it cannot be set or lowered while the secret is replicated. End the replication first.",
             ),

@@ -11,9 +11,9 @@ use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, require_on_arn};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::secrets::{RulesRecord, SecretRecord, SecretRotationRecord};
 use strongroom_core::storage::secrets::{CURRENT, Secret};
+use strongroom_core::unsealed::Core;
 
 use super::change::{lock, save, save_for_timer};
 use super::draft::Draft;
@@ -80,10 +80,10 @@ impl Operation for RotateSecret {
             }
             None => return Err(invalid_request(text::token_in_use(&id, &secret.arn))),
         }
-        configure(call.kms, &mut draft.record, function, rules);
+        configure(call.core, &mut draft.record, function, rules);
         match is_immediate(input) || versions::unfinished(&draft.record).is_some() {
-            true => runs::start(call.kms, &mut draft, &id)?,
-            false => runs::start_test(call.kms, &secret, &mut draft, &id)?,
+            true => runs::start(call.core, &mut draft, &id)?,
+            false => runs::start_test(call.core, &secret, &mut draft, &id)?,
         }
         save(&request, draft).await?;
         Ok(response(&secret, id))
@@ -139,7 +139,7 @@ fn parse_rules(rules: &RotationRulesType) -> Result<RulesRecord, Failure> {
 fn require_function(call: &Call<'_>, record: &SecretRecord, arn: &str) -> Result<(), Failure> {
     require_on_arn(call, "lambda:InvokeFunction", arn)?;
     let function = call
-        .kms
+        .core
         .settings
         .rotation_functions
         .find(arn, record.account, &record.region);
@@ -163,7 +163,7 @@ fn has_configuration(record: &SecretRecord, function: &str, rules: Option<&Rules
 }
 
 /// A request that leaves the rules as they are does not postpone the next window.
-fn configure(kms: &Kms, record: &mut SecretRecord, function: &str, rules: Option<RulesRecord>) {
+fn configure(core: &Core, record: &mut SecretRecord, function: &str, rules: Option<RulesRecord>) {
     let rotation: &mut SecretRotationRecord = record.rotation.get_or_insert_default();
     rotation.is_enabled = true;
     rotation.function = Some(function.to_owned());
@@ -171,7 +171,7 @@ fn configure(kms: &Kms, record: &mut SecretRecord, function: &str, rules: Option
         (rotation.rules, rotation.window) = (rules, None);
     }
     if rotation.window.is_none() {
-        schedule::plan(record, kms.planning_time());
+        schedule::plan(record, core.planning_time());
     }
 }
 
@@ -195,8 +195,8 @@ async fn reattempt(call: &Call<'_>, secret: &Arc<Secret>) -> Failure {
     let restarted = async {
         require_function(call, record, function)?;
         let mut draft = Draft::of(secret);
-        runs::start(call.kms, &mut draft, id)?;
-        save_for_timer(call.kms, draft).await
+        runs::start(call.core, &mut draft, id)?;
+        save_for_timer(call.core, draft).await
     };
     restarted
         .await

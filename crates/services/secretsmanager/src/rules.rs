@@ -7,9 +7,9 @@ use strongroom_aws::secretsmanager::SecretIdType;
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::unsealed::Core;
 
 /// The maximum number of tags of a secret.
 pub(super) const TAGS_MAX: usize = 50;
@@ -32,10 +32,10 @@ pub(super) fn existing<O: Operation>(request: &Authorized<'_, O>) -> Result<Arc<
 }
 
 /// Refuses a secret that has replicas, and a replica that still receives changes.
-pub(super) fn require_unreplicated(kms: &Kms, secret: &Secret) -> Result<(), Failure> {
+pub(super) fn require_unreplicated(core: &Core, secret: &Secret) -> Result<(), Failure> {
     let record = &secret.record;
     if let Some(link) = &record.primary {
-        let primary = kms.records.secret_with_arn(&link.arn)?;
+        let primary = core.records.secret_with_arn(&link.arn)?;
         let mut replicas = primary.iter().flat_map(|primary| &primary.record.replicas);
         if is_regional_replica(record) || replicas.any(|replica| replica.arn == secret.arn) {
             return Err(invalid_parameter(text::ON_REPLICA));

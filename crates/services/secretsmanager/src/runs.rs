@@ -10,12 +10,12 @@ use strongroom_audit::{Record, Resource, Value};
 use strongroom_base::id::uuid;
 use strongroom_core::audit::server_events::{encoded, event};
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::records::secrets::{RunRecord, SecretRecord, Step};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::{CURRENT, PENDING, Secret};
+use strongroom_core::unsealed::Core;
 
 use super::draft::Draft;
 use super::queries::SecretQueries;
@@ -35,32 +35,32 @@ pub(super) fn current(record: &SecretRecord) -> Option<&RunRecord> {
 }
 
 /// Returns whether `run` waits for an operator, because the server was restored or moved.
-pub(super) fn is_held(kms: &Kms, run: &RunRecord) -> bool {
+pub(super) fn is_held(core: &Core, run: &RunRecord) -> bool {
     let is_requested = |start: Option<Millis>| start.is_some() && start == run.requested_in_hold;
-    let waits = !kms.may(Activity::RunSchedules) || kms.records.is_moved();
-    waits && !kms.hold_start().is_ok_and(is_requested)
+    let waits = !core.may(Activity::RunSchedules) || core.records.is_moved();
+    waits && !core.hold_start().is_ok_and(is_requested)
 }
 
 /// Starts the rotation to the version `id`, or restarts it. A step that is open goes on.
-pub(super) fn start(kms: &Kms, draft: &mut Draft, id: &str) -> Result<(), Failure> {
+pub(super) fn start(core: &Core, draft: &mut Draft, id: &str) -> Result<(), Failure> {
     if let Some(run) = current(&draft.record)
         && run.version_id == id
         && (run.is_open || run.failures == 0)
-        && !is_held(kms, run)
+        && !is_held(core, run)
     {
         return Ok(());
     }
     if draft.record.version(id).is_none() {
-        versions::add_pending(&mut draft.record, id, None, kms.later_time().into());
+        versions::add_pending(&mut draft.record, id, None, core.later_time().into());
     }
-    let run = new_run(kms, draft, id)?;
+    let run = new_run(core, draft, id)?;
     set(&mut draft.record, Some(run));
-    add_event(kms, draft, "RotationStarted", None)
+    add_event(core, draft, "RotationStarted", None)
 }
 
 /// Starts a test of the function: testSecret alone, on a pending copy of the current value.
 pub(super) fn start_test(
-    kms: &Kms,
+    core: &Core,
     secret: &Secret,
     draft: &mut Draft,
     id: &str,
@@ -72,17 +72,17 @@ pub(super) fn start_test(
         .filter(|version| version.deleted.is_none());
     let original = original
         .and_then(|version| version.value)
-        .map(|value| kms.records.secret_value(secret, value))
+        .map(|value| core.records.secret_value(secret, value))
         .transpose()?;
-    let copy = original.map(|value| draft.add_value(&kms.env, &value));
-    versions::add_pending(&mut draft.record, id, copy, kms.later_time().into());
+    let copy = original.map(|value| draft.add_value(&core.env, &value));
+    versions::add_pending(&mut draft.record, id, copy, core.later_time().into());
     let run = RunRecord {
         step: Step::Test,
         is_test: true,
-        ..new_run(kms, draft, id)?
+        ..new_run(core, draft, id)?
     };
     set(&mut draft.record, Some(run));
-    add_event(kms, draft, "TestRotationStarted", None)
+    add_event(core, draft, "TestRotationStarted", None)
 }
 
 /// Ends a test of the function, if one is in progress, and removes its version.
@@ -107,39 +107,39 @@ pub(super) fn turn_off(record: &mut SecretRecord) {
 }
 
 /// Starts the rotation whose window has opened. An unfinished one is attempted again instead.
-pub(super) fn start_scheduled(kms: &Kms, draft: &mut Draft) -> Result<(), Failure> {
+pub(super) fn start_scheduled(core: &Core, draft: &mut Draft) -> Result<(), Failure> {
     let pending = versions::unfinished(&draft.record).map(str::to_owned);
     start(
-        kms,
+        core,
         draft,
-        &pending.unwrap_or_else(|| uuid(&*kms.env.random)),
+        &pending.unwrap_or_else(|| uuid(&*core.env.random)),
     )
 }
 
 /// Opens the next step, and returns the run to invoke. Ends the run instead if its version has
 /// become current during a failed attempt, or is no longer pending.
 pub(super) fn open_step(
-    kms: &Kms,
+    core: &Core,
     draft: &mut Draft,
     timeout: Duration,
 ) -> Result<Option<RunRecord>, Failure> {
     let mut run = current(&draft.record).ok_or(NO_RUN)?.clone();
     let has_label = |label| draft.record.labelled(label) == Some(&run.version_id);
     if has_label(CURRENT) && (run.is_open || run.failures > 0) {
-        return succeed(kms, draft, &run).map(|()| None);
+        return succeed(core, draft, &run).map(|()| None);
     }
     if !has_label(CURRENT) && !has_label(PENDING) {
-        return abandon(kms, draft).map(|()| None);
+        return abandon(core, draft).map(|()| None);
     }
     run.is_open = true;
-    run.due = kms.domain_time().plus(timeout + DEADLINE_MARGIN).into();
+    run.due = core.domain_time().plus(timeout + DEADLINE_MARGIN).into();
     set(&mut draft.record, Some(run.clone()));
     Ok(Some(run))
 }
 
 /// Applies the result of the open step.
 pub(super) fn close_step(
-    kms: &Kms,
+    core: &Core,
     draft: &mut Draft,
     result: Result<(), &str>,
 ) -> Result<(), Failure> {
@@ -160,10 +160,10 @@ pub(super) fn close_step(
         let name = reason
             .as_ref()
             .map_or("TestRotationSucceeded", |_| "TestRotationFailed");
-        return add_event(kms, draft, name, reason.as_deref());
+        return add_event(core, draft, name, reason.as_deref());
     }
     let pause = match (&reason, run.step) {
-        (None, Step::Finish) => return succeed(kms, draft, &run),
+        (None, Step::Finish) => return succeed(core, draft, &run),
         (None, step) => {
             run.step = next(step);
             0
@@ -173,11 +173,11 @@ pub(super) fn close_step(
                 (run.step, run.failures) = (Step::Create, run.failures + 1);
                 *seconds
             }
-            None => return fail(kms, draft, reason),
+            None => return fail(core, draft, reason),
         },
     };
     run.is_open = false;
-    run.due = kms.domain_time().plus(Duration::from_secs(pause)).into();
+    run.due = core.domain_time().plus(Duration::from_secs(pause)).into();
     set(&mut draft.record, Some(run));
     Ok(())
 }
@@ -194,7 +194,7 @@ pub(super) fn name(step: Step) -> &'static str {
 
 /// Adds the audit record of something that the server did to a secret.
 pub(super) fn put_event(
-    kms: &Kms,
+    core: &Core,
     changes: Changes,
     secret: &SecretRecord,
     name: &str,
@@ -206,7 +206,7 @@ pub(super) fn put_event(
         details: reason.map(|reason| Value::texts([("reason", reason)])),
         resources: vec![Resource::new(arn)],
         ..event(
-            &kms.env,
+            &core.env,
             "secretsmanager",
             name,
             &secret.account,
@@ -218,12 +218,12 @@ pub(super) fn put_event(
 }
 
 /// A new run waits for the deadline of a step that its predecessor left open.
-fn new_run(kms: &Kms, draft: &Draft, id: &str) -> Result<RunRecord, Failure> {
+fn new_run(core: &Core, draft: &Draft, id: &str) -> Result<RunRecord, Failure> {
     let previous = draft.old.as_ref().and_then(|old| current(&old.record));
-    let now = kms.domain_time().into();
+    let now = core.domain_time().into();
     Ok(RunRecord {
         version_id: id.to_owned(),
-        token: uuid(&*kms.env.random),
+        token: uuid(&*core.env.random),
         step: Step::Create,
         failures: 0,
         due: previous
@@ -232,7 +232,7 @@ fn new_run(kms: &Kms, draft: &Draft, id: &str) -> Result<RunRecord, Failure> {
         is_open: false,
         is_test: false,
         // On hold, only a call starts a run.
-        requested_in_hold: kms.hold_start()?,
+        requested_in_hold: core.hold_start()?,
     })
 }
 
@@ -258,21 +258,21 @@ fn next(step: Step) -> Step {
     }
 }
 
-fn succeed(kms: &Kms, draft: &mut Draft, run: &RunRecord) -> Result<(), Failure> {
+fn succeed(core: &Core, draft: &mut Draft, run: &RunRecord) -> Result<(), Failure> {
     if draft.record.labelled(PENDING) == Some(&run.version_id) {
         versions::detach(&mut draft.record, PENDING);
     }
     if let Some(rotation) = &mut draft.record.rotation {
-        rotation.last_rotated = Some(kms.planning_time().into());
+        rotation.last_rotated = Some(core.planning_time().into());
         rotation.overdue_since = None;
     }
-    schedule::plan(&mut draft.record, kms.planning_time());
-    end(kms, draft, "RotationSucceeded", None)
+    schedule::plan(&mut draft.record, core.planning_time());
+    end(core, draft, "RotationSucceeded", None)
 }
 
 /// Ends a run whose attempts have all failed, and schedules another while its window is open.
-fn fail(kms: &Kms, draft: &mut Draft, reason: &str) -> Result<(), Failure> {
-    let now = kms.planning_time();
+fn fail(core: &Core, draft: &mut Draft, reason: &str) -> Result<(), Failure> {
+    let now = core.planning_time();
     mark_overdue(&mut draft.record, now.into());
     let retry = now.plus(WINDOW_RETRY).into();
     let rotation = draft.record.rotation.as_mut();
@@ -282,16 +282,16 @@ fn fail(kms: &Kms, draft: &mut Draft, reason: &str) -> Result<(), Failure> {
     {
         window.start = retry;
     }
-    end(kms, draft, "RotationFailed", Some(reason))
+    end(core, draft, "RotationFailed", Some(reason))
 }
 
 /// Ends a run whose version has lost AWSPENDING. If a window was open, its rotation has not happened.
-fn abandon(kms: &Kms, draft: &mut Draft) -> Result<(), Failure> {
-    let now = kms.domain_time().into();
+fn abandon(core: &Core, draft: &mut Draft) -> Result<(), Failure> {
+    let now = core.domain_time().into();
     if has_window_opened(&draft.record, now) {
         mark_overdue(&mut draft.record, now);
     }
-    end(kms, draft, "RotationAbandoned", None)
+    end(core, draft, "RotationAbandoned", None)
 }
 
 fn mark_overdue(record: &mut SecretRecord, now: Millis) {
@@ -310,23 +310,23 @@ fn has_window_opened(record: &SecretRecord, now: Millis) -> bool {
 }
 
 /// A window that is still ahead stays, so a failed manual rotation does not postpone the schedule.
-fn end(kms: &Kms, draft: &mut Draft, event: &str, reason: Option<&str>) -> Result<(), Failure> {
-    let now = kms.domain_time();
+fn end(core: &Core, draft: &mut Draft, event: &str, reason: Option<&str>) -> Result<(), Failure> {
+    let now = core.domain_time();
     if has_window_opened(&draft.record, now.into()) {
         schedule::plan(&mut draft.record, now);
     }
     set(&mut draft.record, None);
-    add_event(kms, draft, event, reason)
+    add_event(core, draft, event, reason)
 }
 
 fn add_event(
-    kms: &Kms,
+    core: &Core,
     draft: &mut Draft,
     name: &str,
     reason: Option<&str>,
 ) -> Result<(), Failure> {
     draft.changes = put_event(
-        kms,
+        core,
         std::mem::take(&mut draft.changes),
         &draft.record,
         name,

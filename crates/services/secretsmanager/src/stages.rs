@@ -11,12 +11,12 @@ use strongroom_aws::{boolean, integer, list, structure};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::page_tokens;
 use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
 use strongroom_core::storage::secrets::{CURRENT, Secret};
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 
 use super::change::{lock, save};
 use super::draft::Draft;
@@ -101,7 +101,7 @@ impl Operation for UpdateSecretVersionStage {
 async fn require_former_key(call: &Call<'_>, secret: &Secret, id: &str) -> Result<(), Failure> {
     let value = secret.record.version(id).and_then(|version| version.value);
     let value = call
-        .kms
+        .core
         .records
         .secret_value(secret, value.ok_or(versions::NO_VALUE)?)?;
     let arn = &secret.arn;
@@ -189,7 +189,7 @@ impl Operation for ListSecretVersionIds {
             if count % VALUES_AT_ONCE == 0 {
                 aside().await;
             }
-            let mut entry = entry(request.kms(), &secret, version)?;
+            let mut entry = entry(request.core(), &secret, version)?;
             entry.never_current.take_if(|_| !has_never_current);
             entries.push(entry);
         }
@@ -205,11 +205,11 @@ impl Operation for ListSecretVersionIds {
 }
 
 fn entry(
-    kms: &Kms,
+    core: &Core,
     secret: &Secret,
     version: &VersionRecord,
 ) -> Result<SecretVersionsListEntry, Failure> {
-    let value = kms
+    let value = core
         .records
         .secret_value(secret, version.value.ok_or(versions::NO_VALUE)?)?;
     let keys = value.keys.iter().map(|key| match key.is_default {
@@ -219,7 +219,7 @@ fn entry(
     Ok(SecretVersionsListEntry {
         version_id: Some(version.id.as_str().into()),
         version_stages: description::stages(&secret.record, &version.id),
-        last_accessed_date: accesses::last(kms, &secret.record, Some(version))
+        last_accessed_date: accesses::last(core, &secret.record, Some(version))
             .map(LastAccessedDateType),
         created_date: Some(CreatedDateType(version.created.into())),
         kms_key_ids: Some(KmsKeyIdListType(keys.collect())),

@@ -75,7 +75,7 @@ fn stored_values(bench: &Bench) -> usize {
     use strongroom_core::storage::records::secrets::SecretValueRecord;
     let table = strongroom_store::Table::SecretValues;
     let values = bench
-        .kms
+        .core
         .records
         .list::<SecretValueRecord>(table, &[], None, 1000);
     values.unwrap().records.len()

@@ -118,7 +118,7 @@ fn set_custom(call: &Call<'_>, record: &mut SecretRecord) -> Result<(), Failure>
         return Err(invalid_custom());
     }
     if !all.is_empty() {
-        require_storable(&call.kms.records)?;
+        require_storable(&call.core.records)?;
         let pairs = all.into_iter().map(|(key, value)| TagRecord { key, value });
         record.custom_metadata = Some(pairs.collect());
     }

@@ -43,12 +43,12 @@ impl Operation for DeleteVersions {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let (_guard, request, secret) = lock(request).await?;
-        require_unreplicated(kms, &secret)?;
+        require_unreplicated(core, &secret)?;
         let mut draft = Draft::of(&secret);
         let record = &mut draft.record;
-        let now = kms.env.clock.now().into();
+        let now = core.env.clock.now().into();
         rescue(record);
         if input.is_whole == Some(Flag(true)) {
             keep_one(record);
@@ -56,7 +56,7 @@ impl Operation for DeleteVersions {
             runs::turn_off(record);
             record.deletion.get_or_insert(DeletionRecord {
                 requested: now,
-                due: kms.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
+                due: core.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
             });
         } else if record.deletion.is_none() {
             let hidden = selected(record, input);
@@ -95,7 +95,7 @@ impl Operation for DestroyVersions {
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let (_guard, request, secret) = lock(request).await?;
-        require_unreplicated(request.kms(), &secret)?;
+        require_unreplicated(request.core(), &secret)?;
         let destroyed = selected(&secret.record, request.input());
         if !destroyed.is_empty() {
             let numbers = harms::listed(destroyed.iter().copied());

@@ -153,7 +153,7 @@ async fn put<O: Operation<Input = PutSecretValueRequest>>(
         versions::attach(&mut draft.record, label, &id)?;
     }
     if draft.record.labelled(CURRENT) != current {
-        schedule::count_as_rotation(&mut draft.record, call.kms.planning_time());
+        schedule::count_as_rotation(&mut draft.record, call.core.planning_time());
     }
     let record = save_if_changed(&request, &secret, draft).await?;
     let response = PutSecretValueResponse {
@@ -226,7 +226,7 @@ impl Operation for UpdateSecret {
             if secret.record.labelled(PENDING) != secret.record.labelled(CURRENT) {
                 versions::detach(&mut draft.record, PENDING);
             }
-            schedule::count_as_rotation(&mut draft.record, call.kms.planning_time());
+            schedule::count_as_rotation(&mut draft.record, call.core.planning_time());
         }
         let record = save_if_changed(&request, &secret, draft).await?;
         Ok(UpdateSecretResponse {
@@ -255,7 +255,7 @@ pub(super) fn condition_keys<'i>(
 /// Returns the ClientRequestToken, or a new id for a client that sends none.
 pub(super) fn version_id(call: &Call<'_>, token: Option<&ClientRequestTokenType>) -> String {
     token.map_or_else(
-        || uuid(&*call.kms.env.random),
+        || uuid(&*call.core.env.random),
         |token| token.as_str().to_owned(),
     )
 }
@@ -289,7 +289,7 @@ async fn is_retry(
     let Some(stored) = secret.record.version(id).and_then(|version| version.value) else {
         return Ok(false);
     };
-    let stored = call.kms.records.secret_value(secret, stored)?;
+    let stored = call.core.records.secret_value(secret, stored)?;
     if (Keyring {
         call,
         arn: &secret.arn,
@@ -337,7 +337,7 @@ async fn require_old_keys(keyring: Keyring<'_>, secret: &Secret) -> Result<(), F
             .labelled(label)
             .and_then(|id| record.version(id)?.value)
         {
-            let value = keyring.call.kms.records.secret_value(secret, value)?;
+            let value = keyring.call.core.records.secret_value(secret, value)?;
             keyring.require_reader(&value).await?;
         }
     }
@@ -371,7 +371,7 @@ async fn change_key(
         let Some(value) = version.value.filter(|_| is_labelled) else {
             continue;
         };
-        let mut value = (*call.kms.records.secret_value(secret, value)?).clone();
+        let mut value = (*call.core.records.secret_value(secret, value)?).clone();
         if !is_changed && key_arn.as_ref().is_some_and(|arn| value.is_under(arn)) {
             continue;
         }
@@ -397,7 +397,7 @@ async fn change_key(
         value.keys.retain(|known| known.key_arn != key.key_arn);
         value.keys.insert(0, key);
         value.keys.truncate(KEYS_PER_VALUE_MAX);
-        let id = draft.add_value(&call.kms.env, &value);
+        let id = draft.add_value(&call.core.env, &value);
         draft
             .record
             .versions
@@ -419,7 +419,7 @@ async fn change_replica_key(
     let (call, unlinked) = (request.call(), || invalid_parameter(text::ON_REPLICA));
     let link = secret.record.primary.as_ref().ok_or_else(unlinked)?;
     let primary = call
-        .kms
+        .core
         .records
         .secret_with_arn(&link.arn)?
         .ok_or_else(unlinked)?;

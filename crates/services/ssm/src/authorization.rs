@@ -70,7 +70,7 @@ pub(crate) fn path(path: &str) -> Target<'_> {
 /// Reads a parameter without a lock. The tags may have changed since the call was authorized, so
 /// this decides again on the very record that it returns.
 pub(crate) fn read(call: &Call<'_>, name: &ParameterName) -> Result<Option<Found>, Failure> {
-    let found = queries::parameter(&call.kms.records, name)?;
+    let found = queries::parameter(&call.core.records, name)?;
     if let Some(found) = &found {
         let (arn, requester) = (name.arn(), Requester::of_call(call)?);
         let thing = Thing::Own(&arn, &found.record.tags);
@@ -88,7 +88,7 @@ pub(crate) async fn lock<'r, O: Operation>(
 ) -> Result<(WriteGuard, Authorized<'r, O>, Option<Found>), Failure> {
     let name = ParameterName::parse_id(&place(request.call()), name)?;
     let (guard, request) = request::lock_and_reauthorize(request, LOCK, &name).await?;
-    let found = queries::parameter(&request.kms().records, &name)?;
+    let found = queries::parameter(&request.core().records, &name)?;
     Ok((guard, request, found))
 }
 
@@ -108,7 +108,7 @@ pub(crate) fn not_found(name: &str) -> Failure {
 
 fn resource(call: &Call<'_>, name: &ParameterName) -> Result<NamedResource, Failure> {
     let mut resource = untagged(call, name);
-    if let Some(found) = queries::parameter(&call.kms.records, name)? {
+    if let Some(found) = queries::parameter(&call.core.records, name)? {
         resource.tags.clone_from(&found.record.tags);
     }
     Ok(resource)

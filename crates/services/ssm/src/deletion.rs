@@ -31,7 +31,7 @@ impl Operation for DeleteParameter {
         let old = old.ok_or_else(|| not_found(input.name.as_str()))?;
         request
             .commit(queries::delete(
-                &call.kms.records,
+                &call.core.records,
                 Changes::default(),
                 &old,
             )?)
@@ -73,10 +73,10 @@ impl Operation for DeleteParameters {
         authorization::note_all(call, sorted.values().map(|(name, _)| name.arn()));
         let (mut guards, mut changes) = (Vec::new(), Changes::default());
         for (name, spellings) in sorted.into_values() {
-            guards.push(call.kms.locks.write(LOCK, &name).await);
-            match queries::parameter(&call.kms.records, &name)? {
+            guards.push(call.core.locks.write(LOCK, &name).await);
+            match queries::parameter(&call.core.records, &name)? {
                 Some(old) => {
-                    changes = queries::delete(&call.kms.records, changes, &old)?;
+                    changes = queries::delete(&call.core.records, changes, &old)?;
                     deleted.extend(spellings);
                 }
                 None => invalid.extend(spellings),

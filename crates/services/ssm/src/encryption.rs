@@ -93,7 +93,7 @@ impl Keyring<'_> {
             provider_info: key.as_str().into(),
             ciphertext: blob.0,
         }];
-        let (random, mut message) = (&*self.call.kms.env.random, Vec::new());
+        let (random, mut message) = (&*self.call.core.env.random, Vec::new());
         let context = [(CONTEXT_KEY.to_owned(), self.arn.to_owned())].into();
         Draft::new(Suite::Committed, context)
             .map(|draft| draft.with_frames_of(FRAME_BYTES))

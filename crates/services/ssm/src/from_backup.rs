@@ -3,8 +3,8 @@
 use minicbor::{Decode, Encode};
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::{Changes, Repository};
+use strongroom_core::unsealed::Core;
 
 use crate::index::NameIndex;
 use crate::queries::{self, LOCK};
@@ -38,16 +38,16 @@ impl SavedParameter {
     }
 
     /// Commits the parameter with `audit`. Returns a note for the operator.
-    pub async fn recover(&self, kms: &Kms, audit: Changes) -> Result<String, Unchanged> {
-        let (name, records) = (&self.record.name, &kms.records);
-        let _guard = kms.locks.write(LOCK, name).await;
+    pub async fn recover(&self, core: &Core, audit: Changes) -> Result<String, Unchanged> {
+        let (name, records) = (&self.record.name, &core.records);
+        let _guard = core.locks.write(LOCK, name).await;
         if queries::parameter(records, name)?.is_some() {
             let reason = "a parameter of this name exists, and GetParameterHistory shows its \
                           versions; to replace it, save the values that you need, delete it, and \
                           try again";
             return Err(Unchanged::Refused(reason.to_owned()));
         }
-        if !NameIndex::has_room(kms, &name.place()).await? {
+        if !NameIndex::has_room(core, &name.place()).await? {
             let reason =
                 "its Region is full; delete another parameter, or raise the quota `parameters`";
             return Err(Unchanged::Refused(reason.to_owned()));

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::storage::secrets::Place;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas;
 use strongroom_store::Cursor;
 
@@ -46,10 +46,10 @@ impl Names {
 
 impl NameIndex {
     /// Returns whether the quota allows one more parameter in `place`.
-    pub(crate) async fn has_room(kms: &Kms, place: &Place) -> Result<bool, Failure> {
-        let index = kms.records.view::<Self>(place).await?;
+    pub(crate) async fn has_room(core: &Core, place: &Place) -> Result<bool, Failure> {
+        let index = core.records.view::<Self>(place).await?;
         let count: usize = index.levels.iter().map(BTreeSet::len).sum();
-        Ok(count < quotas::parameters(kms.quotas().as_deref()))
+        Ok(count < quotas::parameters(core.quotas().as_deref()))
     }
 
     /// Returns the first `limit` names after `after` that are in any of `sets`.

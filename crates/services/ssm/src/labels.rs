@@ -53,7 +53,7 @@ impl Operation for LabelParameterVersion {
         };
         call.note_response(recorded::output(&output));
         request
-            .commit(queries::update(&call.kms.records, &old, &new)?)
+            .commit(queries::update(&call.core.records, &old, &new)?)
             .await?;
         Ok(output)
     }
@@ -87,7 +87,7 @@ impl Operation for UnlabelParameterVersion {
         };
         call.note_response(recorded::output(&output));
         request
-            .commit(queries::update(&call.kms.records, &old, &new)?)
+            .commit(queries::update(&call.core.records, &old, &new)?)
             .await?;
         Ok(output)
     }

@@ -166,7 +166,7 @@ impl Query<'_> {
         let (place, all) = (name::place(call), vec![Names::Prefixed(String::new())]);
         let (sets, mut items) = (self.filters.names.first().unwrap_or(&all), Vec::new());
         loop {
-            let names = call.kms.records.view::<NameIndex>(&place).await?.find(
+            let names = call.core.records.view::<NameIndex>(&place).await?.find(
                 sets,
                 &after,
                 RECORDS_AT_ONCE,
@@ -186,7 +186,7 @@ impl Query<'_> {
     }
 
     fn read(&self, call: &Call<'_>, name: &ParameterName) -> Result<Option<Item>, Failure> {
-        let records = &call.kms.records;
+        let records = &call.core.records;
         if let Some(found) = queries::parameter(records, name)?
             && let Some(number) = self.filters.select(&found.record)
             && let version = queries::version(records, &found.record, number)?

@@ -49,7 +49,7 @@ impl Operation for ReEncryptParameter {
         let (mut new, mut rewritten) = (old.record.clone(), Vec::new());
         for &number in &numbers {
             if call.is_dry_run || queries::page_of(number) == page {
-                let version = queries::version(&call.kms.records, &old.record, number)?;
+                let version = queries::version(&call.core.records, &old.record, number)?;
                 rewritten.extend(re_encrypt(call, &old.record, &version, input).await?);
             }
         }
@@ -59,7 +59,7 @@ impl Operation for ReEncryptParameter {
         for version in &rewritten {
             register(&mut new, version);
         }
-        let changes = queries::rewrite(&call.kms.records, &old, &new, &rewritten)?;
+        let changes = queries::rewrite(&call.core.records, &old, &new, &rewritten)?;
         request.commit(changes).await?;
         Ok(response(rewritten.len(), numbers.len() - rewritten.len()))
     }
@@ -69,7 +69,7 @@ impl Operation for ReEncryptParameter {
 pub(crate) async fn transfer(step: Move<'_>) -> Result<Progress, Failure> {
     let name = ParameterName::of_arn(step.resource_arn);
     let name = name.filter(|name| name.account == step.call.caller.account);
-    let records = &step.call.kms.records;
+    let records = &step.call.core.records;
     let found = name
         .map(|name| queries::parameter(records, &name))
         .transpose()?;
@@ -178,7 +178,7 @@ fn register(parameter: &mut ParameterRecord, version: &Version) {
 }
 
 fn key_arn(call: &Call<'_>, key_id: &str) -> Result<Option<String>, Failure> {
-    let key = resolve_key(call.kms, call.caller.account, &call.region, key_id)?;
+    let key = resolve_key(call.core, call.caller.account, &call.region, key_id)?;
     Ok(key.map(|key| key.arn.clone()))
 }
 

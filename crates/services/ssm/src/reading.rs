@@ -130,7 +130,7 @@ impl Operation for GetParameterHistory {
         let size = input.max_results.map_or(HISTORY_PAGE_SIZE, |size| size.0);
         let last = latest.min(after + i64::from(size));
         let (reader, mut entries) = (Reader::new(call, input.with_decryption), Vec::new());
-        for version in queries::versions(&call.kms.records, parameter, after + 1..=last)? {
+        for version in queries::versions(&call.core.records, parameter, after + 1..=last)? {
             let mut entry = reader.history_entry(parameter, &version).await?;
             entry.name = typed.map(Into::into).or(entry.name);
             entries.push(entry);
@@ -196,7 +196,7 @@ impl<'r> Reader<'r> {
                 let found = authorization::read(self.call, name)?
                     .ok_or_else(|| not_found(typed.unwrap_or(&name.arn())))?;
                 let number = select(&found.record, *selector)?;
-                let version = queries::version(&self.call.kms.records, &found.record, number)?;
+                let version = queries::version(&self.call.core.records, &found.record, number)?;
                 self.entry(&found.record, &version).await?
             }
         };

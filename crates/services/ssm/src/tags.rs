@@ -142,7 +142,7 @@ async fn change<O: Operation>(
     let mut new = old.record.clone();
     edit(&mut new.tags)?;
     request
-        .commit(queries::update(&request.kms().records, &old, &new)?)
+        .commit(queries::update(&request.core().records, &old, &new)?)
         .await
 }
 

@@ -55,7 +55,7 @@ impl Operation for PutParameter {
         validation::require_storable(&new.latest)?;
         register_version(call, &mut new);
         let changes = match &old {
-            Some(old) => queries::update(&call.kms.records, old, &new)?,
+            Some(old) => queries::update(&call.core.records, old, &new)?,
             None => queries::create(Changes::default(), &new, &[])?,
         };
         let output = PutParameterResult {
@@ -70,13 +70,13 @@ impl Operation for PutParameter {
 
 async fn create(call: &Call<'_>, input: &PutParameterRequest) -> Result<ParameterRecord, Failure> {
     let name = ParameterName::parse(&place(call), input.name.as_str())?;
-    if !NameIndex::has_room(call.kms, &name.place()).await? {
+    if !NameIndex::has_room(call.core, &name.place()).await? {
         let message = "The account has its maximum of parameters in this Region. Delete some, or ask \
                        the operator to raise the quota `parameters`.";
         return Err(refuse_with(ParameterLimitExceeded, message));
     }
     let (mut id, mut tags) = ([0; 16], Vec::new());
-    call.kms.env.random.fill(&mut id);
+    call.core.env.random.fill(&mut id);
     if let Some(added) = &input.tags {
         tags::add(&mut tags, added)?;
     }
@@ -171,7 +171,7 @@ async fn next_version(
         value,
         description: description.unwrap_or_default().to_owned(),
         allowed_pattern: pattern.to_owned(),
-        written: call.kms.env.clock.now().into(),
+        written: call.core.env.clock.now().into(),
         writer: call.caller.arn.clone(),
     })
 }
@@ -207,7 +207,7 @@ fn choose_tier(
 /// Adds the mark and key of the latest version, and removes those of a deleted one.
 fn register_version(call: &Call<'_>, parameter: &mut ParameterRecord) {
     let (kept, mut mark) = (parameter.numbers(), [0; 8]);
-    call.kms.env.random.fill(&mut mark);
+    call.core.env.random.fill(&mut mark);
     parameter.marks.push(u64::from_be_bytes(mark));
     if parameter.marks.len() > kept.clone().count() {
         parameter.marks.remove(0);

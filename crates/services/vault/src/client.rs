@@ -10,10 +10,10 @@ use strongroom_base::id::Region;
 use strongroom_core::call::{Call, Source};
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::{Input, Op};
 use strongroom_core::request::{self, Run, Running};
 use strongroom_core::threads::queue::{Party, body};
+use strongroom_core::unsealed::Core;
 use zeroize::Zeroizing;
 
 use crate::error::Error;
@@ -41,7 +41,7 @@ pub(crate) type Output = Zeroizing<Vec<u8>>;
 
 /// An authenticated request.
 pub(crate) struct Client<'c> {
-    pub kms: &'c Kms,
+    pub core: &'c Core,
     pub caller: Caller,
     pub scope: BearerScope,
     pub region: Region,
@@ -149,7 +149,7 @@ impl Client<'_> {
 
     /// Returns an operation and its own code.
     pub(crate) fn find(&self, service: &str, operation: &str) -> Result<(&'static Op, Run), Cause> {
-        let catalog = self.kms.catalog;
+        let catalog = self.core.catalog;
         catalog
             .definition(service)
             .and_then(|definition| catalog.find(definition.service, operation))
@@ -160,7 +160,7 @@ impl Client<'_> {
     /// Returns a call of `op`, whatever the scope of the token.
     pub(crate) fn new_call<'p>(&'p self, op: &'static Op, input: Input<'p>) -> Call<'p> {
         Call::new(
-            self.kms,
+            self.core,
             op,
             self.caller.clone(),
             self.region.clone(),
@@ -202,7 +202,7 @@ pub(crate) fn member<'j>(object: &'j Json<'_>, name: &str) -> Option<&'j str> {
 
 /// Runs the operation's own code, from a handler that has taken its place.
 pub(crate) async fn run_own<'r>(call: &'r Call<'r>) -> Result<Vec<u8>, Failure> {
-    let row = call.kms.catalog.find(call.op.service, call.op.name);
+    let row = call.core.catalog.find(call.op.service, call.op.name);
     let row = row.ok_or(Cause::Invariant("a service lacks an operation"))?;
     (row.run)(call).await
 }

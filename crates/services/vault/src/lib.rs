@@ -17,7 +17,7 @@ use http::{HeaderMap, Method, StatusCode, Uri};
 use strongroom_aws::error::SecretsException;
 use strongroom_core::call::Source;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_store::StoreError;
 
 pub use error::Error;
@@ -48,7 +48,7 @@ pub struct Request<'r> {
 }
 
 /// Answers a request. If [`Error::is_for_leader`], the leader of the cluster must answer instead.
-pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> {
+pub async fn answer(core: &Core, request: Request<'_>) -> Result<Response, Error> {
     let route =
         check_headers(request.headers).and_then(|()| Route::parse(request.method, request.uri));
     if matches!(route, Ok(Route::LogIn)) {
@@ -58,14 +58,14 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
             source: request.source,
             logins: request.logins,
         };
-        return Box::pin(logins::log_in(kms, login)).await;
+        return Box::pin(logins::log_in(core, login)).await;
     }
     let is_change = route.as_ref().is_ok_and(Route::is_change);
     // Before the caller is read, so that a change is decided within one term.
-    let lead = is_change.then(|| kms.lead());
+    let lead = is_change.then(|| core.lead());
     let token = tokens::presented(request.headers).ok_or(Error::InvalidToken)?;
     let service = route.as_ref().map_or(client::SECRETS, Route::service);
-    let client = tokens::authenticate(kms, token, service, request.source, request.id).await?;
+    let client = tokens::authenticate(core, token, service, request.source, request.id).await?;
     let route = route?;
     client.assign_body()?;
     if let Some(None) = lead {
@@ -88,7 +88,7 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
         Route::Kv(route) => Box::pin(kv::answer(&client, route, request.body)).await,
     };
     drop(lead);
-    if let Some(nodes) = kms.nodes().filter(|_| is_change) {
+    if let Some(nodes) = core.nodes().filter(|_| is_change) {
         Box::pin(nodes.settle()).await;
     }
     Ok(result?.with_warnings(&client.into_warnings()))

@@ -12,10 +12,10 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_core::call::Source;
 use strongroom_core::failure::Cause;
 use strongroom_core::identity::{Caller, Identity, role_arn};
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::request::{self, Run};
 use strongroom_core::storage::repository::EntityName;
+use strongroom_core::unsealed::Core;
 use zeroize::Zeroizing;
 
 use crate::client::{Client, Output, STS};
@@ -63,7 +63,7 @@ struct Credentials {
 }
 
 /// Answers `auth/MOUNT/login`.
-pub(crate) async fn log_in(kms: &Kms, request: Login<'_>) -> Result<Response, Error> {
+pub(crate) async fn log_in(core: &Core, request: Login<'_>) -> Result<Response, Error> {
     if request.body.len() > BODY_BYTES_MAX {
         return Err(Error::invalid("the body of a login has at most 24 KiB"));
     }
@@ -74,11 +74,11 @@ pub(crate) async fn log_in(kms: &Kms, request: Login<'_>) -> Result<Response, Er
         warnings,
     } = read(request.body)?;
     let (client, output) = match is_jwt {
-        true => assume_role(kms, request, &name, &proof).await?,
-        false => begin_user_session(kms, request, &name, &proof).await?,
+        true => assume_role(core, request, &name, &proof).await?,
+        false => begin_user_session(core, request, &name, &proof).await?,
     };
     // Every node must be able to open the new session.
-    if let Some(nodes) = kms.nodes() {
+    if let Some(nodes) = core.nodes() {
         nodes.settle_seal().await;
     }
     let output = str::from_utf8(&output).map_err(|_| Cause::Encoding("the response of STS"))?;
@@ -92,7 +92,7 @@ pub(crate) async fn log_in(kms: &Kms, request: Login<'_>) -> Result<Response, Er
         )
     };
     let token = token.encode();
-    let session = tokens::authenticate(kms, token.expose(), STS, client.source, client.request_id);
+    let session = tokens::authenticate(core, token.expose(), STS, client.source, client.request_id);
     Ok(tokens::grant(&session.await?, token.expose()).with_warnings(&warnings))
 }
 
@@ -115,12 +115,12 @@ fn read(body: &[u8]) -> Result<Credentials, Error> {
 
 /// The Kubernetes and JWT methods: the role's trust policy decides.
 async fn assume_role<'c>(
-    kms: &'c Kms,
+    core: &'c Core,
     request: Login<'c>,
     role: &str,
     jwt: &str,
 ) -> Result<(Client<'c>, Output), Error> {
-    let (account, arn) = find_role(kms, request.logins, role)?;
+    let (account, arn) = find_role(core, request.logins, role)?;
     let region = match &request.logins.region {
         Some(region) => region.clone(),
         None => DEFAULT_REGION
@@ -128,7 +128,7 @@ async fn assume_role<'c>(
             .map_err(|_| Cause::Invariant("the default Region is invalid"))?,
     };
     let client = Client {
-        kms,
+        core,
         caller: Caller::web_identity(account, "", None),
         scope: BearerScope::Full,
         region,
@@ -152,13 +152,13 @@ async fn assume_role<'c>(
         audiences,
     )
     .await
-    .map_err(|error| claims.explain(kms, account, audiences, error))?;
+    .map_err(|error| claims.explain(core, account, audiences, error))?;
     Ok((client, output))
 }
 
 /// The AppRole method: the role ID is the name of an IAM user, and the secret ID is its token.
 async fn begin_user_session<'c>(
-    kms: &'c Kms,
+    core: &'c Core,
     request: Login<'c>,
     user: &str,
     token: &str,
@@ -169,7 +169,7 @@ async fn begin_user_session<'c>(
              `strongroom vault-token`",
         )
     };
-    let client = match tokens::authenticate(kms, token, STS, request.source, request.id).await {
+    let client = match tokens::authenticate(core, token, STS, request.source, request.id).await {
         Err(Error::InvalidToken) => return Err(invalid()),
         client => client?,
     };
@@ -181,7 +181,7 @@ async fn begin_user_session<'c>(
 }
 
 /// Returns the account and the ARN of a role. STS denies a missing role like a forbidden one.
-fn find_role(kms: &Kms, logins: &Logins, role: &str) -> Result<(AccountId, String), Error> {
+fn find_role(core: &Core, logins: &Logins, role: &str) -> Result<(AccountId, String), Error> {
     if role.starts_with("arn:") {
         let account = role.split(':').nth(4).and_then(|id| id.parse().ok());
         let account = account.ok_or_else(|| Error::invalid("role is not the ARN of a role"))?;
@@ -190,7 +190,7 @@ fn find_role(kms: &Kms, logins: &Logins, role: &str) -> Result<(AccountId, Strin
     let account = logins.account.ok_or_else(|| {
         Error::invalid("role must be an ARN, because the server's [vault] table has no account")
     })?;
-    let arn = match kms.records.role(&EntityName::new(account, role))? {
+    let arn = match core.records.role(&EntityName::new(account, role))? {
         // The ARN has the role's path. Another spelling must not reveal that the role exists.
         Some(found) if found.record.entity.name == role => role_arn("aws", &found.record.entity),
         _ => format!("arn:aws:iam::{account}:role/{role}"),

@@ -53,21 +53,21 @@ impl Operation for RevokeSession {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let (kms, call) = (request.kms(), request.call());
+        let (core, call) = (request.core(), request.call());
         let session = call.caller.session.as_ref();
         let session = &session
             .ok_or_else(|| invalid(NO_SESSION.to_owned()))?
             .record;
-        kms.records
+        core.records
             .require_version(StoreVersion::V3, "Revoking a token", invalid)?;
         let list = list_of(&call.caller);
-        let _guard = kms.locks.write(LIST_LOCK, &list).await;
-        let (expect, mut record) = match kms.records.read(&store_name(&list))? {
+        let _guard = core.locks.write(LIST_LOCK, &list).await;
+        let (expect, mut record) = match core.records.read(&store_name(&list))? {
             Some(stored) => (Expect::At(stored.version), stored.record),
             None => (Expect::Absent, RevokedSessionsRecord::default()),
         };
         // A system clock that jumps ahead and returns must not revive a session.
-        let now = Millis::from(kms.deletion_time());
+        let now = Millis::from(core.deletion_time());
         let sessions = &mut record.sessions;
         sessions.retain(|(id, expires)| *expires > now && *id != session.access_key_id);
         if sessions.len() >= SESSIONS_MAX {

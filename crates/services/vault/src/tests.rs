@@ -58,7 +58,7 @@ impl Program {
 
     /// Finalizes the upgrade to `version`. A new bench has version 1.
     async fn finalize(&self, version: StoreVersion) {
-        let records = &self.bench.kms.records;
+        let records = &self.bench.core.records;
         let changes = records.setting_marker(Marker::Finalized(version)).unwrap();
         records.commit(changes).await.unwrap();
     }
@@ -88,7 +88,7 @@ impl Program {
                 condition_keys: Vec::new(),
             },
         };
-        let result = Box::pin(answer(&self.bench.kms, request)).await;
+        let result = Box::pin(answer(&self.bench.core, request)).await;
         let response = result.unwrap_or_else(|error| refuse(&error, &method, &uri, REQUEST_ID));
         let body = match response.body.as_slice() {
             [] => json!({}),

@@ -8,7 +8,7 @@ use strongroom_aws::sigv4::BearerToken;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Source;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 
 use crate::client::Client;
 use crate::error::Error;
@@ -29,20 +29,20 @@ pub(crate) fn presented(headers: &HeaderMap) -> Option<&str> {
 
 /// Returns the client whose token this is, and notes that its credentials were used for `service`.
 pub(crate) async fn authenticate<'c>(
-    kms: &'c Kms,
+    core: &'c Core,
     token: &str,
     service: &str,
     source: Source,
     request_id: &'c str,
 ) -> Result<Client<'c>, Error> {
     let token = BearerToken::parse(token).ok_or(Error::InvalidToken)?;
-    let caller = kms.signers.verify_bearer(kms, &token, service).await?;
+    let caller = core.signers.verify_bearer(core, &token, service).await?;
     let caller = caller.ok_or(Error::InvalidToken)?;
-    if revocation::is_revoked(&kms.records, &caller)? {
+    if revocation::is_revoked(&core.records, &caller)? {
         return Err(Error::InvalidToken);
     }
     Ok(Client {
-        kms,
+        core,
         caller,
         scope: token.scope,
         region: token.region,
@@ -113,6 +113,6 @@ pub(crate) fn grant(client: &Client<'_>, token: &str) -> Response {
 fn seconds_left(client: &Client<'_>) -> u64 {
     client.caller.session.as_ref().map_or(0, |session| {
         let expires = UnixMillis::from(session.record.expires);
-        expires.since(client.kms.env.clock.now()).as_secs().max(1)
+        expires.since(client.core.env.clock.now()).as_secs().max(1)
     })
 }

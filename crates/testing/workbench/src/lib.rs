@@ -45,12 +45,12 @@ use strongroom_core::identity::Caller;
 use strongroom_core::identity::accounts::Unverified;
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
 use strongroom_core::key_process::{Client, KeyProcess};
-use strongroom_core::kms::{Hooks, Kms, Settings};
 use strongroom_core::operation::{Input, Service};
 use strongroom_core::request;
 use strongroom_core::state::AccountRule;
 use strongroom_core::storage::records::{ClockRecord, Millis};
 use strongroom_core::timers;
+use strongroom_core::unsealed::{Core, Hooks, Settings};
 use strongroom_key_process::engine::{KeyEngine, NoMemory, Setup};
 use strongroom_key_process::serve::Server;
 use strongroom_key_protocol::command::GetStoreKeys;
@@ -70,7 +70,7 @@ pub const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A service in the middle of its life. The machine runs on while the service is restarted.
 pub struct Bench {
-    pub kms: Arc<Kms>,
+    pub core: Arc<Core>,
     pub clock: Arc<TurnedClock>,
     engine: Arc<dyn Engine>,
     key_process: KeyProcess,
@@ -178,7 +178,7 @@ impl Engine for Late {
 impl Bench {
     /// Returns the service whose signing name is `name`.
     fn service(&self, name: &str) -> &'static Service {
-        let mut definitions = self.kms.catalog.definitions();
+        let mut definitions = self.core.catalog.definitions();
         let found = definitions.find(|definition| definition.service.name == name);
         found.expect("this crate's bench lacks the service").service
     }
@@ -208,7 +208,7 @@ impl Bench {
         let audit = AuditLog::open(&audit_folder(data.path()), &Env::system(), options);
         let audit = Arc::new(audit.unwrap());
         Self {
-            kms: Arc::new(open(catalog, &clock, &engine, &key_process, &audit, None).await),
+            core: Arc::new(open(catalog, &clock, &engine, &key_process, &audit, None).await),
             development: None,
             clock,
             engine,
@@ -220,11 +220,11 @@ impl Bench {
 
     /// Ends the service in order and starts it again.
     pub async fn restart(&mut self) {
-        timers::settle(&self.kms).await.unwrap();
+        timers::settle(&self.core).await.unwrap();
         let development = self.development.clone();
         let (keys, audit) = (&self.key_process, &self.audit);
-        let kms = open(
-            self.kms.catalog,
+        let core = open(
+            self.core.catalog,
             &self.clock,
             &self.engine,
             keys,
@@ -232,12 +232,12 @@ impl Bench {
             development,
         )
         .await;
-        self.kms = Arc::new(kms);
+        self.core = Arc::new(core);
     }
 
     /// Restarts the service and reopens its audit log, after `change` has had the log's folder.
     pub async fn restart_with_log(&mut self, change: impl FnOnce(&std::path::Path)) {
-        timers::settle(&self.kms).await.unwrap();
+        timers::settle(&self.core).await.unwrap();
         self.audit.settle().await.unwrap();
         change(&self.log());
         let options = AuditOptions {
@@ -255,12 +255,12 @@ impl Bench {
 
     /// Rotates the domain key, and retires the one before.
     pub async fn replace_domain_key(&self) {
-        let kms = &self.kms;
+        let core = &self.core;
         let data = Folder::open(&self.folder.path().join("data"), Kind::Dev).unwrap();
-        let rotation = domain::rotate(kms, &data).await.unwrap();
+        let rotation = domain::rotate(core, &data).await.unwrap();
         assert_eq!(rotation.left, 0);
         let retired = rotation.epoch - 1;
-        domain::retire(kms, &data, retired).await.unwrap();
+        domain::retire(core, &data, retired).await.unwrap();
     }
 
     /// The folder of the audit log.
@@ -270,7 +270,7 @@ impl Bench {
 
     /// All audit records: those in the outbox, then those in the log.
     pub fn records(&self) -> Vec<Record> {
-        let outbox = self.kms.records.outbox(None, 500).unwrap().entries;
+        let outbox = self.core.records.outbox(None, 500).unwrap().entries;
         let waiting = outbox.into_iter().map(|entry| entry.payload);
         let mut logged = Vec::new();
         for (_, path) in segments(&self.log()).unwrap() {
@@ -286,7 +286,7 @@ impl Bench {
     /// Lets time go by and then the timers work.
     pub async fn run(&self, time: Duration) {
         self.clock.run(time);
-        timers::look_at_due_keys(&self.kms).await;
+        timers::look_at_due_keys(&self.core).await;
     }
 
     /// Carries out a call of the account's root: the output, or the exception's name.
@@ -436,9 +436,9 @@ impl Bench {
             region: &|_| true,
         };
         let claim = Claim::parse(&request, &expected, now)?;
-        self.kms
+        self.core
             .signers
-            .verify(&self.kms, &claim, &claim.region)
+            .verify(&self.core, &claim, &claim.region)
             .await
             .map_err(|error| match error {
                 Unverified::Refused(failure) => failure,
@@ -461,8 +461,8 @@ impl Bench {
         input: Input<'static>,
     ) -> Call<'_> {
         Call::new(
-            &self.kms,
-            &self.kms.catalog.find(service, operation).unwrap().op,
+            &self.core,
+            &self.core.catalog.find(service, operation).unwrap().op,
             caller.clone(),
             region.parse().unwrap(),
             "00000000-0000-4000-8000-000000000000",
@@ -490,7 +490,7 @@ impl Bench {
 /// Answers a call by what its operation's row has.
 async fn serve(call: &Call<'_>) -> Result<Vec<u8>, Failure> {
     let row = call
-        .kms
+        .core
         .catalog
         .find(call.op.service, call.op.name)
         .unwrap();
@@ -565,7 +565,7 @@ async fn open(
     key_process: &KeyProcess,
     audit: &Arc<AuditLog>,
     development: Option<Arc<dyn Hooks>>,
-) -> Kms {
+) -> Core {
     let keys = key_process.call(&GetStoreKeys {}).await.unwrap();
     let env = Env {
         clock: Arc::clone(clock) as Arc<dyn Clock>,
@@ -577,9 +577,9 @@ async fn open(
         ..Settings::new(AccountRule::Every)
     };
     let (keys, audit) = (key_process.clone(), Arc::clone(audit));
-    let kms = Kms::open(catalog, env, settings, store, keys, audit, Arc::default());
-    kms.records.index_grantees().await.unwrap();
-    kms
+    let core = Core::open(catalog, env, settings, store, keys, audit, Arc::default());
+    core.records.index_grantees().await.unwrap();
+    core
 }
 
 /// Starts a core on threads of this process, which nobody gave a seal yet: our end of its socket.

@@ -50,7 +50,7 @@ pub fn role(entity: Entity, policies: PoliciesRecord, trust: &str) -> RoleRecord
 impl Bench {
     /// What has a name, and a new unique id that begins with `prefix`.
     pub fn entity(&self, account: &str, path: &str, name: &str, prefix: &str) -> Entity {
-        let id = new_unique_id(&self.kms.env, prefix);
+        let id = new_unique_id(&self.core.env, prefix);
         entity(account, path, name, &id)
     }
 
@@ -58,32 +58,32 @@ impl Bench {
     pub fn session(&self, of: SessionOf, name: &str) -> SessionRecord {
         SessionRecord {
             access_key_id: "ASIATEST".to_owned(),
-            ..SessionRecord::unlimited(of, name, self.kms.env.clock.now().into(), Millis(i64::MAX))
+            ..SessionRecord::unlimited(of, name, self.core.env.clock.now().into(), Millis(i64::MAX))
         }
     }
 
     /// Stores a user, group, role or managed policy that there is not.
     pub async fn store<R: EntityRecord>(&self, record: &R) {
         let changes = Changes::default().create_entity(record);
-        self.kms.records.commit(changes).await.unwrap();
+        self.core.records.commit(changes).await.unwrap();
     }
 
     /// Deletes a user.
     pub async fn delete_user(&self, account: &str, name: &str) {
-        let user = self.kms.records.user(&place(account, name));
+        let user = self.core.records.user(&place(account, name));
         let user = user.unwrap().unwrap();
         self.delete(&user.record, user.version).await;
     }
 
     /// Deletes a role.
     pub async fn delete_role(&self, account: &str, name: &str) {
-        let role = self.kms.records.role(&place(account, name));
+        let role = self.core.records.role(&place(account, name));
         let role = role.unwrap().unwrap();
         self.delete(&role.record, role.version).await;
     }
 
     async fn delete<R: EntityRecord>(&self, record: &R, version: u64) {
-        let records = &self.kms.records;
+        let records = &self.core.records;
         let reference = records.reference_version(&record.entity().id).unwrap();
         let changes = Changes::default().delete_entity(record, version, reference);
         records.commit(changes).await.unwrap();
@@ -91,7 +91,7 @@ impl Bench {
 
     /// The user with this name, as the records have it now.
     pub fn user_of(&self, account: &str, name: &str) -> Caller {
-        let user = self.kms.records.user(&place(account, name));
+        let user = self.core.records.user(&place(account, name));
         let region = "us-east-1".parse().unwrap();
         Caller::user(user.unwrap().unwrap(), "test".to_owned(), &region)
     }
@@ -100,7 +100,7 @@ impl Bench {
     pub fn caller_of(&self, session: SessionRecord) -> Caller {
         let session = Arc::new(Session::new(session).unwrap());
         let region = "us-east-1".parse().unwrap();
-        let caller = Caller::of_session(&self.kms.records, session, &region);
+        let caller = Caller::of_session(&self.core.records, session, &region);
         caller.unwrap().unwrap()
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use strongroom_admin::socket::socket_path;
 use strongroom_base::Secret;
-use strongroom_core::kms::Receiver;
+use strongroom_core::unsealed::Receiver;
 
 use super::arguments::Arguments;
 use crate::admin_env::CONFIG_FILE;

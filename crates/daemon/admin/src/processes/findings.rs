@@ -63,8 +63,8 @@ fn of_key_process(status: &Status) -> Vec<Finding> {
 fn is_gateway_missed(server: &Server, gateway: &ProcessStatus) -> bool {
     let has_buckets = || {
         let found = server
-            .kms()
-            .map(|kms| kms.records.has_any(Table::Buckets, &[]));
+            .core()
+            .map(|core| core.records.has_any(Table::Buckets, &[]));
         matches!(found, Some(Ok(true)))
     };
     match gateway.state.as_str() {
@@ -95,7 +95,7 @@ fn of_hsm(server: &Server, hsm: &HsmStatus) -> Vec<Finding> {
 }
 
 fn owner(server: &Server, cluster: &str) -> Option<String> {
-    let found = server.kms()?.records.hsm_cluster_with_id(cluster).ok()??;
+    let found = server.core()?.records.hsm_cluster_with_id(cluster).ok()??;
     Some(found.account.to_string())
 }
 

@@ -9,10 +9,10 @@ use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::CallError;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::KeyRecord;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::{GetStatus, RecoverKeys};
 use strongroom_key_protocol::key::TokenHeader;
 use strongroom_key_protocol::{Code, ciphertext};
@@ -22,8 +22,8 @@ use super::extract::{Extract, Item};
 use crate::proof::from_hex;
 
 /// Returns the audit record of the recovery, if `extract` belongs to an account of this server.
-pub(super) async fn audit_record(kms: &Kms, extract: &Extract) -> Result<Record, Unchanged> {
-    let status = kms.key_process.call(&GetStatus {}).await;
+pub(super) async fn audit_record(core: &Core, extract: &Extract) -> Result<Record, Unchanged> {
+    let status = core.key_process.call(&GetStatus {}).await;
     if status.map_err(Failure::from)?.domain != extract.domain {
         return Err(Unchanged::Refused(Code::ForeignSeal.to_string()));
     }
@@ -32,13 +32,13 @@ pub(super) async fn audit_record(kms: &Kms, extract: &Extract) -> Result<Record,
         Item::Secret(secret) => (&secret.record.account, &secret.record.region),
         Item::Parameter(saved) => (&saved.record.name.account, &saved.record.name.region),
     };
-    if !kms.account_exists(account)? {
+    if !core.account_exists(account)? {
         return Err(Unchanged::Refused(format!(
             "its account does not exist; run `strongroom account create --id {account}` first"
         )));
     }
-    kms.check_room()?;
-    let record = server_events::of_account(&kms.env, "RecoverFromBackup", account);
+    core.check_room()?;
+    let record = server_events::of_account(&core.env, "RecoverFromBackup", account);
     Ok(Record {
         region: region.clone(),
         resources: vec![Resource::new(extract.arn())],
@@ -54,7 +54,7 @@ pub(super) fn response(extract: &Extract) -> Value {
 /// Verifies `proof`, and replaces the tokens in `extract` with ones under the current domain key.
 /// Returns the name of the current slot that the proof opened.
 pub(super) async fn rewrap(
-    kms: &Kms,
+    core: &Core,
     extract: &mut Extract,
     request: &str,
     proof: &str,
@@ -63,7 +63,7 @@ pub(super) async fn rewrap(
         keys: extract.keys(request),
         proof: from_hex(proof).ok_or(CallError::Refused(Code::Malformed))?,
     };
-    let recovered = kms.key_process.call(&command).await?;
+    let recovered = core.key_process.call(&command).await?;
     if let Item::Key(key) = &mut extract.item {
         // A forged backup could otherwise give one account the material of another.
         if !recovered
@@ -99,24 +99,24 @@ fn belongs_to(token: &[u8], key: &KeyRecord) -> bool {
 
 /// Commits the rewrapped `extract` with `audit`. Returns notes for the operator.
 pub(super) async fn store(
-    kms: &Kms,
+    core: &Core,
     extract: &Extract,
     audit: Changes,
 ) -> Result<Vec<String>, Unchanged> {
     let mut notes = match &extract.item {
-        Item::Key(key) => key.recover(kms, audit).await?,
-        Item::Secret(secret) => secret.recover(kms, audit).await?,
-        Item::Parameter(parameter) => vec![parameter.recover(kms, audit).await?],
+        Item::Key(key) => key.recover(core, audit).await?,
+        Item::Secret(secret) => secret.recover(core, audit).await?,
+        Item::Parameter(parameter) => vec![parameter.recover(core, audit).await?],
     };
-    notes.extend(missing_keys(kms, &extract.item).iter().map(|arn| {
+    notes.extend(missing_keys(core, &extract.item).iter().map(|arn| {
         format!("It needs key material of {arn} that the server lacks. Recover that key too.")
     }));
     Ok(notes)
 }
 
 /// Returns the KMS keys of the values that the server cannot decrypt.
-fn missing_keys<'i>(kms: &Kms, item: &'i Item) -> BTreeSet<&'i str> {
-    let lacks = |region, blob: &[u8]| has_material(kms, region, blob) != Some(true);
+fn missing_keys<'i>(core: &Core, item: &'i Item) -> BTreeSet<&'i str> {
+    let lacks = |region, blob: &[u8]| has_material(core, region, blob) != Some(true);
     match item {
         Item::Key(_) => BTreeSet::new(),
         Item::Secret(secret) => secret
@@ -140,10 +140,10 @@ fn missing_keys<'i>(kms: &Kms, item: &'i Item) -> BTreeSet<&'i str> {
     }
 }
 
-fn has_material(kms: &Kms, region: &Region, blob: &[u8]) -> Option<bool> {
+fn has_material(core: &Core, region: &Region, blob: &[u8]) -> Option<bool> {
     let (_, id, _) = ciphertext::beginning(blob)?;
-    let owner = kms.records.material_owner(region, id).ok()??;
-    let key = kms.records.key(&owner).ok()??;
+    let owner = core.records.material_owner(region, id).ok()??;
+    let key = core.records.key(&owner).ok()??;
     Some(key.record.key_store.is_some() || key.material(id)?.token.is_some())
 }
 
@@ -160,7 +160,7 @@ mod tests {
     async fn a_token_belongs_only_to_its_own_key() {
         let bench = Bench::new().await;
         bench.call("CreateKey", &json!({})).await.unwrap();
-        let listed = bench.kms.records.list_all_keys(None, 1).unwrap();
+        let listed = bench.core.records.list_all_keys(None, 1).unwrap();
         let key = &listed.records[0].record;
         let token = key.materials[0].token.as_ref().unwrap();
         assert!(belongs_to(token, key));

@@ -10,7 +10,6 @@ use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::keys::multi_region::{related, replicate};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, KeyName, wire_state};
 use strongroom_core::storage::records::key_stores::BackingKey;
 use strongroom_core::storage::records::{
@@ -20,6 +19,7 @@ use strongroom_core::storage::records::{
 use strongroom_core::storage::repository::{AliasName, Changes, KeyStoreName, Repository};
 use strongroom_core::storage::scan;
 use strongroom_core::threads::locks::LockClass;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_certificates::acm_pca::authority_of_key;
 use strongroom_store::{Cursor, Expect, StoreVersion, Table};
@@ -58,43 +58,43 @@ impl SavedKey {
     /// Commits what the server lacks together with `audit`. Returns notes for the operator.
     pub(super) async fn recover(
         &self,
-        kms: &Kms,
+        core: &Core,
         audit: Changes,
     ) -> Result<Vec<String>, Unchanged> {
         let name = KeyName::of(&self.record);
-        let _guard = kms.locks.write(RECOVERY_LOCK, &name.id).await;
-        let _making = kms.making_token();
+        let _guard = core.locks.write(RECOVERY_LOCK, &name.id).await;
+        let _making = core.making_token();
         let mut notes = Vec::new();
-        let (changes, record) = match kms.records.replaceable_key(&name)? {
-            (Expect::Absent, _) => self.create(kms, audit, &mut notes).await?,
+        let (changes, record) = match core.records.replaceable_key(&name)? {
+            (Expect::Absent, _) => self.create(core, audit, &mut notes).await?,
             (Expect::At(version), Some(record)) => {
                 let key = Arc::new(Key::new(record, version));
-                self.merge(kms, audit, &key, &mut notes).await?
+                self.merge(core, audit, &key, &mut notes).await?
             }
-            (damaged, None) => self.repair(kms, audit, damaged, &mut notes).await?,
+            (damaged, None) => self.repair(core, audit, damaged, &mut notes).await?,
         };
-        kms.records.commit(changes.with_key_material()).await?;
+        core.records.commit(changes.with_key_material()).await?;
         notes.extend(describe(&record));
         Ok(notes)
     }
 
     async fn create(
         &self,
-        kms: &Kms,
+        core: &Core,
         changes: Changes,
         notes: &mut Vec<String>,
     ) -> Result<(Changes, KeyRecord), Unchanged> {
         let name = KeyName::of(&self.record);
-        if let Some(primary) = surviving_primary(kms, &self.record, 0).await? {
+        if let Some(primary) = surviving_primary(core, &self.record, 0).await? {
             return refuse(&format!(
                 "its primary key {primary} exists; call ReplicateKey on that key, which gives this \
                  ARN and the primary's generated material, and then recover any other material"
             ));
         }
-        let record = self.standalone(kms).await?;
-        let changes = join_key_store(&kms.records, changes, &record)?;
-        kms.take_room_for_key(name.account, &name.region).await?;
-        let mut changes = put(&kms.records, changes, Expect::Absent, &record)?;
+        let record = self.standalone(core).await?;
+        let changes = join_key_store(&core.records, changes, &record)?;
+        core.take_room_for_key(name.account, &name.region).await?;
+        let mut changes = put(&core.records, changes, Expect::Absent, &record)?;
         if let Some(policy) = &self.policy {
             changes = changes.put_policy(&name, Expect::Absent, policy);
         }
@@ -106,14 +106,14 @@ impl SavedKey {
                 "It is a primary key; ReplicateKey brings back its other Regions.".to_owned(),
             );
         }
-        let now = kms.env.clock.now().into();
+        let now = core.env.clock.now().into();
         for alias in &self.aliases {
             let place = AliasName {
                 account: name.account,
                 region: name.region.clone(),
                 name: alias.clone(),
             };
-            if kms.records.alias(&place)?.is_some() {
+            if core.records.alias(&place)?.is_some() {
                 notes.push(format!("{alias} now names another key, and is unchanged."));
                 continue;
             }
@@ -134,17 +134,17 @@ impl SavedKey {
     /// Replaces a damaged record. The key's policy, aliases and grants are other records, and stay.
     async fn repair(
         &self,
-        kms: &Kms,
+        core: &Core,
         changes: Changes,
         expect: Expect,
         notes: &mut Vec<String>,
     ) -> Result<(Changes, KeyRecord), Unchanged> {
         // etcd or a related key may have material that the backup lacks.
-        if kms.nodes().is_some() || surviving_primary(kms, &self.record, 1).await?.is_some() {
+        if core.nodes().is_some() || surviving_primary(core, &self.record, 1).await?.is_some() {
             return refuse(DAMAGED);
         }
-        let mut record = self.standalone(kms).await?;
-        record.policy = match kms.records.policy(&KeyName::of(&record))? {
+        let mut record = self.standalone(core).await?;
+        record.policy = match core.records.policy(&KeyName::of(&record))? {
             Some(_) => PolicyKind::Custom,
             None if record.managed_for.is_some() => PolicyKind::AwsManaged,
             None => PolicyKind::Default,
@@ -153,18 +153,18 @@ impl SavedKey {
             "The key's damaged record is replaced. Its policy, aliases and grants are unchanged; its \
              tags and material are those of the backup, so repeat any later rotation.".to_owned(),
         );
-        Ok((put(&kms.records, changes, expect, &record)?, record))
+        Ok((put(&core.records, changes, expect, &record)?, record))
     }
 
     /// Adds the missing material to `key`, and to its related keys, which decrypt for each other.
     async fn merge(
         &self,
-        kms: &Kms,
+        core: &Core,
         mut changes: Changes,
         key: &Arc<Key>,
         notes: &mut Vec<String>,
     ) -> Result<(Changes, KeyRecord), Unchanged> {
-        let mut missing = self.unexpired_materials(kms);
+        let mut missing = self.unexpired_materials(core);
         missing.retain(|saved| {
             let known = key.material(&saved.id).filter(|known| !known.is_pending());
             saved.token.is_some()
@@ -177,14 +177,14 @@ impl SavedKey {
                 wire_state(key.record.state).as_str()
             ));
         }
-        let record = with_materials(kms, key.record.clone(), &missing).await?;
+        let record = with_materials(core, key.record.clone(), &missing).await?;
         if record.spec != KeySpec::SymmetricDefault && record.permanent_materials().count() > 1 {
             return refuse(
                 "other material was imported into this key; use the backup's on a restored copy",
             );
         }
-        changes = put(&kms.records, changes, Expect::At(key.version), &record)?;
-        for other in related(&kms.records, key)? {
+        changes = put(&core.records, changes, Expect::At(key.version), &record)?;
+        for other in related(&core.records, key)? {
             // Each Region imports for itself, so one that has or had no material gets none.
             if other.name != key.name && other.current_material().is_some() {
                 let mut new = missing.clone();
@@ -193,8 +193,8 @@ impl SavedKey {
                         .material(&saved.id)
                         .is_none_or(MaterialRecord::is_pending)
                 });
-                let merged = with_materials(kms, other.record.clone(), &new).await?;
-                changes = put(&kms.records, changes, Expect::At(other.version), &merged)?;
+                let merged = with_materials(core, other.record.clone(), &new).await?;
+                changes = put(&core.records, changes, Expect::At(other.version), &merged)?;
             }
         }
         notes.push(format!(
@@ -215,12 +215,12 @@ impl SavedKey {
     }
 
     /// Returns the backup's key, disabled, with no scheduled deletion and no related keys.
-    async fn standalone(&self, kms: &Kms) -> Result<KeyRecord, Failure> {
+    async fn standalone(&self, core: &Core) -> Result<KeyRecord, Failure> {
         let mut record = KeyRecord {
             deletion: None,
             pending_window_days: None,
             loss_confirmed: None,
-            materials: self.unexpired_materials(kms),
+            materials: self.unexpired_materials(core),
             ..self.record.clone()
         };
         if let Some(regions) = &mut record.multi_region {
@@ -229,7 +229,7 @@ impl SavedKey {
         }
         // A CA may have adopted it after the backup.
         if record.usage == KeyUsage::SignVerify
-            && let Some(id) = authority_of_key(kms, &KeyName::of(&record)).await?
+            && let Some(id) = authority_of_key(core, &KeyName::of(&record)).await?
         {
             record.certificate_authority = Some(id);
         }
@@ -242,15 +242,15 @@ impl SavedKey {
             if material.is_pending() && material.token.is_some() {
                 material.role = MaterialRole::PendingRotation;
             }
-            let material = replicate(kms, &material, &record).await?;
+            let material = replicate(core, &material, &record).await?;
             record.materials.push(material);
         }
         Ok(record)
     }
 
     /// Returns all materials, without the tokens of those that have expired.
-    fn unexpired_materials(&self, kms: &Kms) -> Vec<MaterialRecord> {
-        let now = kms.later_time().into();
+    fn unexpired_materials(&self, core: &Core) -> Vec<MaterialRecord> {
+        let now = core.later_time().into();
         let mut materials = self.record.materials.clone();
         for material in &mut materials {
             if material.expires.take_if(|date| *date <= now).is_some() {
@@ -263,13 +263,13 @@ impl SavedKey {
 
 /// INVARIANT: the current material stays current. Someone who has left may know the backup's.
 async fn with_materials(
-    kms: &Kms,
+    core: &Core,
     mut record: KeyRecord,
     missing: &[MaterialRecord],
 ) -> Result<KeyRecord, Unchanged> {
     let current = record.current_material().map(|material| material.id);
     for saved in missing {
-        let saved = replicate(kms, saved, &record).await?;
+        let saved = replicate(core, saved, &record).await?;
         let materials = &mut record.materials;
         materials.retain(|known| known.id != saved.id || !known.is_pending());
         if let Some(known) = materials.iter_mut().find(|known| known.id == saved.id) {
@@ -321,7 +321,7 @@ fn put(
 /// Returns the ARN of the primary of a multi-Region key, which may have moved since the backup.
 /// Fails if more than `damaged_max` keys of the account are damaged, because one may be related.
 async fn surviving_primary(
-    kms: &Kms,
+    core: &Core,
     saved: &KeyRecord,
     damaged_max: usize,
 ) -> Result<Option<String>, Failure> {
@@ -331,7 +331,7 @@ async fn surviving_primary(
     let account = [saved.account.as_str().as_bytes()];
     let damaged = AtomicUsize::new(0);
     let read = |after: Option<&Cursor>, limit| {
-        let page = kms
+        let page = core
             .records
             .list_readable(Table::Keys, &account, after, limit)?;
         if damaged.fetch_add(page.skipped, Ordering::Relaxed) + page.skipped > damaged_max {

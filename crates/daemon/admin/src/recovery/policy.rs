@@ -10,9 +10,9 @@ use strongroom_core::access::guardrails::{PERMISSIONS_LOCK, Unchanged};
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::show;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::secrets::Secret;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{Arn, DOCUMENT_BYTES_MAX, Grammar, Policy};
 use strongroom_service_kms::recovery as keys;
 use strongroom_service_secretsmanager::recovery as secrets;
@@ -30,13 +30,13 @@ enum Target {
 }
 
 /// Returns the audit record of a recovery of `arn`, if that resource can be recovered.
-pub(super) fn audit_record(kms: &Kms, arn: &str) -> Result<Record, Unchanged> {
-    let target = find(kms, arn)?;
+pub(super) fn audit_record(core: &Core, arn: &str) -> Result<Record, Unchanged> {
+    let target = find(core, arn)?;
     let (arn, account, region) = match &target {
         Target::Key(key) => (&key.arn, &key.name.account, &key.name.region),
         Target::Secret(secret) => (&secret.arn, &secret.record.account, &secret.record.region),
     };
-    let record = server_events::of_account(&kms.env, "RecoverPolicy", account);
+    let record = server_events::of_account(&core.env, "RecoverPolicy", account);
     Ok(Record {
         region: region.clone(),
         resources: vec![Resource::new(arn)],
@@ -44,42 +44,42 @@ pub(super) fn audit_record(kms: &Kms, arn: &str) -> Result<Record, Unchanged> {
     })
 }
 
-pub(super) async fn reset(kms: &Kms, record: &Record, arn: &str) -> Result<Reply, Unchanged> {
-    let _secret = match find(kms, arn)? {
+pub(super) async fn reset(core: &Core, record: &Record, arn: &str) -> Result<Reply, Unchanged> {
+    let _secret = match find(core, arn)? {
         Target::Key(_) => None,
-        Target::Secret(secret) => Some(secrets::lock(kms, &secret).await),
+        Target::Secret(secret) => Some(secrets::lock(core, &secret).await),
     };
     // Otherwise a principal that keeps changing a key could make every attempt conflict.
-    let _permissions = kms.locks.write(PERMISSIONS_LOCK, &record.account).await;
-    let target = find(kms, arn)?;
+    let _permissions = core.locks.write(PERMISSIONS_LOCK, &record.account).await;
+    let target = find(core, arn)?;
     let (arn, stored) = match &target {
-        Target::Key(key) => (&key.arn, Some(keys::stored_policy(kms, key)?)),
+        Target::Key(key) => (&key.arn, Some(keys::stored_policy(core, key)?)),
         Target::Secret(secret) => (&secret.arn, secret.record.policy.clone()),
     };
     if record.resources != [Resource::new(arn)] {
         return Err(refused("the resource was replaced meanwhile; try again"));
     }
-    let old_policy = stored.map(|stored| readable(kms, &stored, &record.region));
+    let old_policy = stored.map(|stored| readable(core, &stored, &record.region));
     let old_policy = old_policy.transpose()?;
-    let guardrail = guardrail_note(kms, &record.account)?;
+    let guardrail = guardrail_note(core, &record.account)?;
     let response = old_policy.as_deref();
     let response = response.map(|policy| Value::texts([("oldPolicy", policy)]));
-    let changes = audit_success(kms, record, response)?;
+    let changes = audit_success(core, record, response)?;
     let mut notes = match &target {
-        Target::Key(key) => keys::reset_policy(kms, changes, key).await?,
-        Target::Secret(secret) => secrets::reset_policy(kms, changes, secret).await?,
+        Target::Key(key) => keys::reset_policy(core, changes, key).await?,
+        Target::Secret(secret) => secrets::reset_policy(core, changes, secret).await?,
     };
     notes.extend(guardrail);
     Ok(Reply::Recovered { notes, old_policy })
 }
 
-fn find(kms: &Kms, text: &str) -> Result<Target, Unchanged> {
+fn find(core: &Core, text: &str) -> Result<Target, Unchanged> {
     let arn: Arn = text
         .parse()
         .map_err(|_| refused("expected an ARN, such as arn:aws:kms:REGION:ACCOUNT:key/ID"))?;
     match arn.service() {
-        "kms" => keys::find(kms, &arn).map(Target::Key),
-        "secretsmanager" => secrets::find(kms, text).map(Target::Secret),
+        "kms" => keys::find(core, &arn).map(Target::Key),
+        "secretsmanager" => secrets::find(core, text).map(Target::Secret),
         _ => Err(Unchanged::Refused(format!(
             "{}\n  If the root's credentials are lost, run `strongroom account reset-root`.",
             remedy(&arn)
@@ -113,9 +113,9 @@ fn remedy(arn: &Arn) -> &'static str {
 
 /// Returns a stored policy as the API shows it. The ARNs of its principals can be many times longer
 /// than their unique IDs, so a policy that would not fit in the audit record keeps the IDs.
-fn readable(kms: &Kms, stored: &str, region: &Region) -> Result<String, Failure> {
+fn readable(core: &Core, stored: &str, region: &Region) -> Result<String, Failure> {
     let policy = Policy::parse_kept(stored, Grammar::Key).map_err(|_| Unreadable)?;
-    let shown = show(&kms.records, &policy, region.partition())?.to_pretty();
+    let shown = show(&core.records, &policy, region.partition())?.to_pretty();
     Ok(match shown.len() <= RECORDED_POLICY_BYTES_MAX {
         true => shown,
         false => stored.lines().map(str::trim_start).collect(),

@@ -38,9 +38,9 @@ pub(super) fn register(server: &Server) {
         serde_json::to_string(&answer).ok()
     });
     server.handle(|server, _, drafted: Drafted| async move {
-        let kms = server.kms()?;
-        let _lead = kms.lead()?;
-        let answer = match accounts::store_drafted(&kms, &drafted).await {
+        let core = server.core()?;
+        let _lead = core.lead()?;
+        let answer = match accounts::store_drafted(&core, &drafted).await {
             Err(failure) if failure.is_not_leader() => return None,
             stored => Answer::of(stored.map_err(not_created)),
         };

@@ -11,8 +11,8 @@ pub(super) mod takeover;
 use std::sync::Arc;
 
 use strongroom_base::hex;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::NodeId;
+use strongroom_core::unsealed::Core;
 use strongroom_server::server::Server;
 use strongroom_store::Cursor;
 
@@ -28,14 +28,14 @@ pub(super) struct Context<'a> {
 }
 
 impl Context<'_> {
-    fn kms(&self) -> Outcome<Arc<Kms>> {
+    fn core(&self) -> Outcome<Arc<Core>> {
         unsealed(self.server)
     }
 }
 
-fn unsealed(server: &Server) -> Outcome<Arc<Kms>> {
+fn unsealed(server: &Server) -> Outcome<Arc<Core>> {
     let sealed = || Refusal::because("the server is sealed");
-    server.kms().ok_or_else(sealed)
+    server.core().ok_or_else(sealed)
 }
 
 fn parse_cursor(text: Option<&str>) -> Option<Cursor> {

@@ -134,10 +134,10 @@ impl Backups {
 
     /// Returns `None` unless this server has stored something, and still leads.
     fn last_stored(&self) -> Option<Stored> {
-        let kms = self.kms().filter(|kms| kms.may(Activity::Lead))?;
+        let core = self.core().filter(|core| core.may(Activity::Lead))?;
         let series = Series {
             domain: read_domain(&self.site.data).ok()?,
-            history: own_history(kms.records.journal_keys()).ok()?,
+            history: own_history(core.records.journal_keys()).ok()?,
         };
         let archive = Archive::new(&self.schedule.as_ref()?.target, series);
         let backup = self.last_backup_here();
@@ -196,9 +196,9 @@ impl Checker {
         if self.searched.is_some_and(|time| time.age(clock) < interval) {
             return None;
         }
-        let kms = backups.kms().filter(|kms| kms.may(Activity::Lead))?;
-        let archive = backups.own_archive(kms.records.journal_keys()).ok()?;
-        drop(kms);
+        let core = backups.core().filter(|core| core.may(Activity::Lead))?;
+        let archive = backups.own_archive(core.records.journal_keys()).ok()?;
+        drop(core);
         let last = backups.backup_status()?.last?.name;
         self.searched = Some(Moment::now(clock));
         let names = archive

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use minicbor::{Decode, Encode};
 use strongroom_core::domain::{SEAL_BYTES_MAX, SEAL_FILE};
-use strongroom_core::kms::deletion_grace;
+use strongroom_core::unsealed::deletion_grace;
 use strongroom_service_cloudhsm::hsm_hosting::roster;
 use strongroom_store::{BackupFault, BackupReader, Row, SealedStore, read_file, replace_file};
 

@@ -549,9 +549,9 @@ impl Standby {
 
 /// Has all later journal files say which history this server has replaced.
 async fn record_replaced(backups: &Backups, history: [u8; 8]) -> Result<(), Failure> {
-    let kms = backups.kms().ok_or(StoreError::Closed)?;
+    let core = backups.core().ok_or(StoreError::Closed)?;
     let changes = Changes::default().using_reserve();
-    kms.records
+    core.records
         .commit_with_journal_record(changes, |record| record.replaced = Some(history))
         .await
 }

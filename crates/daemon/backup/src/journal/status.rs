@@ -99,14 +99,14 @@ impl Backups {
         let (mode, lag, uncopied) = if self.is_standby() {
             ("standby", self.age_of_last_file(), None)
         } else {
-            let (journal, kms) = (self.journal.as_ref()?, self.kms()?);
+            let (journal, core) = (self.journal.as_ref()?, self.core()?);
             let is_writer =
-                kms.records.writes_journal() || (kms.records.journals_hold() && last.is_some());
-            let uncopied = kms
+                core.records.writes_journal() || (core.records.journals_hold() && last.is_some());
+            let uncopied = core
                 .records
                 .uncopied()
                 .ok()
-                .filter(|_| kms.records.is_finalized());
+                .filter(|_| core.records.is_finalized());
             // The writer may not have noticed the last commit yet, and only 0 means that all is copied.
             let least = Duration::from_millis((last.is_none() || journal.lacks_changes()).into());
             (
@@ -142,8 +142,8 @@ impl Backups {
 
     fn uncopied_revocations(&self) -> u64 {
         let leads = self
-            .kms()
-            .is_some_and(|kms| kms.records.leading_term().is_some());
+            .core()
+            .is_some_and(|core| core.records.leading_term().is_some());
         let journal = self.journal.as_ref().filter(|_| leads);
         journal.map_or(0, |journal| journal.uncopied_revocations())
     }
@@ -157,21 +157,21 @@ impl Backups {
                 .extend(self.serving.as_ref().and_then(|it| it.describe_age()));
             return Some(finding);
         }
-        let kms = self.kms()?;
-        if kms.records.is(Restriction::Superseded) {
+        let core = self.core()?;
+        if core.records.is(Restriction::Superseded) {
             return None;
         }
         let journal = self.journal.as_ref()?;
-        if kms.is_current() && !kms.records.is_finalized() {
+        if core.is_current() && !core.records.is_finalized() {
             return Some(Condition::JournalFailing.found(
                 "the journal needs a finalized upgrade, so new key material is refused",
                 "run `strongroom upgrade finalize`",
             ));
         }
-        if kms.records.is(Restriction::Restored) && !kms.records.journals_hold() {
+        if core.records.is(Restriction::Restored) && !core.records.journals_hold() {
             let other_writer = "another server, or a later state of this one, has written the \
                                 journal, so nothing is copied";
-            let (cause, next_step) = match kms.records.hold_cause() {
+            let (cause, next_step) = match core.records.hold_cause() {
                 Some(HoldCause::Behind) => (other_writer, "resolve store_behind"),
                 Some(HoldCause::Forked) => (other_writer, "resolve store_forked"),
                 _ => (

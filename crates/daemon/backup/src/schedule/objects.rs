@@ -94,15 +94,15 @@ impl Backups {
     /// Returns what this server may do to the copies. Any node may make them, because a folder's
     /// gateway need not run on the leader.
     pub fn object_permit(&self) -> Permit {
-        let Some(kms) = self.kms().filter(|kms| kms.is_current()) else {
+        let Some(core) = self.core().filter(|core| core.is_current()) else {
             return Permit::Nothing;
         };
         // A clone of a machine has its own series of backups, but its folder has the original's ID.
-        let may_be_clone = kms.records.is(Restriction::OtherHistory)
-            || (kms.records.writes_journal() && self.provenance() >= Provenance::Moved);
-        if may_be_clone || !kms.may(Activity::RunSchedules) {
+        let may_be_clone = core.records.is(Restriction::OtherHistory)
+            || (core.records.writes_journal() && self.provenance() >= Provenance::Moved);
+        if may_be_clone || !core.may(Activity::RunSchedules) {
             Permit::Nothing
-        } else if kms.may(Activity::Destroy) {
+        } else if core.may(Activity::Destroy) {
             Permit::AddAndRemove
         } else {
             Permit::Add
@@ -119,7 +119,7 @@ impl Backups {
     /// does not use the target.
     pub fn object_plan(&self) -> Option<Plan> {
         let schedule = self.schedule.as_ref()?;
-        let kms = self.kms()?;
+        let core = self.core()?;
         if self.object_permit() == Permit::Nothing {
             return None;
         }
@@ -130,7 +130,7 @@ impl Backups {
             keep: schedule.keep,
             series: Series {
                 domain: read_domain(&self.site.data).ok()?,
-                history: own_history(kms.records.journal_keys()).ok()?,
+                history: own_history(core.records.journal_keys()).ok()?,
             },
             data: self.site.data.clone(),
             env: self.site.env.clone(),

@@ -14,11 +14,11 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::history::HistoryId;
 use strongroom_base::{Instant, UnixMillis};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::state::Clocks;
 use strongroom_core::storage::records::{Millis, Stored, records};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::{Name, Table};
 use tokio::sync::{mpsc, oneshot};
@@ -141,23 +141,23 @@ impl Backups {
 
     /// Returns the problems of scheduled backups. A server without a schedule has none.
     pub(crate) fn schedule_health(&self) -> Vec<Finding> {
-        let (Some(plan), Some(kms)) = (self.rounds.plan.get(), self.kms()) else {
+        let (Some(plan), Some(core)) = (self.rounds.plan.get(), self.core()) else {
             return Vec::new();
         };
         let Progress { failure, waiting } = self.rounds.progress().clone();
-        let failure = failure.filter(|_| kms.lead().is_some());
+        let failure = failure.filter(|_| core.lead().is_some());
         let now = self.site.env.clock.monotonic();
         let has_waited = waiting.is_some_and(|(_, since)| now.since(since) >= PATIENCE);
         // A node without a lease may not know of the last backup.
-        let is_stalled = (failure.is_some() || has_waited) && kms.is_current();
-        let overdue = is_stalled.then(|| plan.overdue(&kms)).flatten();
+        let is_stalled = (failure.is_some() || has_waited) && core.is_current();
+        let overdue = is_stalled.then(|| plan.overdue(&core)).flatten();
         failure.into_iter().chain(overdue).collect()
     }
 
     /// Returns `None` without a schedule, and while the records cannot be read.
     pub fn backup_status(&self) -> Option<BackupStatus> {
         let plan = self.rounds.plan.get()?;
-        let last = BackupRecord::read_own(&*self.kms()?).ok()?;
+        let last = BackupRecord::read_own(&*self.core()?).ok()?;
         let restorable = self.restorable();
         Some(BackupStatus {
             checked: restorable.map(|found| iso8601(found.checked)),
@@ -177,9 +177,9 @@ impl Backups {
     /// Returns the name of the last backup, if this server stored it in its present target. Another node
     /// may have a folder of its own.
     pub(crate) fn last_backup_here(&self) -> Option<String> {
-        let (target, kms) = (&self.schedule.as_ref()?.target, self.last_kms()?);
-        let last = BackupRecord::read_own(&kms).ok()??.record;
-        (last.target == target.to_string() && last.node.as_deref() == super::node_name(&kms))
+        let (target, core) = (&self.schedule.as_ref()?.target, self.last_kms()?);
+        let last = BackupRecord::read_own(&core).ok()??.record;
+        (last.target == target.to_string() && last.node.as_deref() == super::node_name(&core))
             .then_some(last.name)
     }
 
@@ -187,7 +187,7 @@ impl Backups {
     /// as [`Self::backup_status`] does.
     pub fn last_backup_time(&self) -> Option<UnixMillis> {
         self.rounds.plan.get()?;
-        let last = BackupRecord::read_own(&*self.kms()?).ok()?;
+        let last = BackupRecord::read_own(&*self.core()?).ok()?;
         Some(last.map_or(UnixMillis(0), |last| last.record.system_time.into()))
     }
 }
@@ -231,12 +231,12 @@ impl Plan {
         is_new_target || last.age(now) >= self.interval
     }
 
-    fn overdue(&self, kms: &Kms) -> Option<Finding> {
-        let cause = match BackupRecord::read_own(kms).ok()? {
+    fn overdue(&self, core: &Core) -> Option<Finding> {
+        let cause = match BackupRecord::read_own(core).ok()? {
             None => "no scheduled backup has been made yet".to_owned(),
             Some(Stored { record, .. }) => {
-                let now = read_clocks(kms);
-                let age = match kms.lead() {
+                let now = read_clocks(core);
+                let age = match core.lead() {
                     Some(_) => record.age(now),
                     // A follower has the leader's domain time, whatever its own clock says.
                     None => now.domain.since(record.domain_time.into()),
@@ -253,7 +253,7 @@ impl Plan {
             }
         };
         let target = &self.target;
-        let next_step = match kms.lead() {
+        let next_step = match core.lead() {
             Some(_) => format!("resolve backup_failed, or else check that {target} responds"),
             None => "run `strongroom status` on the leader, which must have a [backup] table too"
                 .to_owned(),
@@ -263,21 +263,21 @@ impl Plan {
 }
 
 impl BackupRecord {
-    pub(crate) fn read(kms: &Kms) -> Result<Option<Stored<Self>>, Failure> {
-        kms.records.read(&Name::new(Table::Backups, &[]))
+    pub(crate) fn read(core: &Core) -> Result<Option<Stored<Self>>, Failure> {
+        core.records.read(&Name::new(Table::Backups, &[]))
     }
 
     /// As [`Self::read`], but without a backup that was made before this server was restored.
-    fn read_own(kms: &Kms) -> Result<Option<Stored<Self>>, Failure> {
-        let history = HistoryId::infix(own_history(kms.records.journal_keys())?);
-        let last = Self::read(kms)?.filter(|_| kms.may(Activity::RunSchedules));
+    fn read_own(core: &Core) -> Result<Option<Stored<Self>>, Failure> {
+        let history = HistoryId::infix(own_history(core.records.journal_keys())?);
+        let last = Self::read(core)?.filter(|_| core.may(Activity::RunSchedules));
         Ok(last.filter(|stored| stored.record.name.contains(&history)))
     }
 
     /// Returns the changes that store this record, unless another node has stored a later one.
-    pub(crate) fn changes(&self, kms: &Kms) -> Result<Changes, Failure> {
+    pub(crate) fn changes(&self, core: &Core) -> Result<Changes, Failure> {
         let name = Name::new(Table::Backups, &[]);
-        let (expect, last) = kms.records.read_replaceable::<Self>(&name)?;
+        let (expect, last) = core.records.read_replaceable::<Self>(&name)?;
         if last.is_some_and(|last| last.number > self.number) {
             return Ok(Changes::default());
         }
@@ -293,9 +293,9 @@ impl BackupRecord {
 }
 
 /// Reads the clocks of the schedule. On a development server, both follow the development clock.
-pub(crate) fn read_clocks(kms: &Kms) -> Clocks {
-    let mut clocks = kms.clocks();
-    if kms.hooks().is_some() {
+pub(crate) fn read_clocks(core: &Core) -> Clocks {
+    let mut clocks = core.clocks();
+    if core.hooks().is_some() {
         clocks.system = clocks.system.max(clocks.domain);
     }
     clocks

@@ -10,9 +10,9 @@ use strongroom_audit::{Outcome, Record};
 use strongroom_aws::kms::KeyLastUsageTrackingOperation;
 use strongroom_core::audit::log::{content, segments};
 use strongroom_core::gathering::credential_of;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::secrets::CURRENT;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::last_use::Use;
 use strongroom_core::usage::secret_reads::{SecretReads, day_of};
 
@@ -20,13 +20,13 @@ use strongroom_core::usage::secret_reads::{SecretReads, day_of};
 const OVERLAP: Duration = Duration::from_secs(60);
 
 /// Notes the uses in the segments that were written since about the time of the file `report`. Blocks.
-pub(super) fn note_uses(kms: &Kms, report: &Path) -> io::Result<()> {
+pub(super) fn note_uses(core: &Core, report: &Path) -> io::Result<()> {
     let reported = match fs::metadata(report) {
         // It has never served.
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         metadata => metadata?.modified()?,
     };
-    for (_, path) in segments(kms.audit.folder())?.into_iter().rev() {
+    for (_, path) in segments(core.audit.folder())?.into_iter().rev() {
         let lead = reported.duration_since(path.metadata()?.modified()?);
         if lead.is_ok_and(|lead| lead > OVERLAP) {
             break;
@@ -36,25 +36,25 @@ pub(super) fn note_uses(kms: &Kms, report: &Path) -> io::Result<()> {
             if frame.is_record()
                 && let Ok(record) = Record::decode(&frame.payload)
             {
-                note(kms, &record);
+                note(core, &record);
             }
         }
     }
     Ok(())
 }
 
-fn note(kms: &Kms, record: &Record) {
+fn note(core: &Core, record: &Record) {
     if let Some(id) = credential_of(record) {
-        let uses = &kms.signers.uses;
+        let uses = &core.signers.uses;
         uses.note_call(&id.to_owned(), &record.service, &record.region, record.time);
     }
     if record.outcome != Outcome::Success {
         return;
     }
     if record.operation == "GetSecretValue" {
-        let reads = kms.extensions.get::<SecretReads>();
+        let reads = core.extensions.get::<SecretReads>();
         for secret in &record.resources {
-            let version = version_read(kms, record, &secret.arn).unwrap_or_default();
+            let version = version_read(core, record, &secret.arn).unwrap_or_default();
             reads.note(secret.arn.clone(), &version, day_of(record.time));
         }
     }
@@ -69,13 +69,13 @@ fn note(kms: &Kms, record: &Record) {
     };
     let resources = record.resources.iter();
     let keys = Vec::from_iter(resources.filter_map(|resource| key_name(&resource.arn)));
-    kms.last_uses.note(&record.account, used, &keys);
+    core.last_uses.note(&record.account, used, &keys);
 }
 
 /// A label may have moved since the call, so this can be a later version.
-fn version_read(kms: &Kms, record: &Record, arn: &str) -> Option<String> {
+fn version_read(core: &Core, record: &Record, arn: &str) -> Option<String> {
     let parameter = |name| record.parameters.as_ref()?.get(name)?.as_text();
-    let secret = kms.records.secret_with_arn(arn).ok()??;
+    let secret = core.records.secret_with_arn(arn).ok()??;
     let label = parameter("versionStage").unwrap_or(CURRENT);
     let id = parameter("versionId").or_else(|| secret.record.labelled(label));
     id.map(str::to_owned)

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Instant, UnixMillis};
-use strongroom_core::kms::Kms;
-use strongroom_core::kms::standbys::UseReport;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
+use strongroom_core::unsealed::standbys::UseReport;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::{SealedStore, read_file, replace_file};
 use tempfile::spooled_tempfile;
@@ -61,7 +61,7 @@ pub struct ReportWriter {
 pub struct ReportReader {
     backups: Arc<Backups>,
     /// The records and the term for which the files in `taken` were read.
-    tenure: Option<(Weak<Kms>, Option<u64>)>,
+    tenure: Option<(Weak<Core>, Option<u64>)>,
     taken: BTreeSet<u64>,
 }
 
@@ -93,7 +93,7 @@ impl Backups {
     }
 
     /// Keeps the uses that a serving standby has noted in `reads`, before it seals, stops or is promoted.
-    pub async fn save_uses(&self, reads: Arc<Kms>) -> Option<UseReport> {
+    pub async fn save_uses(&self, reads: Arc<Core>) -> Option<UseReport> {
         let name = self.serving.as_ref()?.following.options.name.clone();
         let data = self.site.data.clone();
         let saving = strongroom_workers::spawn_blocking(move || save(&reads, &name, &data));
@@ -102,8 +102,8 @@ impl Backups {
 
     /// Reports the standbys whose uses this server may lack.
     pub(crate) fn standbys_health(&self) -> Vec<Finding> {
-        let kms = self.kms().filter(|kms| kms.may(Activity::Lead));
-        let silent = kms.and_then(|kms| kms.silent_standbys().ok());
+        let core = self.core().filter(|core| core.may(Activity::Lead));
+        let silent = core.and_then(|core| core.silent_standbys().ok());
         let findings = silent.into_iter().flatten().map(|standby| {
             let (name, heard) = (standby.name, iso8601(standby.heard.into()));
             Condition::StandbySilent.found(
@@ -133,7 +133,7 @@ impl Worker for ReportWriter {
             let outcome = upload.await;
             self.note(outcome.unwrap_or_else(|error| Err(Fault::local(error))));
         }
-        let Some(kms) = self.backups.host().ok().and_then(|host| host.reads()) else {
+        let Some(core) = self.backups.host().ok().and_then(|host| host.reads()) else {
             self.last = None;
             return Next::After(TICK);
         };
@@ -143,14 +143,14 @@ impl Worker for ReportWriter {
             let is_unlisted = locked(&self.serving.state)
                 .file
                 .is_some_and(|it| !it.is_listed);
-            let wait = match (UseReport::has_news(&kms), self.has_failed || is_unlisted) {
+            let wait = match (UseReport::has_news(&core), self.has_failed || is_unlisted) {
                 (true, _) => pause,
                 (false, true) => pause.max(READ_INTERVAL),
                 (false, false) => IDLE_INTERVAL,
             };
             now.since(time) >= wait.min(IDLE_INTERVAL)
         });
-        if is_due && let Some(report) = self.backups.save_uses(kms).await {
+        if is_due && let Some(report) = self.backups.save_uses(core).await {
             let seconds = (report.count() / USES_PER_SECOND) as u64;
             self.last = Some((now, PAUSE_MIN + Duration::from_secs(seconds)));
             self.unsent = minicbor::to_vec(&report).ok();
@@ -196,11 +196,11 @@ impl Worker for ReportReader {
 impl ReportReader {
     async fn read(&mut self) -> Result<(), Fault> {
         self.publish().await;
-        let Some(kms) = self.backups.kms().filter(|kms| kms.may(Activity::Lead)) else {
+        let Some(core) = self.backups.core().filter(|core| core.may(Activity::Lead)) else {
             return Ok(());
         };
-        let (records, term) = (Arc::downgrade(&kms), kms.records.leading_term());
-        drop(kms);
+        let (records, term) = (Arc::downgrade(&core), core.records.leading_term());
+        drop(core);
         // The uses of a report wait in memory, so other records need it again.
         let tenure = self.tenure.replace((records.clone(), term));
         if !tenure.is_some_and(|earlier| earlier.0.ptr_eq(&records) && earlier.1 == term) {
@@ -216,15 +216,15 @@ impl ReportReader {
                 Err(fault) if fault.is_of_one_file() => continue,
                 sealed => sealed?,
             };
-            let kms = records.upgrade().ok_or(Fault::Overtaken)?;
+            let core = records.upgrade().ok_or(Fault::Overtaken)?;
             reports
-                .extend(open(kms.records.journal_keys(), number, &sealed).map(|it| (number, it)));
+                .extend(open(core.records.journal_keys(), number, &sealed).map(|it| (number, it)));
         }
-        let kms = records.upgrade().ok_or(Fault::Overtaken)?;
-        if kms.take_reports(&reports).await? {
+        let core = records.upgrade().ok_or(Fault::Overtaken)?;
+        if core.take_reports(&reports).await? {
             // The standby waits for this file, and searches must say what they lack before it serves.
             self.publish().await;
-            kms.records.flush_journal().await;
+            core.records.flush_journal().await;
         }
         self.taken = listed;
         Ok(())
@@ -232,13 +232,13 @@ impl ReportReader {
 
     async fn publish(&self) {
         let reads = || self.backups.host().ok()?.reads();
-        let Some(kms) = self.backups.kms().or_else(reads) else {
+        let Some(core) = self.backups.core().or_else(reads) else {
             return;
         };
         let data = self.backups.site.data.clone();
         let publishing = strongroom_workers::spawn_blocking(move || {
-            let published = kms.publish_standbys(&data);
-            kms.record_job("the list of standbys", published.as_ref().err());
+            let published = core.publish_standbys(&data);
+            core.record_job("the list of standbys", published.as_ref().err());
         });
         drop(publishing.await);
     }
@@ -251,12 +251,15 @@ pub fn has_served(data: &Path) -> bool {
         .all(|file| data.join(file).exists())
 }
 
-/// Returns the report of `kms`, and keeps a copy for the next process. Blocks.
-fn save(kms: &Kms, name: &str, data: &Path) -> UseReport {
-    let (keys, recalled) = (kms.records.journal_keys(), kms.extensions.get::<Recalled>());
+/// Returns the report of `core`, and keeps a copy for the next process. Blocks.
+fn save(core: &Core, name: &str, data: &Path) -> UseReport {
+    let (keys, recalled) = (
+        core.records.journal_keys(),
+        core.extensions.get::<Recalled>(),
+    );
     let mut is_recalled = locked(&recalled.0);
     if !std::mem::replace(&mut *is_recalled, true) {
-        if let Err(error) = log_tail::note_uses(kms, &data.join(LOCAL_FILE)) {
+        if let Err(error) = log_tail::note_uses(core, &data.join(LOCAL_FILE)) {
             tracing::warn!(%error, "cannot read the audit log; the uses just before a crash are lost");
         }
         match read_file(&data.join(LOCAL_FILE), REPORT_BYTES_MAX.into()) {
@@ -266,12 +269,12 @@ fn save(kms: &Kms, name: &str, data: &Path) -> UseReport {
                 .flatten()
                 .and_then(|sealed| open(keys, 0, &sealed))
             {
-                Some(earlier) => earlier.note(kms),
+                Some(earlier) => earlier.note(core),
                 None => tracing::warn!("{LOCAL_FILE} is damaged; unreported uses of keys are lost"),
             },
         }
     }
-    let report = UseReport::collect(kms, name);
+    let report = UseReport::collect(core, name);
     let sealed = keys.seal_value(&purpose(0), &minicbor::to_vec(&report).unwrap_or_default());
     if let Err(error) = replace_file(data, LOCAL_FILE, &sealed) {
         tracing::warn!(%error, "cannot keep the uses of keys for a restart");

@@ -108,16 +108,16 @@ impl Backups {
     fn update_readiness(&self, store: &Subject, evidence: &Evidence) {
         let own = &evidence.own;
         // An empty mount point says nothing about a promotion.
-        let Some(kms) = self.last_kms().filter(|_| own.tip.is_some()) else {
+        let Some(core) = self.last_kms().filter(|_| own.tip.is_some()) else {
             return;
         };
         if own.end.is_none() && store.promotion(&evidence.others).is_none() {
-            kms.records.rule_out_promotion();
+            core.records.rule_out_promotion();
             let held = own.held.as_ref().map_or(0, |held| held.listed);
             self.report().compared_end = Some((store.archive.held(own.listed), held));
-        } else if kms.records.has_listed_standby() && self.standby.get().is_none() {
+        } else if core.records.has_listed_standby() && self.standby.get().is_none() {
             // A standby is on hold during its own promotion.
-            kms.records.suspect_promotion();
+            core.records.suspect_promotion();
         }
     }
 }

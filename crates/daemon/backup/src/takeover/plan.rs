@@ -74,10 +74,10 @@ pub(super) enum OwnEnd {
 
 impl Backups {
     pub(super) async fn plan(&self, keep: Option<Side>) -> Result<Plan, Unchanged> {
-        let (kms, mut plan) = (self.unsealed()?, Plan::default());
-        let cause = kms.records.hold_cause();
-        let is_held = kms.records.is(Restriction::Restored);
-        let is_moved = kms.records.is_moved() && !is_held;
+        let (core, mut plan) = (self.unsealed()?, Plan::default());
+        let cause = core.records.hold_cause();
+        let is_held = core.records.is(Restriction::Restored);
+        let is_moved = core.records.is_moved() && !is_held;
         if is_moved && self.provenance() >= Provenance::Moved {
             plan.comparison.is_moved = true;
             plan.comparison.needs_settling = true;
@@ -85,14 +85,14 @@ impl Backups {
             plan.comparison.refusal = self.schedule.as_ref().map(|_| UNRECORDED_MOVE.to_owned());
             return Ok(plan);
         }
-        let lacks_end = kms.records.lacks_journal_end().unwrap_or(false);
+        let lacks_end = core.records.lacks_journal_end().unwrap_or(false);
         plan.comparison.is_unconfirmed = lacks_end;
         plan.comparison.is_moved = is_moved;
-        let lineage = kms.records.lineage().await?.unwrap_or_default();
+        let lineage = core.records.lineage().await?.unwrap_or_default();
         let is_forked = lineage.fork_found.is_some()
             || (self.journal.is_none() && self.report().comparison.is_some());
         if is_forked && !is_held {
-            drop(kms);
+            drop(core);
             return Ok(self.plan_end_of_fork(plan, keep).await);
         }
         plan.comparison.needs_settling = is_moved || (lacks_end && !is_held);
@@ -104,7 +104,7 @@ impl Backups {
         // Whether the folder is a clone or an earlier state of the one that writes the journal.
         let mut may_be_clone = false;
         // If its journal cannot be read now, a writer compares it later.
-        if is_held && let Ok(history) = own_history(kms.records.journal_keys()) {
+        if is_held && let Ok(history) = own_history(core.records.journal_keys()) {
             let history = history.map_or([0; 8], |id| id.0);
             may_be_clone = numbering::last_stored(&self.site.data, history) > 0;
             plan.settled.push(Settled {
@@ -112,7 +112,7 @@ impl Backups {
                 change: None,
             });
         }
-        drop(kms);
+        drop(core);
         // Turning the journal off stops its writing, but its files remain evidence.
         let compared = self.compare(&mut plan, keep).await;
         // Its history would replace that of an original which cannot reach the target either. An

@@ -8,11 +8,11 @@ use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::audit::server_events::{encoded, of_server, put_hold};
 use strongroom_core::failure::Failure;
 use strongroom_core::held_work::{HeldWork, Intent, Kind};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::records::lineage::{BranchState, Settled};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_core::{domain, resumption};
 
 use super::catch_up::OwnChanges;
@@ -174,7 +174,7 @@ impl Backups {
 
     /// Names the serving standbys, unless they follow the new history because a promotion began it.
     async fn describe_stopped_standbys(&self) -> Option<String> {
-        let mut standbys = self.kms()?.other_standbys().ok()?;
+        let mut standbys = self.core()?.other_standbys().ok()?;
         standbys.retain(|standby| standby.until.is_none());
         if standbys.is_empty() || self.standby.get().is_some() {
             return None;
@@ -198,7 +198,9 @@ impl Backups {
             let failure = self.schedule_health().into_iter().next();
             return failure.map_or(Ok(()), |failure| Err(failure.cause));
         };
-        let is_writer = self.kms().is_some_and(|kms| kms.records.writes_journal());
+        let is_writer = self
+            .core()
+            .is_some_and(|core| core.records.writes_journal());
         if is_writer && !journal.wait_for_next_file(COPY_TIME_MAX).await {
             return Err(late());
         }
@@ -207,8 +209,8 @@ impl Backups {
 
     /// Keeps the store of a server that is not on hold. Its deletions may have been cancelled elsewhere.
     async fn settle(&self, intent: Intent, settled: &[Settled]) -> Result<HeldWork, Unchanged> {
-        let kms = self.unsealed()?;
-        let work = resumption::review_deletions(&kms, intent).await?;
+        let core = self.unsealed()?;
+        let work = resumption::review_deletions(&core, intent).await?;
         if intent == Intent::Resume {
             let postponed = work
                 .items
@@ -217,10 +219,10 @@ impl Backups {
                 .to_string();
             let event = Record {
                 details: Some(Value::texts([("postponedDeletions", postponed.as_str())])),
-                ..of_server(&kms.env, "ResumeServer").map_err(Failure::from)?
+                ..of_server(&core.env, "ResumeServer").map_err(Failure::from)?
             };
             let changes = Changes::default().put_outbox(&event.event_id, &encoded(&event)?);
-            kms.records
+            core.records
                 .commit_with_journal_record(changes.using_reserve(), |record| {
                     record.fork_found = None;
                     record.settle(settled);
@@ -235,19 +237,19 @@ impl Backups {
 
     /// Prepares a store that was behind or forked to go on without the journal up to `last_file`.
     async fn keep_store(&self, last_file: OwnEnd) -> Result<(), Unchanged> {
-        let kms = self.unsealed()?;
-        let is_behind = match kms.records.hold_cause() {
+        let core = self.unsealed()?;
+        let is_behind = match core.records.hold_cause() {
             Some(HoldCause::Behind) => true,
             Some(HoldCause::Forked) => false,
             _ => return Ok(()),
         };
-        if kms.nodes().is_some() {
+        if core.nodes().is_some() {
             if is_behind {
-                kms.begin_hold(HoldCause::Forked, put_hold).await?;
+                core.begin_hold(HoldCause::Forked, put_hold).await?;
             }
             return Ok(());
         }
-        drop(kms);
+        drop(core);
         let replace_log = async {
             match last_file {
                 OwnEnd::Known(_) if is_behind => {}
@@ -268,7 +270,7 @@ impl Backups {
 
     /// Records a choice that has taken effect.
     async fn audit_choice(&self, comparison: &Comparison) -> Result<(), Unchanged> {
-        let kms = self.unsealed()?;
+        let core = self.unsealed()?;
         for difference in &comparison.differences {
             let side = match difference.kept {
                 Some(Side::Store) => "store",
@@ -288,17 +290,17 @@ impl Backups {
             ];
             let event = Record {
                 details: Some(Value::texts(details)),
-                ..of_server(&kms.env, "ChooseHistory").map_err(Failure::from)?
+                ..of_server(&core.env, "ChooseHistory").map_err(Failure::from)?
             };
-            domain::append_audit_record(&kms, &event)
+            domain::append_audit_record(&core, &event)
                 .await
                 .map_err(|error| refused(&error.to_string()))?;
         }
         Ok(())
     }
 
-    pub(super) fn unsealed(&self) -> Result<Arc<Kms>, Unchanged> {
-        self.kms().ok_or_else(|| refused("the server is sealed"))
+    pub(super) fn unsealed(&self) -> Result<Arc<Core>, Unchanged> {
+        self.core().ok_or_else(|| refused("the server is sealed"))
     }
 }
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use strongroom_aws::time::iso8601;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::WAIT_MAX;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 
 use super::decision::{self, Original, Standing};
@@ -117,17 +117,17 @@ impl Backups {
     /// Enters the history of a server that has just been resumed, or has no journal.
     pub(crate) async fn enter_now(&self) -> Result<Standing, Fault> {
         let without_writer = self
-            .kms()
+            .core()
             .filter(|_| self.schedule.is_some() && self.journal.is_none())
-            .map(|kms| (Arc::downgrade(&kms), kms.records.leading_term()));
+            .map(|core| (Arc::downgrade(&core), core.records.leading_term()));
         let standing = self.enter_open_store().await;
         // Also after a failure, because the target's permissions need not cover journals.
-        if let Some((kms, term)) = without_writer
-            && let Some(kms) = kms.upgrade()
+        if let Some((core, term)) = without_writer
+            && let Some(core) = core.upgrade()
         {
             let has_other_history = self.report().comparison.is_some();
-            kms.records.set_target_check(term, has_other_history);
-            if has_other_history && let Err(failure) = remember_fork(&kms).await {
+            core.records.set_target_check(term, has_other_history);
+            if has_other_history && let Err(failure) = remember_fork(&core).await {
                 tracing::warn!(%failure, "cannot store that another history exists");
             }
         }
@@ -136,10 +136,10 @@ impl Backups {
 
     /// Reports the fork that the store remembers, unless the target has shown it since the start.
     pub(crate) fn fork_health(&self) -> Option<Finding> {
-        let kms = self.kms()?;
-        let time = kms.records.fork_found().ok()??;
-        let is_due = kms.records.leading_term().is_some()
-            && !kms.records.is(Restriction::Restored)
+        let core = self.core()?;
+        let time = core.records.fork_found().ok()??;
+        let is_due = core.records.leading_term().is_some()
+            && !core.records.is(Restriction::Restored)
             && self.report().comparison.is_none();
         is_due.then(|| {
             Condition::HistoryForked.found(
@@ -289,9 +289,9 @@ impl Backups {
 
     /// Keeps that in the store, so that a copy remains one in a target without the record.
     async fn set_copy_of(&self, original: Option<[u8; 8]>) -> Result<(), Fault> {
-        let kms = self.last_kms().ok_or(Fault::Overtaken)?;
+        let core = self.last_kms().ok_or(Fault::Overtaken)?;
         let changes = Changes::default().using_reserve();
-        Ok(kms
+        Ok(core
             .records
             .commit_with_journal_record(changes, |lineage| lineage.copy_of = original)
             .await?)
@@ -343,13 +343,13 @@ impl Backups {
 }
 
 /// Lets a fork outlast restarts, elections and changes of the configuration. A damaged record stays.
-async fn remember_fork(kms: &Kms) -> Result<(), Failure> {
-    let lineage = kms.records.lineage().await?;
+async fn remember_fork(core: &Core) -> Result<(), Failure> {
+    let lineage = core.records.lineage().await?;
     if lineage.is_none_or(|lineage| lineage.fork_found.is_some()) {
         return Ok(());
     }
-    let (changes, now) = (Changes::default().using_reserve(), kms.env.clock.now());
-    kms.records
+    let (changes, now) = (Changes::default().using_reserve(), core.env.clock.now());
+    core.records
         .commit_with_journal_record(changes, |lineage| lineage.fork_found = Some(now.into()))
         .await
 }

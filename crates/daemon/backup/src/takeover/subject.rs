@@ -68,15 +68,15 @@ impl Backups {
     }
 
     pub(crate) async fn describe_open_store(&self) -> Result<Subject, Fault> {
-        let kms = self
+        let core = self
             .last_kms()
             .ok_or_else(|| Fault::local("the server is sealed"))?;
-        let owns_span = kms.records.owns_span();
-        let lineage = kms.records.lineage().await?;
+        let owns_span = core.records.owns_span();
+        let lineage = core.records.lineage().await?;
         Ok(Subject {
             owns_span,
-            replica: kms.nodes().map(|nodes| Arc::downgrade(nodes.replica())),
-            ..self.describe(kms.records.journal_keys(), lineage)?
+            replica: core.nodes().map(|nodes| Arc::downgrade(nodes.replica())),
+            ..self.describe(core.records.journal_keys(), lineage)?
         })
     }
 

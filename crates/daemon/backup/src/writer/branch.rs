@@ -133,11 +133,11 @@ impl Backups {
                 });
             }
         };
-        let kms = self.last_kms().ok_or(Fault::Overtaken)?;
-        kms.records
+        let core = self.last_kms().ok_or(Fault::Overtaken)?;
+        core.records
             .commit_with_journal_record(Changes::default().using_reserve(), begin)
             .await?;
-        drop(kms);
+        drop(core);
         let cause = match start {
             Start::Move => "the data folder was moved or copied",
             _ => "the target lacks the end of the journal",
@@ -153,8 +153,8 @@ impl Backups {
     /// Returns the histories that a move or a confirmed branch continues, and of which the store has
     /// every file, the oldest first.
     pub(crate) async fn absorbed_histories(&self) -> Result<Vec<Archive>, Fault> {
-        let has_confirmed_branch = self.kms().is_some_and(|kms| {
-            kms.may(Activity::Destroy) && matches!(kms.records.branch(), Ok(Some(_)))
+        let has_confirmed_branch = self.core().is_some_and(|core| {
+            core.may(Activity::Destroy) && matches!(core.records.branch(), Ok(Some(_)))
         });
         if !has_confirmed_branch || self.journal.is_none() {
             return Ok(Vec::new());
@@ -186,13 +186,13 @@ impl Backups {
     }
 
     pub(crate) fn branch_health(&self) -> Option<Finding> {
-        let kms = self
-            .kms()
-            .filter(|kms| !kms.records.is(Restriction::Superseded))?;
+        let core = self
+            .core()
+            .filter(|core| !core.records.is(Restriction::Superseded))?;
         let target = self
             .journal_target()
             .map_or_else(|| "the backup target".to_owned(), ToString::to_string);
-        if kms.records.lacks_journal_end().ok()? {
+        if core.records.lacks_journal_end().ok()? {
             return Some(Condition::DeletionHeld.found(
                 format!(
                     "{target} lacked the end of the journal when the server started, so a reverted \
@@ -202,7 +202,7 @@ impl Backups {
                  them; if the server was not reverted, `strongroom resume --keep store` suffices",
             ));
         }
-        (kms.may(Activity::RunSchedules) && kms.records.is_moved()).then(|| {
+        (core.may(Activity::RunSchedules) && core.records.is_moved()).then(|| {
             Condition::DeletionHeld.found(
                 "the data folder was moved or copied, so this server may be a copy",
                 "if it replaces the original, run `strongroom resume`; never resume a test copy",

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::lineage::Point;
 use strongroom_core::storage::records::restores::JournalRecord;
+use strongroom_core::unsealed::Core;
 
 use super::probe;
 use crate::Backups;
@@ -60,11 +60,11 @@ impl Claim {
 
 impl Backups {
     /// Returns the records, if the server still leads in `term`. Never hold them while using the target.
-    pub(super) fn records_in(&self, term: u64) -> Result<Arc<Kms>, Fault> {
-        let kms = self
+    pub(super) fn records_in(&self, term: u64) -> Result<Arc<Core>, Fault> {
+        let core = self
             .last_kms()
-            .filter(|kms| kms.records.leading_term() == Some(term));
-        kms.ok_or(Fault::Overtaken)
+            .filter(|core| core.records.leading_term() == Some(term));
+        core.ok_or(Fault::Overtaken)
     }
 
     /// Compares the store with the target, and begins a span. Returns `None` if the server has given way.

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use strongroom_core::audit::server_events::put_hold;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord};
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 
 use super::claim::Claim;
@@ -76,13 +76,13 @@ impl Writer {
             return false;
         }
         self.hold_end_checked = Some(self.now());
-        let read = |kms: Arc<Kms>| {
+        let read = |core: Arc<Core>| {
             (
-                kms.records.journals_hold(),
-                kms.records.has_listed_standby(),
+                core.records.journals_hold(),
+                core.records.has_listed_standby(),
             )
         };
-        let (is_journaled, has_standby) = self.backups.kms().map(read).unwrap_or_default();
+        let (is_journaled, has_standby) = self.backups.core().map(read).unwrap_or_default();
         let end = self.backups.report().compared_end.clone();
         let Some((held, last)) = end.filter(|_| is_journaled || has_standby) else {
             return is_journaled;
@@ -114,13 +114,13 @@ impl Writer {
         }
         if self.interrupted.is_none() && backups.ask(&end).await? == Original::Running {
             // It is a copy, and must not take the place of its original after a restart.
-            let kms = backups.records_in(term)?;
-            kms.begin_hold(HoldCause::Following, put_hold).await?;
+            let core = backups.records_in(term)?;
+            core.begin_hold(HoldCause::Following, put_hold).await?;
             return Err(Fault::OnHold(ORIGINAL_RUNS));
         }
         archive.run(Archive::prepare).await?;
-        let kms = backups.records_in(term)?;
-        let span = kms.records.begin_span(None, |_| {}).await?;
+        let core = backups.records_in(term)?;
+        let span = core.records.begin_span(None, |_| {}).await?;
         backups.report().held_span = Some(span);
         let claim = Claim {
             archive,
@@ -135,7 +135,7 @@ impl Writer {
             has_gap: true,
             has_skipped: false,
         };
-        let reached = kms.records.progress().await?;
+        let reached = core.records.progress().await?;
         Ok(Some(Session::new(claim, Vec::new(), reached, self.now())))
     }
 

@@ -4,11 +4,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::Message;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::storage::journal::WAIT_MAX;
+use strongroom_core::unsealed::Core;
 use strongroom_health::Condition;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -52,18 +52,18 @@ pub(crate) struct Prober {
 }
 
 impl Backups {
-    /// Answers the other nodes for as long as `kms` is open.
-    pub fn serve_nodes(self: &Arc<Self>, kms: &Arc<Kms>) {
-        self.answer_examiner(kms);
-        kms.handle(|kms, IsConfirmed| async move {
+    /// Answers the other nodes for as long as `core` is open.
+    pub fn serve_nodes(self: &Arc<Self>, core: &Arc<Core>) {
+        self.answer_examiner(core);
+        core.handle(|core, IsConfirmed| async move {
             Some(
-                kms.settings.journal.is_some()
-                    && kms.records.writes_journal()
-                    && !kms.records.is(Restriction::Uncompared),
+                core.settings.journal.is_some()
+                    && core.records.writes_journal()
+                    && !core.records.is(Restriction::Uncompared),
             )
         });
         let backups = Arc::clone(self);
-        kms.handle(move |_, CanWrite| {
+        core.handle(move |_, CanWrite| {
             let backups = Arc::clone(&backups);
             async move { Some(backups.probe().await?.is_ok()) }
         });
@@ -78,32 +78,35 @@ impl Backups {
     }
 
     pub(super) async fn ask_leader(&self) -> Option<()> {
-        let kms = self
-            .kms()
-            .filter(|kms| kms.is_current() && !has_confirmed_leader(kms))?;
-        let (nodes, records) = (Arc::clone(kms.nodes()?), Arc::downgrade(&kms));
-        drop(kms);
+        let core = self
+            .core()
+            .filter(|core| core.is_current() && !has_confirmed_leader(core))?;
+        let (nodes, records) = (Arc::clone(core.nodes()?), Arc::downgrade(&core));
+        drop(core);
         let leader = nodes.leader().filter(|id| *id != nodes.id())?;
         if let [(_, Ok(Some(true)))] = nodes.ask_each(vec![leader], &IsConfirmed, TICK).await[..] {
-            let kms = records.upgrade()?;
-            kms.extensions.get::<ConfirmedLeader>().0.get_or_init(|| ());
-            kms.records.rule_out_promotion();
+            let core = records.upgrade()?;
+            core.extensions
+                .get::<ConfirmedLeader>()
+                .0
+                .get_or_init(|| ());
+            core.records.rule_out_promotion();
         }
         Some(())
     }
 
     /// Returns `None` unless this is a node that would write a journal if it led.
     async fn probe(&self) -> Option<Result<(), Fault>> {
-        let kms = self.kms().filter(|kms| {
+        let core = self.core().filter(|core| {
             self.journal.is_some()
-                && kms.nodes().is_some()
-                && kms.is_current()
-                && kms.may(Activity::RunSchedules)
-                && kms.records.is_finalized()
+                && core.nodes().is_some()
+                && core.is_current()
+                && core.may(Activity::RunSchedules)
+                && core.records.is_finalized()
         })?;
-        let archive = self.own_archive(kms.records.journal_keys()).ok()?;
-        let turn = Arc::clone(&kms.extensions.get::<Turn>().0);
-        drop(kms);
+        let archive = self.own_archive(core.records.journal_keys()).ok()?;
+        let turn = Arc::clone(&core.extensions.get::<Turn>().0);
+        drop(core);
         let probing = async {
             let turn = turn.lock_owned().await;
             archive
@@ -145,7 +148,7 @@ impl Worker for Prober {
         backups.report().probe = reported
             .map(|(fault, target)| fault.finding(Condition::BackupTargetUnusable, &**target));
 
-        if let Some(nodes) = backups.kms().and_then(|kms| kms.nodes().cloned()) {
+        if let Some(nodes) = backups.core().and_then(|core| core.nodes().cloned()) {
             let mut others = nodes.present();
             others.retain(|id| fault.is_some() && *id != nodes.id());
             let replies = nodes.ask_each(others, &CanWrite, WAIT_MAX).await;
@@ -162,6 +165,6 @@ impl Worker for Prober {
 
 /// Returns whether another node has compared the store since this one was unsealed. Nodes may have
 /// separate folders, so a new leader cannot always see the end of the journal itself.
-pub(super) fn has_confirmed_leader(kms: &Kms) -> bool {
-    kms.extensions.get::<ConfirmedLeader>().0.get().is_some()
+pub(super) fn has_confirmed_leader(core: &Core) -> bool {
+    core.extensions.get::<ConfirmedLeader>().0.get().is_some()
 }

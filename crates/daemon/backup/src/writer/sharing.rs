@@ -5,12 +5,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, NodeId};
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::storage::journal::{Moment, WAIT_MAX};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_health::{Condition, Finding};
 use tokio::time::Instant;
@@ -88,14 +88,14 @@ impl Backups {
         }
     }
 
-    pub(super) fn answer_examiner(self: &Arc<Self>, kms: &Arc<Kms>) {
+    pub(super) fn answer_examiner(self: &Arc<Self>, core: &Arc<Core>) {
         let backups = Arc::clone(self);
-        kms.handle(move |kms, Sees { file, failed }| {
-            let failed_term = kms
+        core.handle(move |core, Sees { file, failed }| {
+            let failed_term = core
                 .nodes()
                 .filter(|nodes| failed.contains(&nodes.id()))
                 .map(|nodes| nodes.term());
-            *locked(&kms.extensions.get::<State>().answers) =
+            *locked(&core.extensions.get::<State>().answers) =
                 failed.into_iter().map(|id| (id, false)).collect();
             let backups = Arc::clone(&backups);
             async move {
@@ -119,15 +119,15 @@ impl Backups {
         let (clock, marked) = (&*self.site.env.clock, self.report().marked);
         let is_due =
             marked.is_none_or(|(last, time)| last != term || time.age(clock) >= MARK_INTERVAL);
-        let Some(kms) = self.kms().filter(|_| is_due && self.journal.is_some()) else {
+        let Some(core) = self.core().filter(|_| is_due && self.journal.is_some()) else {
             return Ok(());
         };
-        let own = self.own_archive(kms.records.journal_keys())?;
-        let left = kms
+        let own = self.own_archive(core.records.journal_keys())?;
+        let left = core
             .records
             .branch()?
             .map_or(Vec::new(), |branch| branch.left);
-        drop(kms);
+        drop(core);
         let marking = async {
             let live = own.of_id(self.sound_record(&own).await?.unwrap_or_default().live);
             // A leader without the journal's end has left it. Any other history is not this cluster's.
@@ -149,8 +149,8 @@ impl Backups {
     }
 
     pub(crate) fn sharing_health(&self) -> Option<Finding> {
-        let kms = self.kms()?;
-        let (mut members, answers) = (kms.nodes()?.members(), answers_of(&kms));
+        let core = self.core()?;
+        let (mut members, answers) = (core.nodes()?.members(), answers_of(&core));
         members.retain(|member| answers.get(&member.id) == Some(&false));
         let names = Vec::from_iter(members.into_iter().map(|member| member.name));
         (!names.is_empty()).then(|| Condition::BackupTargetUnshared.found(
@@ -166,12 +166,12 @@ impl Backups {
             (_, None, _) | (LastFile::Journal(..), _, None) => return Some(false),
             _ => {}
         }
-        let kms = self.kms().filter(|kms| kms.is_current())?;
-        let archive = self.own_archive(kms.records.journal_keys()).ok()?;
-        let turn = Arc::clone(&kms.extensions.get::<State>().turn)
+        let core = self.core().filter(|core| core.is_current())?;
+        let archive = self.own_archive(core.records.journal_keys()).ok()?;
+        let turn = Arc::clone(&core.extensions.get::<State>().turn)
             .try_lock_owned()
             .ok()?;
-        drop(kms);
+        drop(core);
         let look = move |archive: &Archive| {
             let _turn = turn;
             // A listing tells a missing disk from a missing file.
@@ -204,11 +204,11 @@ impl Worker for Examiner {
 impl Examiner {
     async fn examine(&mut self) -> Option<()> {
         let backups = &self.backups;
-        let kms = backups
-            .kms()
-            .filter(|kms| kms.nodes().is_some() && kms.may(Activity::Lead))?;
-        let (nodes, before) = (Arc::clone(kms.nodes()?), answers_of(&kms));
-        drop(kms);
+        let core = backups
+            .core()
+            .filter(|core| core.nodes().is_some() && core.may(Activity::Lead))?;
+        let (nodes, before) = (Arc::clone(core.nodes()?), answers_of(&core));
+        drop(core);
         let cluster = (nodes.term(), nodes.present());
         match self.last.as_ref().filter(|(last, _)| *last == cluster) {
             None => self.steady_rounds = 0,
@@ -251,16 +251,16 @@ impl Examiner {
         );
         if answers != before {
             self.steady_rounds = 0;
-            *locked(&backups.kms()?.extensions.get::<State>().answers) = answers;
+            *locked(&backups.core()?.extensions.get::<State>().answers) = answers;
         }
         Some(())
     }
 }
 
 /// Returns what a journal file of this cluster says, after one that said `last`.
-pub(super) fn of_next_file(kms: &Kms, last: Option<Sharing>) -> Option<Sharing> {
-    let nodes = kms.nodes()?;
-    let mut answers = answers_of(kms);
+pub(super) fn of_next_file(core: &Core, last: Option<Sharing>) -> Option<Sharing> {
+    let nodes = core.nodes()?;
+    let mut answers = answers_of(core);
     answers.entry(nodes.id()).or_insert(true);
     let members = nodes
         .members()
@@ -283,8 +283,8 @@ fn conclude(members: &BTreeMap<NodeId, Option<bool>>, last: Option<Sharing>) -> 
     }
 }
 
-fn answers_of(kms: &Kms) -> Answers {
-    locked(&kms.extensions.get::<State>().answers).clone()
+fn answers_of(core: &Core) -> Answers {
+    locked(&core.extensions.get::<State>().answers).clone()
 }
 
 #[cfg(test)]

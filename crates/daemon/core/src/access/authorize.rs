@@ -31,12 +31,12 @@ use crate::call::Call;
 use crate::failure::{Cause, Failure, refuse, refuse_with};
 use crate::identity::{Caller, Role};
 use crate::keys::multi_region;
-use crate::kms::{Kms, SeenAlias};
 use crate::storage::buckets::Bucket;
 use crate::storage::key::{Key, KeyName, alias_arn};
 use crate::storage::records::{AliasRecord, GrantRecord, Stored};
 use crate::storage::repository::{AliasName, Changes};
 use crate::storage::secrets::Secret;
+use crate::unsealed::{Core, SeenAlias};
 
 pub use buckets::denied_in_bucket;
 pub use conditions::{KeyTraits, Keys, RequestContext};
@@ -337,7 +337,7 @@ fn authorize_targets<'r>(
             fill: &fill,
         };
         resources.push(match asking.target(target)? {
-            Resource::Key(key) => Resource::Key(call.kms.as_of_now(key)),
+            Resource::Key(key) => Resource::Key(call.core.as_of_now(key)),
             resource => resource,
         });
     }
@@ -354,7 +354,7 @@ struct Asking<'r, 'a> {
 
 impl<'r> Asking<'r, '_> {
     fn target(&self, target: &Target<'_>) -> Result<Resource, Failure> {
-        let records = &self.call.kms.records;
+        let records = &self.call.core.records;
         match *target {
             Target::Caller => {
                 Err(Cause::Invariant("an operation with an action named no resource").into())
@@ -506,7 +506,7 @@ impl<'r> Asking<'r, '_> {
     fn look_up(&self, reference: &Reference) -> Result<Arc<Key>, Failure> {
         let find = || {
             let seen = self.as_seen(reference)?;
-            resolve::key(&self.call.kms.records, &seen)
+            resolve::key(&self.call.core.records, &seen)
         };
         if reference.account() == self.call.caller.account {
             return find();
@@ -523,11 +523,11 @@ impl<'r> Asking<'r, '_> {
     /// Applies a development server's simulated propagation delay, under which a changed alias may
     /// be missing or name its previous key. Errors: NotFoundException.
     fn as_seen<'n>(&self, reference: &'n Reference) -> Result<Cow<'n, Reference>, Failure> {
-        let kms = self.call.kms;
-        let (Some(hooks), Reference::Alias(name)) = (kms.hooks(), reference) else {
+        let core = self.call.core;
+        let (Some(hooks), Reference::Alias(name)) = (core.hooks(), reference) else {
             return Ok(Cow::Borrowed(reference));
         };
-        match hooks.alias_as_seen(kms.domain_time(), name) {
+        match hooks.alias_as_seen(core.domain_time(), name) {
             SeenAlias::Itself => Ok(Cow::Borrowed(reference)),
             SeenAlias::Key(before) => Ok(Cow::Owned(Reference::Key(before))),
             SeenAlias::Nothing => {
@@ -596,7 +596,7 @@ impl<'r> Asking<'r, '_> {
     }
 
     fn key_of_ciphertext(&self, ciphertext: &[u8]) -> Result<Arc<Key>, Failure> {
-        let (records, region) = (&self.call.kms.records, &self.call.region);
+        let (records, region) = (&self.call.core.records, &self.call.region);
         let key = resolve::key_of_ciphertext(records, ciphertext, region)?;
         let key = key.ok_or_else(|| self.unseen_ciphertext())?;
         self.allow(&key, || self.unseen_ciphertext())?;
@@ -625,7 +625,7 @@ impl<'r> Asking<'r, '_> {
     /// Resolves the key that the client names for a ciphertext. A related key in another Region
     /// causes IncorrectKeyException, whereas other operations report it as not found.
     fn named_source(&self, reference: &str) -> Result<Resource, Failure> {
-        let (records, caller) = (&self.call.kms.records, &self.call.caller);
+        let (records, caller) = (&self.call.core.records, &self.call.caller);
         let related = resolve::related_elsewhere(records, reference, caller, &self.call.region)?;
         if let Some(key) = related {
             self.allow(&key, || self.unseen())?;
@@ -641,7 +641,7 @@ impl<'r> Asking<'r, '_> {
             region: self.call.region.clone(),
             name: name.to_owned(),
         };
-        let (alias, key) = resolve::alias(&self.call.kms.records, &name)?;
+        let (alias, key) = resolve::alias(&self.call.core.records, &name)?;
         self.own_alias(alias_arn(&name.region, &name.account, &name.name))?;
         self.allow(&key, || self.unseen())?;
         Ok(Resource::Alias(name, alias, key))
@@ -665,7 +665,7 @@ impl<'r> Asking<'r, '_> {
     /// account, so are a missing key and a grant that does not let the caller retire it.
     fn grant(&self, key: &KeyName, grant: Option<GrantRecord>) -> Result<Resource, Failure> {
         let is_own = key.account == self.call.caller.account;
-        let records = &self.call.kms.records;
+        let records = &self.call.core.records;
         let found = match resolve::key(records, &Reference::Key(key.clone())) {
             Err(Failure::Refused(_)) if !is_own => return Err(self.unseen()),
             found => found?,
@@ -704,13 +704,13 @@ impl<'r, O: Operation> Authorized<'r, O> {
     }
 
     /// Returns the state of the unsealed server.
-    pub fn kms(&self) -> &'r Kms {
-        self.call.kms
+    pub fn core(&self) -> &'r Core {
+        self.call.core
     }
 
     /// Returns the clock and the source of randomness.
     pub fn env(&self) -> &'r Env {
-        &self.call.kms.env
+        &self.call.core.env
     }
 
     /// Returns the call, with its caller, Region and audit trail.
@@ -835,7 +835,7 @@ async fn commit_if_allowed(
             return Ok(None);
         }
         let account = &call.caller.account;
-        let guard = call.kms.locks.read(PERMISSIONS_LOCK, account).await;
+        let guard = call.core.locks.read(PERMISSIONS_LOCK, account).await;
         check_access().map(|()| Some(guard))
     };
     call.commit_guarded(time, changes, permissions).await

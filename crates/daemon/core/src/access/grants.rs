@@ -16,12 +16,12 @@ use strongroom_base::hex;
 
 use crate::call::Call;
 use crate::failure::{Failure, refuse};
-use crate::kms::Kms;
 use crate::operation::Input;
 use crate::storage::key::KeyName;
 use crate::storage::records::{GrantId, GrantRecord, GrantReference};
 use crate::storage::repository::{Changes, Repository};
 use crate::threads::locks::LockClass;
+use crate::unsealed::Core;
 
 pub(crate) use speaking::{matching, retiring};
 pub use speaking::{names, operation};
@@ -52,7 +52,7 @@ pub fn new_token(records: &Repository, grant: &GrantRecord) -> String {
 /// Decrypts a grant token. Returns `None` unless it was issued for a grant in this Region.
 pub(crate) fn parse_token(call: &Call<'_>, token: &str) -> Option<GrantReference> {
     let token = STANDARD.decode(token).ok()?;
-    let named = call.kms.records.open_grant_token(&token)?;
+    let named = call.core.records.open_grant_token(&token)?;
     (named.region == call.region).then_some(named)
 }
 
@@ -92,12 +92,12 @@ fn has_tokens(kind: &Kind) -> bool {
 
 /// Returns the changes that remove the next batch of a deleted key's grants, for a separate commit.
 /// Returns `None` once no grants are left.
-pub(crate) fn remove_some(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
-    let page = kms.records.list_grants(key, None, REMOVED_AT_ONCE)?;
+pub(crate) fn remove_some(core: &Core, key: &KeyName) -> Result<Option<Changes>, Failure> {
+    let page = core.records.list_grants(key, None, REMOVED_AT_ONCE)?;
     if page.records.is_empty() {
         return Ok(None);
     }
-    let changes = kms
+    let changes = core
         .records
         .remove_grants(Changes::default(), key, &page.records)?;
     Ok(Some(changes))

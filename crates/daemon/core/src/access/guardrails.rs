@@ -8,10 +8,10 @@ use strongroom_store::Expect;
 use crate::audit::server_events;
 use crate::audit::server_events::encoded;
 use crate::failure::Failure;
-use crate::kms::Kms;
 use crate::storage::records::{AccountRecord, Stored};
 use crate::storage::repository::Changes;
 use crate::threads::locks::LockClass;
+use crate::unsealed::Core;
 
 /// Locks the guardrail, users, groups, roles and policies of an account, by account id.
 pub const PERMISSIONS_LOCK: LockClass = LockClass("permissions");
@@ -35,8 +35,8 @@ impl From<Failure> for Unchanged {
 }
 
 /// Replaces the guardrail of `account` with `document`, or removes it if that is `None`.
-pub async fn change(kms: &Kms, account: &str, document: Option<&str>) -> Result<(), Unchanged> {
-    let account = existing(kms, account)?;
+pub async fn change(core: &Core, account: &str, document: Option<&str>) -> Result<(), Unchanged> {
+    let account = existing(core, account)?;
     if let Some(document) = document {
         check(document)?;
     }
@@ -45,7 +45,7 @@ pub async fn change(kms: &Kms, account: &str, document: Option<&str>) -> Result<
         None => "RemoveGuardrail",
     };
     let document = document.map(str::to_owned);
-    change_account(kms, account, operation, |record| {
+    change_account(core, account, operation, |record| {
         record.guardrail = document
     })
     .await
@@ -53,40 +53,40 @@ pub async fn change(kms: &Kms, account: &str, document: Option<&str>) -> Result<
 
 /// Changes the record of `account`, and audits that as the operator's `operation`.
 pub(crate) async fn change_account(
-    kms: &Kms,
+    core: &Core,
     account: AccountId,
     operation: &str,
     change: impl FnOnce(&mut AccountRecord),
 ) -> Result<(), Unchanged> {
-    kms.check_reserve()?;
-    let _guard = kms.locks.write(PERMISSIONS_LOCK, &account).await;
-    let stored = kms.records.account(&account)?;
+    core.check_reserve()?;
+    let _guard = core.locks.write(PERMISSIONS_LOCK, &account).await;
+    let stored = core.records.account(&account)?;
     let (expect, mut record) = match stored {
         Some(Stored { version, record }) => (Expect::At(version), record),
-        None => (Expect::Absent, unstored(kms, account)),
+        None => (Expect::Absent, unstored(core, account)),
     };
     change(&mut record);
-    let event = server_events::of_account(&kms.env, operation, &account).map_err(Failure::from)?;
+    let event = server_events::of_account(&core.env, operation, &account).map_err(Failure::from)?;
     let changes = Changes::default()
         .using_reserve()
         .put_account(expect, &record)
         .put_outbox(&event.event_id, &encoded(&event)?);
-    Ok(kms.records.commit(changes).await?)
+    Ok(core.records.commit(changes).await?)
 }
 
 /// Returns the guardrail of `account` as it was submitted.
-pub fn document(kms: &Kms, account: &str) -> Result<Option<String>, Unchanged> {
-    let account = existing(kms, account)?;
-    let stored = kms.records.account(&account)?;
+pub fn document(core: &Core, account: &str) -> Result<Option<String>, Unchanged> {
+    let account = existing(core, account)?;
+    let stored = core.records.account(&account)?;
     Ok(stored.and_then(|stored| stored.record.guardrail))
 }
 
 /// Parses an account ID, and fails unless the account exists.
-pub fn existing(kms: &Kms, account: &str) -> Result<AccountId, Unchanged> {
+pub fn existing(core: &Core, account: &str) -> Result<AccountId, Unchanged> {
     let refused = |text: &str| Unchanged::Refused(text.to_owned());
     let id = account.parse();
     let id = id.map_err(|_| refused("an account ID must have 12 digits"))?;
-    if !kms.account_exists(&id)? {
+    if !core.account_exists(&id)? {
         return Err(refused("there is no such account"));
     }
     Ok(id)
@@ -104,6 +104,6 @@ fn check(document: &str) -> Result<(), Unchanged> {
 }
 
 /// Returns the first record of a development account that has not been stored yet.
-fn unstored(kms: &Kms, id: AccountId) -> AccountRecord {
-    AccountRecord::new(id, kms.env.clock.now().into())
+fn unstored(core: &Core, id: AccountId) -> AccountRecord {
+    AccountRecord::new(id, core.env.clock.now().into())
 }

@@ -17,7 +17,6 @@ use crate::call::Call;
 use crate::failure::{Cause, Failure};
 use crate::keys::life_cycle::creation;
 use crate::keys::material;
-use crate::kms::Kms;
 use crate::nodes::Message;
 use crate::restriction::{Activity, Restriction};
 use crate::storage::key::Key;
@@ -27,6 +26,7 @@ use crate::storage::records::{
 };
 use crate::storage::repository::AliasName;
 use crate::storage_priority::Overdraft;
+use crate::unsealed::Core;
 
 /// KMS Developer Guide, "Rotate AWS KMS keys": AWS managed keys rotate every year.
 const ROTATION_DAYS: u32 = 365;
@@ -47,18 +47,18 @@ impl Message for Create {
 }
 
 /// Registers the handler with which the leader creates keys for other nodes.
-pub fn register(kms: &Arc<Kms>) {
-    kms.handle(|kms, Create(alias)| async move {
-        let _lead = kms.lead()?;
-        match create(&kms, managed_keys::service(&alias.name)?, &alias).await {
+pub fn register(core: &Arc<Core>) {
+    core.handle(|core, Create(alias)| async move {
+        let _lead = core.lead()?;
+        match create(&core, managed_keys::service(&alias.name)?, &alias).await {
             Err(failure) if failure.is_not_leader() => return None,
             Err(failure) if failure.is_journal_refusal() => return Some(JOURNAL_REFUSED),
             Err(Failure::Internal(Cause::SpaceShare)) => return Some(SHARE_REFUSED),
             Ok(()) => {}
-            Err(Failure::Conflict) => kms.nodes()?.settle().await,
+            Err(Failure::Conflict) => core.nodes()?.settle().await,
             Err(failure) => tracing::warn!(%failure, "an AWS managed key was not created"),
         }
-        Some(kms.nodes()?.index())
+        Some(core.nodes()?.index())
     });
 }
 
@@ -68,11 +68,11 @@ pub async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<(), Failu
         let Some((name, alias)) = named_by(call, target) else {
             continue;
         };
-        if call.kms.records.alias(&alias)?.is_some() {
+        if call.core.records.alias(&alias)?.is_some() {
             continue;
         }
         // Boxed, so that this rare path does not enlarge the future of every call.
-        match Box::pin(create_anywhere(call.kms, name, &alias)).await {
+        match Box::pin(create_anywhere(call.core, name, &alias)).await {
             // After a conflict, a concurrent call has already created the key.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(other) => return Err(other),
@@ -108,19 +108,19 @@ fn named_by(call: &Call<'_>, target: &Target<'_>) -> Option<(&'static str, Alias
     (alias.account == call.caller.account).then_some((service, alias))
 }
 
-async fn create_anywhere(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure> {
-    let Some(nodes) = kms.nodes() else {
-        return create(kms, name, alias).await;
+async fn create_anywhere(core: &Core, name: &str, alias: &AliasName) -> Result<(), Failure> {
+    let Some(nodes) = core.nodes() else {
+        return create(core, name, alias).await;
     };
     // Without an answer the caller's own call has not run, so its outcome is certain.
     let index = nodes.ask_leader(&Create(alias.clone())).await;
     if matches!(index, Ok(JOURNAL_REFUSED)) {
-        kms.records.check(Activity::AddMaterial)?;
+        core.records.check(Activity::AddMaterial)?;
         return Err(Restriction::JournalRequired.into());
     }
     let is_refused = matches!(index, Ok(SHARE_REFUSED));
     nodes.catch_up(index.unwrap_or(0)).await;
-    match kms.records.alias(alias)? {
+    match core.records.alias(alias)? {
         Some(_) => Ok(()),
         None if is_refused => Err(Cause::SpaceShare.into()),
         None => Err(StoreError::Busy.into()),
@@ -128,10 +128,10 @@ async fn create_anywhere(kms: &Kms, name: &str, alias: &AliasName) -> Result<(),
 }
 
 /// The commit expects the alias to be absent, so there is never a second key behind it.
-async fn create(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure> {
-    let _making = kms.making_token();
-    let mut record = blank_record(kms, name, alias);
-    let made = material::generate(kms, &record).await?;
+async fn create(core: &Core, name: &str, alias: &AliasName) -> Result<(), Failure> {
+    let _making = core.making_token();
+    let mut record = blank_record(core, name, alias);
+    let made = material::generate(core, &record).await?;
     record.materials.push(made);
     let alias_record = AliasRecord {
         name: alias.name.clone(),
@@ -140,26 +140,26 @@ async fn create(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure>
         updated: record.created,
     };
     let key = Key::new(record, 1);
-    let event = server_events::of_key(&kms.env, "CreateKey", &key);
+    let event = server_events::of_key(&core.env, "CreateKey", &key);
     let changes = creation(&key.record, None)
         .put_alias(alias, Expect::Absent, &alias_record)
         .put_key_alias(&key.name, &alias.name)
         .put_outbox(&event.event_id, &encoded(&event)?);
-    let changes = kms
+    let changes = core
         .records
         .charge(alias.account, changes, Overdraft::Refused)?;
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     tracing::info!(key = %key.arn, alias = alias.name, "AWS managed key created");
     Ok(())
 }
 
-fn blank_record(kms: &Kms, name: &str, alias: &AliasName) -> KeyRecord {
-    let now = kms.env.clock.now();
+fn blank_record(core: &Core, name: &str, alias: &AliasName) -> KeyRecord {
+    let now = core.env.clock.now();
     let year = Duration::from_secs(u64::from(ROTATION_DAYS) * 24 * 60 * 60);
     KeyRecord {
         account: alias.account,
         region: alias.region.clone(),
-        id: KeyId::generate(&*kms.env.random),
+        id: KeyId::generate(&*core.env.random),
         created: now.into(),
         description: text::managed_key_description(name),
         state: KeyState::Enabled,

@@ -105,7 +105,7 @@ pub(crate) fn warn_of_saved_policy(call: &Call<'_>) {
             }
         }
     };
-    let warnings = document.map(|document| unknown_actions(call.kms.catalog, document));
+    let warnings = document.map(|document| unknown_actions(call.core.catalog, document));
     if let Some(warning) = warnings.iter().flatten().next() {
         tracing::warn!(
             request_id = call.request_id,

@@ -5,34 +5,34 @@ use strongroom_base::id::AccountId;
 
 use crate::access::guardrails::{Unchanged, change_account, existing};
 use crate::call::Call;
-use crate::kms::Kms;
 use crate::storage::records::{AccountRecord, Strictness};
+use crate::unsealed::Core;
 
 /// Sets the audit strictness of `account`.
-pub async fn change(kms: &Kms, account: &str, strictness: Strictness) -> Result<(), Unchanged> {
-    let account = existing(kms, account)?;
+pub async fn change(core: &Core, account: &str, strictness: Strictness) -> Result<(), Unchanged> {
+    let account = existing(core, account)?;
     let (operation, strict_audit) = match strictness {
         Strictness::Strict => ("SetStrictAudit", Some(true)),
         Strictness::Usual => ("RemoveStrictAudit", None),
     };
     let change = |record: &mut AccountRecord| record.strict_audit = strict_audit;
-    change_account(kms, account, operation, change).await
+    change_account(core, account, operation, change).await
 }
 
 /// Returns the audit strictness of `call`. Both the caller's account and the owners of its
 /// resources count, because they all receive the event. An unreadable setting counts as strict.
 pub(crate) fn of_call(call: &Call<'_>) -> Strictness {
     let caller = std::iter::once(call.caller.account);
-    of_accounts(call.kms, caller.chain(call.other_owners()))
+    of_accounts(call.core, caller.chain(call.other_owners()))
 }
 
 /// Returns the strictness for a record that concerns `accounts`.
-pub fn of_accounts(kms: &Kms, accounts: impl IntoIterator<Item = AccountId>) -> Strictness {
-    if kms.settings.strictness == Strictness::Strict {
+pub fn of_accounts(core: &Core, accounts: impl IntoIterator<Item = AccountId>) -> Strictness {
+    if core.settings.strictness == Strictness::Strict {
         return Strictness::Strict;
     }
     let is_strict = accounts.into_iter().any(|account| {
-        let of_account = kms.records.strictness(&account);
+        let of_account = core.records.strictness(&account);
         of_account.unwrap_or(Strictness::Strict) == Strictness::Strict
     });
     is_strict.into()

@@ -52,7 +52,7 @@ impl Move<'_> {
     pub fn successor(&self) -> KeyName {
         let mut name = self.destination.name.clone();
         if name == self.source.name {
-            name.id = KeyId::generate(&*self.call.kms.env.random);
+            name.id = KeyId::generate(&*self.call.core.env.random);
         }
         name
     }

@@ -15,10 +15,10 @@ use strongroom_store::{Expect, Name, StoreError, Table};
 use tokio::time::timeout;
 
 use crate::failure::Failure;
-use crate::kms::Kms;
 use crate::storage::records::{records, text};
 use crate::storage::repository::Changes;
 use crate::threads::sharded::locked;
+use crate::unsealed::Core;
 
 /// The revision group of removals, which invalidate the cache of every node.
 const REMOVALS: &str = "used keys";
@@ -63,21 +63,21 @@ impl Default for UsedKeys {
 impl UsedKeyRecord {
     /// Stores it, unless it is known. The use of a key must not depend on a leader or on free space,
     /// so a failure leaves it to [`flush`].
-    pub async fn remember(self, kms: &Kms) {
-        if self.enqueue(kms) {
+    pub async fn remember(self, core: &Core) {
+        if self.enqueue(core) {
             // Boxed, so that it does not enlarge the future of every request.
-            let _retried = Box::pin(store(kms, &[self])).await;
+            let _retried = Box::pin(store(core, &[self])).await;
         }
     }
 
     /// Leaves it to [`flush`], and returns whether it is new.
-    pub fn enqueue(&self, kms: &Kms) -> bool {
-        let state = kms.extensions.get::<UsedKeys>();
-        let revision = kms.records.revision(REMOVALS);
+    pub fn enqueue(&self, core: &Core) -> bool {
+        let state = core.extensions.get::<UsedKeys>();
+        let revision = core.records.revision(REMOVALS);
         if state.stored.get(self) == Some(revision) {
             return false;
         }
-        if matches!(kms.records.read::<Self>(&self.name()), Ok(Some(_))) {
+        if matches!(core.records.read::<Self>(&self.name()), Ok(Some(_))) {
             state.stored.insert(self.clone(), revision);
             return false;
         }
@@ -86,8 +86,8 @@ impl UsedKeyRecord {
     }
 
     /// Returns the changes that remove it, if it is stored.
-    pub fn removal(&self, kms: &Kms) -> Result<Option<Changes>, Failure> {
-        Ok(match kms.records.read_replaceable::<Self>(&self.name())? {
+    pub fn removal(&self, core: &Core) -> Result<Option<Changes>, Failure> {
+        Ok(match core.records.read_replaceable::<Self>(&self.name())? {
             (Expect::At(version), _) => Some(removals().delete(self.name(), version)),
             (Expect::Absent, _) => None,
         })
@@ -100,8 +100,8 @@ impl UsedKeyRecord {
 }
 
 /// Stores the records that are waiting.
-pub async fn flush(kms: &Kms) -> Result<(), Failure> {
-    let state = kms.extensions.get::<UsedKeys>();
+pub async fn flush(core: &Core) -> Result<(), Failure> {
+    let state = core.extensions.get::<UsedKeys>();
     loop {
         let page = Vec::from_iter(
             locked(&state.waiting)
@@ -112,7 +112,7 @@ pub async fn flush(kms: &Kms) -> Result<(), Failure> {
         if page.is_empty() {
             return Ok(());
         }
-        match store(kms, &page).await {
+        match store(core, &page).await {
             // A request or another node has just stored one of them.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(failure) => return Err(failure),
@@ -121,10 +121,14 @@ pub async fn flush(kms: &Kms) -> Result<(), Failure> {
 }
 
 /// Forgets the keys of a resource whose data is gone.
-pub async fn remove_all(kms: &Kms, account: AccountId, resource_arn: &str) -> Result<(), Failure> {
+pub async fn remove_all(
+    core: &Core,
+    account: AccountId,
+    resource_arn: &str,
+) -> Result<(), Failure> {
     let leading = [account.as_str(), resource_arn].map(str::as_bytes);
     loop {
-        let page = kms.records.list_readable::<UsedKeyRecord>(
+        let page = core.records.list_readable::<UsedKeyRecord>(
             Table::UsedKeys,
             &leading,
             None,
@@ -136,7 +140,7 @@ pub async fn remove_all(kms: &Kms, account: AccountId, resource_arn: &str) -> Re
         let changes = page.records.iter().fold(removals(), |changes, stored| {
             changes.delete(stored.record.name(), stored.version)
         });
-        kms.records.commit(changes.using_reserve()).await?;
+        core.records.commit(changes.using_reserve()).await?;
     }
 }
 
@@ -144,10 +148,10 @@ fn removals() -> Changes {
     Changes::default().revising(REMOVALS, &[])
 }
 
-async fn store(kms: &Kms, page: &[UsedKeyRecord]) -> Result<(), Failure> {
+async fn store(core: &Core, page: &[UsedKeyRecord]) -> Result<(), Failure> {
     let mut changes: Option<Changes> = None;
     for used in page {
-        if let (expect, None) = kms
+        if let (expect, None) = core
             .records
             .read_replaceable::<UsedKeyRecord>(&used.name())?
         {
@@ -155,16 +159,16 @@ async fn store(kms: &Kms, page: &[UsedKeyRecord]) -> Result<(), Failure> {
         }
     }
     if let Some(changes) = changes {
-        kms.check_room()?;
-        let commit = kms.records.commit_from_any_node(changes);
-        match kms.nodes() {
+        core.check_room()?;
+        let commit = core.records.commit_from_any_node(changes);
+        match core.nodes() {
             None => commit.await?,
             Some(_) => timeout(COMMIT_TIME_MAX, commit)
                 .await
                 .map_err(|_| StoreError::NotLeader)??,
         }
     }
-    let state = kms.extensions.get::<UsedKeys>();
+    let state = core.extensions.get::<UsedKeys>();
     for used in page {
         locked(&state.waiting).remove(used);
     }

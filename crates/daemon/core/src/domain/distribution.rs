@@ -16,8 +16,8 @@ use strongroom_store::Folder;
 
 use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, append_audit_record};
 use crate::key_process::KeyProcess;
-use crate::kms::Kms;
 use crate::nodes::{MemberState, Message, Nodes, SealVersion};
+use crate::unsealed::Core;
 
 /// The pause before a failed installation is tried again.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -60,7 +60,7 @@ pub async fn load(key_process: &KeyProcess, folder: &Folder) -> Result<SealVersi
 }
 
 /// Installs the seal that the cluster requires, unless this node has it.
-pub async fn install(kms: &Kms, nodes: &Nodes, folder: &Folder) -> Result<(), DomainError> {
+pub async fn install(core: &Core, nodes: &Nodes, folder: &Folder) -> Result<(), DomainError> {
     let Some(required) = nodes.missing_seal() else {
         return Ok(());
     };
@@ -68,14 +68,14 @@ pub async fn install(kms: &Kms, nodes: &Nodes, folder: &Folder) -> Result<(), Do
     if let Some(seal) = staged.filter(|seal| version(seal) == required) {
         folder.replace_file(SEAL_FILE, &seal)?;
     }
-    if load(&kms.key_process, folder).await? != required {
+    if load(&core.key_process, folder).await? != required {
         let text = format!("this node lacks the current {SEAL_FILE}; copy it from another node");
         return Err(DomainError::Nodes(text));
     }
     // Drop the signing keys that may derive from a retired domain key.
-    kms.signers.forget_keys();
+    core.signers.forget_keys();
     // The anchor must know the new seal, so that a return to the old one is noticed.
-    kms.records
+    core.records
         .restate()
         .await
         .map_err(DomainError::NotStated)?;
@@ -88,7 +88,7 @@ pub async fn install(kms: &Kms, nodes: &Nodes, folder: &Folder) -> Result<(), Do
 
 /// Applies `change` on all nodes, or on none.
 pub(super) async fn commit(
-    kms: &Kms,
+    core: &Core,
     nodes: &Arc<Nodes>,
     change: &PendingChange,
     record: &Record,
@@ -97,7 +97,7 @@ pub(super) async fn commit(
     let abandon = Abandon {
         version: change.version,
     };
-    kms.key_process.call(&abandon).await?;
+    core.key_process.call(&abandon).await?;
     let refuse = |cause: String| {
         DomainError::Nodes(format!(
             "domain keys and slots change only while all nodes are unsealed and no invitation is open, but \
@@ -106,7 +106,7 @@ pub(super) async fn commit(
     };
     // An earlier change may have been installed only after this one was made.
     let is_current = nodes.catch_up(nodes.index()).await;
-    let installed = kms.key_process.call(&GetStatus {}).await?.seal_version;
+    let installed = core.key_process.call(&GetStatus {}).await?.seal_version;
     if !is_current || installed >= change.version {
         let text = "an earlier change of the domain keys or slots was still in progress; try again";
         return Err(DomainError::Nodes(text.to_owned()));
@@ -140,7 +140,7 @@ pub(super) async fn commit(
     }
     let required = nodes.require_seal(version(&change.seal)).await;
     required.map_err(|error| DomainError::Nodes(error.to_string()))?;
-    let recorded = append_audit_record(kms, record).await;
+    let recorded = append_audit_record(core, record).await;
     if !nodes.catch_up(nodes.index()).await {
         return Err(DomainError::NotConfirmed);
     }

@@ -8,33 +8,33 @@ use strongroom_store::{Expect, Table};
 
 use super::{DomainError, PAGE, Rotation, epoch_of, together};
 use crate::failure::Failure;
-use crate::kms::Kms;
 use crate::storage::records::{ServiceKeyRecord, Stored};
 use crate::storage::repository::Changes;
+use crate::unsealed::Core;
 
 /// Rewraps every key that is not under the rotation's epoch.
-pub(super) async fn rewrap(kms: &Arc<Kms>, rotation: &mut Rotation) -> Result<(), DomainError> {
+pub(super) async fn rewrap(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
-    let page = rotation.read_page::<ServiceKeyRecord>(kms, Table::ServiceKeys, None)?;
+    let page = rotation.read_page::<ServiceKeyRecord>(core, Table::ServiceKeys, None)?;
     let keys = page.records.into_iter();
     let old = keys.filter(|stored| epoch_of(&stored.record.token) != epoch);
-    let work = old.map(|stored| rewrap_one(Arc::clone(kms), stored));
+    let work = old.map(|stored| rewrap_one(Arc::clone(core), stored));
     rotation.count(together(work).await)
 }
 
-async fn rewrap_one(kms: Arc<Kms>, stored: Stored<ServiceKeyRecord>) -> Result<(), Failure> {
+async fn rewrap_one(core: Arc<Core>, stored: Stored<ServiceKeyRecord>) -> Result<(), Failure> {
     let mut record = stored.record;
     let command = Rewrap {
         token: &record.token,
     };
-    record.token = kms.key_process.call(&command).await?.token;
+    record.token = core.key_process.call(&command).await?.token;
     let changes = Changes::default().put_service_key(Expect::At(stored.version), &record);
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }
 
 /// Returns the number of keys that are wrapped under the domain key of `epoch`.
-pub(super) fn count(kms: &Kms, epoch: u32) -> Result<u64, DomainError> {
-    let keys = kms.records.list_service_keys(None, PAGE)?.records;
+pub(super) fn count(core: &Core, epoch: u32) -> Result<u64, DomainError> {
+    let keys = core.records.list_service_keys(None, PAGE)?.records;
     let of_epoch = keys
         .iter()
         .filter(|stored| epoch_of(&stored.record.token) == epoch);

@@ -19,8 +19,8 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::audit::log::{content, segments};
 use crate::failure::{Failure, refuse_with};
-use crate::kms::Kms;
 use crate::storage::records::Millis;
+use crate::unsealed::Core;
 
 /// How long a call waits for the recovery. Another node waits longer for its answer.
 const WAIT_MAX: Duration = Duration::from_secs(3);
@@ -39,18 +39,18 @@ struct Recovery {
 type Uses = HashMap<String, (UnixMillis, String, Region)>;
 
 /// Starts the recovery in the background, unless the upgrade is finalized.
-pub(crate) async fn start(kms: &Arc<Kms>) {
-    if kms
+pub(crate) async fn start(core: &Arc<Core>) {
+    if core
         .records
         .version()
         .is_ok_and(|version| version != StoreVersion::V1)
     {
         return;
     }
-    let guard = begin_use_recovery(kms).await;
-    let (folder, kms) = (kms.audit.folder().to_owned(), Arc::downgrade(kms));
+    let guard = begin_use_recovery(core).await;
+    let (folder, core) = (core.audit.folder().to_owned(), Arc::downgrade(core));
     strongroom_workers::spawn(async move {
-        if let Err(error) = recover(kms, folder).await {
+        if let Err(error) = recover(core, folder).await {
             tracing::warn!(%error, "{UNREADABLE}");
         }
         drop(guard);
@@ -58,18 +58,18 @@ pub(crate) async fn start(kms: &Arc<Kms>) {
 }
 
 /// Marks the uses up to now as incomplete, until the guard is dropped.
-pub async fn begin_use_recovery(kms: &Kms) -> OwnedMutexGuard<()> {
-    let recovery = kms.extensions.get::<Recovery>();
+pub async fn begin_use_recovery(core: &Core) -> OwnedMutexGuard<()> {
+    let recovery = core.extensions.get::<Recovery>();
     recovery
         .started
-        .store(Millis::from(kms.env.clock.now()).0, Ordering::SeqCst);
+        .store(Millis::from(core.env.clock.now()).0, Ordering::SeqCst);
     Arc::clone(&recovery.lock).lock_owned().await
 }
 
 /// Waits briefly for the recovery to end, unless it cannot find a use later than `known`.
 /// Errors: ServiceFailure, which clients retry.
-pub(super) async fn wait(kms: &Kms, known: Option<Millis>) -> Result<(), Failure> {
-    let recovery = kms.extensions.get::<Recovery>();
+pub(super) async fn wait(core: &Core, known: Option<Millis>) -> Result<(), Failure> {
+    let recovery = core.extensions.get::<Recovery>();
     if known.is_some_and(|time| time.0 > recovery.started.load(Ordering::SeqCst)) {
         return Ok(());
     }
@@ -81,7 +81,7 @@ pub(super) async fn wait(kms: &Kms, known: Option<Millis>) -> Result<(), Failure
     })
 }
 
-async fn recover(kms: Weak<Kms>, folder: PathBuf) -> io::Result<()> {
+async fn recover(core: Weak<Core>, folder: PathBuf) -> io::Result<()> {
     // Newest first, so that the first use found is the last one.
     for (_, path) in segments(&folder)?.into_iter().rev() {
         let reading = strongroom_workers::spawn_blocking(move || {
@@ -92,11 +92,11 @@ async fn recover(kms: Weak<Kms>, folder: PathBuf) -> io::Result<()> {
             uses
         });
         let uses = reading.await?;
-        let Some(kms) = kms.upgrade() else {
+        let Some(core) = core.upgrade() else {
             return Ok(());
         };
         for (id, (time, service, region)) in uses {
-            kms.signers.uses.note_call(&id, &service, &region, time);
+            core.signers.uses.note_call(&id, &service, &region, time);
         }
     }
     tracing::info!("read the last uses of access keys and roles from the audit log");

@@ -10,11 +10,11 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_store::Cursor;
 
 use crate::failure::Failure;
-use crate::kms::Kms;
 use crate::nodes::{Message, Nodes};
 use crate::storage::records::{Sample, SeriesRecord, text};
 use crate::storage::repository::{Repository, Series};
 use crate::storage::scan::{self, Listed};
+use crate::unsealed::Core;
 use crate::usage::series::{self, Minute, Minutes, Place};
 
 /// Asks for the samples of one series.
@@ -71,19 +71,19 @@ impl Part {
 
 impl List {
     /// Returns the part that this node has measured.
-    async fn own(&self, kms: &Kms) -> Result<Part, Failure> {
-        let _reading = kms.measurements.reading(&self.account).await;
-        let mut all = self.stored(kms.local_records()).await?;
-        let last = kms.env.clock.now().into();
+    async fn own(&self, core: &Core) -> Result<Part, Failure> {
+        let _reading = core.measurements.reading(&self.account).await;
+        let mut all = self.stored(core.local_records()).await?;
+        let last = core.env.clock.now().into();
         let start = Place::default();
         let (noted, _) =
-            (kms.measurements).noted_in(&self.account, &self.region, &start, usize::MAX);
+            (core.measurements).noted_in(&self.account, &self.region, &start, usize::MAX);
         for chunk in noted.chunks(scan::RECORDS_AT_ONCE) {
             let records = chunk.iter().map(|it| SeriesRecord {
                 last,
                 ..it.unmeasured()
             });
-            all.merge(self.part(&kms.records, records)?, self.limit);
+            all.merge(self.part(&core.records, records)?, self.limit);
             tokio::task::yield_now().await;
         }
         Ok(all)
@@ -117,35 +117,35 @@ impl List {
     }
 }
 
-pub(super) fn register(kms: &Arc<Kms>) {
-    kms.handle(|kms, Samples(record, minutes)| async move {
-        let measured = own_samples(&kms, &Series::of(&record), &minutes).await;
+pub(super) fn register(core: &Arc<Core>) {
+    core.handle(|core, Samples(record, minutes)| async move {
+        let measured = own_samples(&core, &Series::of(&record), &minutes).await;
         Some(measured.ok()?.0)
     });
-    kms.handle(|kms, list: List| async move { list.own(&kms).await.ok() });
+    core.handle(|core, list: List| async move { list.own(&core).await.ok() });
 }
 
 /// Returns the samples of `series` in `minutes`, and the number of records that this node read. A
 /// minute can appear once for each node.
 pub async fn samples(
-    kms: &Kms,
+    core: &Core,
     series: &Series,
     minutes: &Minutes,
 ) -> Result<(Vec<(Minute, Sample)>, usize), Failure> {
-    let others = match kms.nodes() {
+    let others = match core.nodes() {
         Some(nodes) => gather(nodes, &Samples(series.unmeasured(), *minutes)).await?,
         None => Vec::new(),
     };
-    let (own, read) = own_samples(kms, series, minutes).await?;
-    let _reading = kms.measurements.reading(&series.account).await;
-    let (earlier, read_earlier) = series::measured_earlier(kms, series, minutes)?;
+    let (own, read) = own_samples(core, series, minutes).await?;
+    let _reading = core.measurements.reading(&series.account).await;
+    let (earlier, read_earlier) = series::measured_earlier(core, series, minutes)?;
     let all = others.into_iter().chain([own, earlier]).flatten();
     Ok((all.collect(), read + read_earlier))
 }
 
 /// Returns at most `limit` series of an account in a Region that follow `after`, each once.
 pub async fn series(
-    kms: &Kms,
+    core: &Core,
     (account, region): (AccountId, &Region),
     after: Option<Cursor>,
     limit: usize,
@@ -156,11 +156,11 @@ pub async fn series(
         after: after.map(|after| after.as_bytes().to_vec().into()),
         limit,
     };
-    let mut all = list.own(kms).await?;
-    if let Some(records) = kms.earlier_records() {
+    let mut all = list.own(core).await?;
+    if let Some(records) = core.earlier_records() {
         all.merge(list.stored(records).await?, limit);
     }
-    if let Some(nodes) = kms.nodes() {
+    if let Some(nodes) = core.nodes() {
         for part in gather(nodes, &list).await? {
             all.merge(part, limit);
         }
@@ -181,10 +181,10 @@ async fn gather<M: Message<Reply = Option<R>>, R>(
 }
 
 async fn own_samples(
-    kms: &Kms,
+    core: &Core,
     series: &Series,
     minutes: &Minutes,
 ) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
-    let _reading = kms.measurements.reading(&series.account).await;
-    series::measured(kms, &kms.measurements, series, minutes)
+    let _reading = core.measurements.reading(&series.account).await;
+    series::measured(core, &core.measurements, series, minutes)
 }

@@ -8,10 +8,10 @@ use strongroom_aws::text;
 
 use super::earlier_uses;
 use crate::failure::{Failure, refuse_with};
-use crate::kms::Kms;
 use crate::nodes::Message;
 use crate::storage::key::KeyName;
 use crate::storage::records::{KeyUsageRecord, Millis};
+use crate::unsealed::Core;
 use crate::usage::credentials::CredentialUsageRecord;
 use crate::usage::last_use;
 
@@ -33,34 +33,34 @@ impl Message for AccessKey {
     type Reply = Option<Vec<CredentialUsageRecord>>;
 }
 
-pub(super) fn register(kms: &Arc<Kms>) {
-    kms.handle(|kms, KeyUse(key)| async move {
+pub(super) fn register(core: &Arc<Core>) {
+    core.handle(|core, KeyUse(key)| async move {
         Some(Vec::from_iter(
-            last_use::of(&kms, &kms.last_uses, &key).ok()?,
+            last_use::of(&core, &core.last_uses, &key).ok()?,
         ))
     });
-    kms.handle(|kms, AccessKey(id)| async move {
-        Some(Vec::from_iter(known_use(&kms, &id, None).await.ok()?))
+    core.handle(|core, AccessKey(id)| async move {
+        Some(Vec::from_iter(known_use(&core, &id, None).await.ok()?))
     });
 }
 
 /// Returns the last use of `key` on any node, or `None` if it was never used.
-pub async fn key_use(kms: &Kms, key: &KeyName) -> Result<Option<KeyUsageRecord>, Failure> {
-    let others = match kms.nodes() {
+pub async fn key_use(core: &Core, key: &KeyName) -> Result<Option<KeyUsageRecord>, Failure> {
+    let others = match core.nodes() {
         Some(nodes) => nodes
             .gather(&KeyUse(key.clone()))
             .await
             .map_err(|_| super::silent_node(KmsException::DependencyTimeout))?,
         None => Vec::new(),
     };
-    let own = last_use::of(kms, &kms.last_uses, key)?;
+    let own = last_use::of(core, &core.last_uses, key)?;
     let last = others
         .into_iter()
         .flatten()
         .chain(own)
         .max_by_key(|used| used.time);
     check_standbys(
-        kms,
+        core,
         last.as_ref().map(|used| used.time),
         KmsException::DependencyTimeout,
     )?;
@@ -68,22 +68,25 @@ pub async fn key_use(kms: &Kms, key: &KeyName) -> Result<Option<KeyUsageRecord>,
 }
 
 /// Returns the last use of the access key `id`, unless none is recorded.
-pub async fn access_key_use(kms: &Kms, id: &str) -> Result<Option<CredentialUsageRecord>, Failure> {
-    let others = match kms.nodes() {
+pub async fn access_key_use(
+    core: &Core,
+    id: &str,
+) -> Result<Option<CredentialUsageRecord>, Failure> {
+    let others = match core.nodes() {
         Some(nodes) => nodes
             .gather(&AccessKey(id.to_owned()))
             .await
             .map_err(|_| super::silent_node(QueryException::ServiceFailure))?,
         None => Vec::new(),
     };
-    let own = known_use(kms, id, None).await?;
+    let own = known_use(core, id, None).await?;
     let last = others
         .into_iter()
         .flatten()
         .chain(own)
         .max_by_key(|used| used.time);
     check_standbys(
-        kms,
+        core,
         last.as_ref().map(|used| used.time),
         QueryException::ServiceFailure,
     )?;
@@ -92,22 +95,22 @@ pub async fn access_key_use(kms: &Kms, id: &str) -> Result<Option<CredentialUsag
 
 /// Returns the last use of the access key or role `id` that this node knows.
 pub async fn known_use(
-    kms: &Kms,
+    core: &Core,
     id: &str,
     created: Option<Millis>,
 ) -> Result<Option<CredentialUsageRecord>, Failure> {
-    let known = kms.signers.uses.last(kms, id)?.map(|used| used.time);
-    earlier_uses::wait(kms, known.or(created)).await?;
-    kms.signers.uses.last(kms, id)
+    let known = core.signers.uses.last(core, id)?.map(|used| used.time);
+    earlier_uses::wait(core, known.or(created)).await?;
+    core.signers.uses.last(core, id)
 }
 
 /// Fails with `exception` if an unreachable standby may have a use that is later than `known`.
 pub fn check_standbys(
-    kms: &Kms,
+    core: &Core,
     known: Option<Millis>,
     exception: impl Into<Exception>,
 ) -> Result<(), Failure> {
-    match kms.may_lack_use(known)? {
+    match core.may_lack_use(known)? {
         true => Err(refuse_with(exception, text::SILENT_STANDBY)),
         false => Ok(()),
     }

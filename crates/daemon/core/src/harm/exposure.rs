@@ -10,7 +10,7 @@ use strongroom_policy::{Comparison, Condition, Effect, Grammar, Policy, Principa
 use super::statements::{may_share_action, principals, unmatched, with_effect};
 use super::subject::{Subject, enumerate};
 use crate::identity::show;
-use crate::kms::Kms;
+use crate::unsealed::Core;
 
 /// The kind of these events.
 pub const OPENED: &str = "resource_opened";
@@ -35,7 +35,7 @@ pub fn by_policy(subject: &Subject<'_>, former: Option<&str>) -> Option<String> 
         former.and_then(|text| shown(subject, text)),
         new_policy(subject)?,
     );
-    let mut outsiders = new_outsiders(subject.kms, subject.owner(), former.as_ref(), &new);
+    let mut outsiders = new_outsiders(subject.core, subject.owner(), former.as_ref(), &new);
     outsiders.extend(freed_grantees(subject, former.as_ref(), &new));
     sentence("A policy", &outsiders)
 }
@@ -43,7 +43,7 @@ pub fn by_policy(subject: &Subject<'_>, former: Option<&str>) -> Option<String> 
 /// As [`by_policy`], for a grant to `grantee`.
 pub fn by_grant(subject: &Subject<'_>, grantee: &str) -> Option<String> {
     let grantee = Principal::parse("AWS", grantee)?;
-    let outsider = outsider(subject.kms, subject.owner(), &grantee);
+    let outsider = outsider(subject.core, subject.owner(), &grantee);
     sentence("A grant", &BTreeSet::from_iter(outsider))
 }
 
@@ -73,8 +73,8 @@ pub(super) fn shown(subject: &Subject<'_>, text: &str) -> Option<Policy> {
     let policy = Policy::parse_kept(text, grammar).ok()?;
     let partition = subject.record.region.partition();
     let shown = subject
-        .kms
-        .and_then(|kms| show(&kms.records, &policy, partition).ok());
+        .core
+        .and_then(|core| show(&core.records, &policy, partition).ok());
     Some(shown.unwrap_or(policy))
 }
 
@@ -88,7 +88,7 @@ fn sentence(means: &str, outsiders: &BTreeSet<String>) -> Option<String> {
 
 /// Returns the outsiders who have a new Allow, or one that a Deny no longer limits.
 fn new_outsiders(
-    kms: Option<&Kms>,
+    core: Option<&Core>,
     owner: AccountId,
     former: Option<&Policy>,
     new: &Policy,
@@ -96,7 +96,7 @@ fn new_outsiders(
     let mut gains = unmatched(Effect::Allow, Some(new), former, owner);
     for (deny, mut freed) in unmatched(Effect::Deny, former, Some(new), owner) {
         freed.retain(|one| {
-            is_provider(one) || service(one).is_some() || outsider(kms, owner, one).is_some()
+            is_provider(one) || service(one).is_some() || outsider(core, owner, one).is_some()
         });
         let is_freed = |named: &&Principal| freed.iter().any(|one| may_overlap(one, named));
         for allow in with_effect(Some(new), Effect::Allow) {
@@ -119,7 +119,7 @@ fn new_outsiders(
             let services = named.iter().filter_map(|one| service(one));
             outsiders.extend(services.map(|name| format!("other accounts through {name}")));
         }
-        for name in named.iter().filter_map(|one| outsider(kms, owner, one)) {
+        for name in named.iter().filter_map(|one| outsider(core, owner, one)) {
             outsiders.insert(match name == EVERYBODY && !conditions.is_empty() {
                 true => format!("{name} who meets its conditions"),
                 false => name,
@@ -131,14 +131,14 @@ fn new_outsiders(
 
 /// Returns the other accounts that hold a grant on the call's key, which a Deny no longer limits.
 fn freed_grantees(subject: &Subject<'_>, former: Option<&Policy>, new: &Policy) -> Vec<String> {
-    let (kms, owner) = (subject.kms, subject.owner());
+    let (core, owner) = (subject.core, subject.owner());
     let lifted = unmatched(Effect::Deny, former, Some(new), owner);
     let mut freed = Vec::from_iter(lifted.into_iter().flat_map(|(_, freed)| freed));
-    freed.retain(|one| outsider(kms, owner, one).is_some());
-    let Some((kms, key)) = freed.first().and(kms).zip(subject.former_key()) else {
+    freed.retain(|one| outsider(core, owner, one).is_some());
+    let Some((core, key)) = freed.first().and(core).zip(subject.former_key()) else {
         return Vec::new();
     };
-    match kms.records.list_grants(&key.name, None, GRANTS_READ_MAX) {
+    match core.records.list_grants(&key.name, None, GRANTS_READ_MAX) {
         Ok(page) if page.next.is_none() => {
             let is_freed = |account: &&AccountId| {
                 let mut accounts = freed.iter().map(|one| account_in(one));
@@ -216,14 +216,14 @@ fn confines_to(
         && values.iter().all(|value| value == owner.as_str())
 }
 
-fn outsider(kms: Option<&Kms>, owner: AccountId, principal: &Principal) -> Option<String> {
+fn outsider(core: Option<&Core>, owner: AccountId, principal: &Principal) -> Option<String> {
     match principal {
         Principal::Anyone => Some(EVERYBODY.to_owned()),
         Principal::Account { account, .. } | Principal::Identity { account, .. } => {
             (*account != owner).then(|| format!("account {account}"))
         }
         Principal::UniqueId(id) => {
-            (kms.and_then(|kms| account_of(kms, id)) != Some(owner)).then(|| id.clone())
+            (core.and_then(|core| account_of(core, id)) != Some(owner)).then(|| id.clone())
         }
         Principal::CanonicalUser(id) => Some(format!("the canonical user {id}")),
         Principal::Service(_) | Principal::Federated(_) => None,
@@ -231,11 +231,11 @@ fn outsider(kms: Option<&Kms>, owner: AccountId, principal: &Principal) -> Optio
 }
 
 /// A record that cannot be read leaves the principal an outsider.
-fn account_of(kms: &Kms, id: &str) -> Option<AccountId> {
+fn account_of(core: &Core, id: &str) -> Option<AccountId> {
     let id = id.split(':').next()?;
-    match kms.records.user_with_id(id).ok()? {
+    match core.records.user_with_id(id).ok()? {
         Some(user) => Some(user.record.entity.account),
-        None => Some(kms.records.role_with_id(id).ok()??.record.entity.account),
+        None => Some(core.records.role_with_id(id).ok()??.record.entity.account),
     }
 }
 

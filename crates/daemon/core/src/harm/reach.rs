@@ -100,7 +100,7 @@ impl<'a> Account<'a> {
     /// Returns the caller's account as it is stored, if the call changes anything.
     pub fn of(subject: &Subject<'a>) -> Option<Self> {
         Some(Self {
-            records: &subject.kms?.records,
+            records: &subject.core?.records,
             id: subject.record.account,
             partition: subject.record.region.partition(),
             uncommitted: None,

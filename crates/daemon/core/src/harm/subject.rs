@@ -10,9 +10,9 @@ use strongroom_policy::{ArnParts, Grammar, Policy};
 
 use crate::dependents::resolve_key;
 use crate::identity::show;
-use crate::kms::Kms;
 use crate::storage::key::Key;
 use crate::storage::repository::Changes;
+use crate::unsealed::Core;
 
 /// The size limit of a policy in an undo command. Receivers reject or truncate long messages.
 const POLICY_BYTES_MAX: usize = 10 * 1024;
@@ -22,7 +22,7 @@ pub const NAMES_SHOWN_MAX: usize = 5;
 pub struct Subject<'s> {
     pub record: &'s Record,
     /// The state before the change, if the record is about to be committed with it.
-    pub kms: Option<&'s Kms>,
+    pub core: Option<&'s Core>,
     /// That change. Only its identities are read.
     pub changes: Option<&'s Changes>,
     /// The result of the operation's [`Search`](super::Search).
@@ -51,7 +51,7 @@ impl Subject<'_> {
 
     /// Returns false for a call that succeeded without committing anything.
     pub fn is_change(&self) -> bool {
-        self.kms.is_some() || self.record.identity.kind == IdentityKind::Internal
+        self.core.is_some() || self.record.identity.kind == IdentityKind::Internal
     }
 
     /// Returns a parameter of any type.
@@ -88,7 +88,7 @@ impl Subject<'_> {
     /// Returns the first resource, a key, as it was before the change.
     pub fn former_key(&self) -> Option<Arc<Key>> {
         let record = self.record;
-        resolve_key(self.kms?, record.account, &record.region, self.arn()).ok()?
+        resolve_key(self.core?, record.account, &record.region, self.arn()).ok()?
     }
 
     pub fn parameter(&self, name: &str) -> Option<&str> {
@@ -114,7 +114,7 @@ impl Subject<'_> {
     /// Returns a stored resource or trust policy for an undo, with ARNs in place of unique IDs.
     pub fn shown_policy(&self, stored: &str, grammar: Grammar) -> Option<String> {
         let policy = Policy::parse_kept(stored, grammar).ok()?;
-        let shown = show(&self.kms?.records, &policy, self.record.region.partition()).ok()?;
+        let shown = show(&self.core?.records, &policy, self.record.region.partition()).ok()?;
         inline_policy(&shown.to_pretty())
     }
 

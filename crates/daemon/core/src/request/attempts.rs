@@ -5,9 +5,9 @@ use crate::access::authorize::{AccessCheck, Target};
 use crate::access::managed_keys;
 use crate::call::Call;
 use crate::failure::{Cause, Failure};
-use crate::kms::Hooks;
 use crate::threads::aside::aside;
 use crate::threads::locks::{LockClass, WriteGuard};
+use crate::unsealed::Hooks;
 
 /// The maximum number of attempts at an operation that conflicts with others.
 pub const ATTEMPTS_MAX: usize = 16;
@@ -36,7 +36,7 @@ impl<'r> Attempts<'r> {
         check_access: AccessCheck<'_>,
     ) -> Result<Self, Failure> {
         managed_keys::ensure(call, targets).await?;
-        if let Some(hooks) = call.kms.hooks().filter(|hooks| hooks.has_faults()) {
+        if let Some(hooks) = call.core.hooks().filter(|hooks| hooks.has_faults()) {
             // Boxed, so that this rare path does not enlarge the future of every call.
             Box::pin(inject_fault(call, hooks, check_access)).await?;
         }
@@ -55,15 +55,15 @@ impl<'r> Attempts<'r> {
     ///
     /// Fails if `failure` is permanent or no attempts are left.
     pub(super) async fn retry(&mut self, failure: Failure) -> Result<(), Failure> {
-        let kms = self.call.kms;
+        let core = self.call.core;
         let is_torn_read =
-            failure.may_be_torn_read() && kms.records.have_changed_since(self.changes_seen).await;
+            failure.may_be_torn_read() && core.records.have_changed_since(self.changes_seen).await;
         match failure {
             Failure::Conflict => {
                 self.cause = Cause::Contention;
                 // Retries on one key run in sequence, so each competes only with first attempts.
                 if let (None, Some(key)) = (&self.retry_lock, self.call.first_key_id()) {
-                    self.retry_lock = Some(kms.locks.write(RETRY_LOCK, &key).await);
+                    self.retry_lock = Some(core.locks.write(RETRY_LOCK, &key).await);
                 }
             }
             Failure::Long => aside().await,
@@ -81,7 +81,7 @@ impl<'r> Attempts<'r> {
     fn begin(&mut self) {
         self.count += 1;
         self.call.begin_attempt();
-        self.changes_seen = self.call.kms.records.changes();
+        self.changes_seen = self.call.core.records.changes();
     }
 }
 

@@ -48,7 +48,7 @@ impl Request<'_> {
         if let Value::Object(members) = &mut self.input {
             members.retain(|_, value| !value.is_null());
         }
-        let (body, request_id) = (self.input.to_string(), uuid(&*outer.kms.env.random));
+        let (body, request_id) = (self.input.to_string(), uuid(&*outer.core.env.random));
         let nested = Nested {
             service: self.service,
             operation: self.operation,

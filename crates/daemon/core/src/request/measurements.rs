@@ -19,7 +19,7 @@ pub(super) fn note(call: &Call<'_>, failure: Option<&Failure>, duration: Duratio
     if call.is_nobodys() {
         return;
     }
-    let (measurements, time) = (&call.kms.measurements, call.kms.env.clock.now());
+    let (measurements, time) = (&call.core.measurements, call.core.env.clock.now());
     let origin = Origin {
         account: call.caller.account,
         region: &call.region,
@@ -40,7 +40,7 @@ pub(super) fn note(call: &Call<'_>, failure: Option<&Failure>, duration: Duratio
 /// Returns whether AWS has the Region, or the account has an alarm or a key in it.
 fn is_region_in_use(call: &Call<'_>) -> bool {
     let scope = [call.caller.account.as_str(), call.region.as_str()].map(str::as_bytes);
-    let has_any = |table| call.kms.records.has_any(table, &scope).unwrap_or(true);
+    let has_any = |table| call.core.records.has_any(table, &scope).unwrap_or(true);
     regions::exists(&call.region) || has_any(Table::Alarms) || has_any(Table::Keys)
 }
 
@@ -58,10 +58,10 @@ fn note_pending_keys(call: &Call<'_>, time: UnixMillis) {
     use KeyState::{PendingDeletion, PendingReplicaDeletion};
     call.with_touched_keys(|names| {
         for name in names {
-            if let Ok(Some(key)) = call.kms.records.key(name)
+            if let Ok(Some(key)) = call.core.records.key(name)
                 && matches!(key.record.state, PendingDeletion | PendingReplicaDeletion)
             {
-                series::note_pending_deletion_use(&call.kms.measurements, name, time);
+                series::note_pending_deletion_use(&call.core.measurements, name, time);
             }
         }
     });

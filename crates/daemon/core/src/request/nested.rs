@@ -41,7 +41,7 @@ impl<'n> Nested<'n> {
 
     /// Runs the request for the caller of `outer`. Errors: those of the operation.
     pub async fn send<Response: Shape>(self, outer: &Call<'_>) -> Result<Response, Failure> {
-        let request_id = uuid(&*outer.kms.env.random);
+        let request_id = uuid(&*outer.core.env.random);
         let (inner, run) = self.prepare(outer, &request_id)?;
         answer(outer, &inner, run).await
     }
@@ -52,15 +52,23 @@ impl<'n> Nested<'n> {
         outer: &Call<'n>,
         request_id: &'n str,
     ) -> Result<(Call<'n>, Run), Failure> {
-        let kms = outer.kms;
-        let row = kms
+        let core = outer.core;
+        let row = core
             .catalog
             .definition(self.service)
-            .and_then(|definition| kms.catalog.find(definition.service, self.operation))
+            .and_then(|definition| core.catalog.find(definition.service, self.operation))
             .ok_or(Cause::Invariant("a service lacks an operation"))?;
         let region = self.region.unwrap_or_else(|| outer.region.clone());
         let (caller, input) = (outer.caller.clone(), Input::Json(self.input));
-        let inner = Call::new(kms, &row.op, caller, region, request_id, self.source, input);
+        let inner = Call::new(
+            core,
+            &row.op,
+            caller,
+            region,
+            request_id,
+            self.source,
+            input,
+        );
         Ok((inner, row.run))
     }
 }

@@ -39,7 +39,7 @@ pub(super) fn party(call: &Call<'_>) -> Party {
 
 /// Waits until the call may start. Returns the place, if any, to hold until it ends.
 pub(super) async fn start(call: &Call<'_>) -> Result<Option<Place>, Throttled> {
-    let queues = &call.kms.queues;
+    let queues = &call.core.queues;
     let place = match call.op.audit {
         AuditClass::Mutation => Some(queues.changes.admit().await?),
         AuditClass::Read if is_long(call.op) => Some(queues.long_reads.admit().await?),

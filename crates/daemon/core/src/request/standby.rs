@@ -82,7 +82,7 @@ pub(super) async fn run(
         if !is_due || !(following.catch_up(seen).await || is_unconfirmed) {
             return Err(failure);
         }
-        call.kms.records.check(Activity::Serve)?;
+        call.core.records.check(Activity::Serve)?;
         has_looked = true;
     }
 }

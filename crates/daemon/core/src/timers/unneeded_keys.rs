@@ -13,12 +13,12 @@ use tokio::time::Instant;
 use super::{TICK, delete, log_failure, note_outcome};
 use crate::dependents;
 use crate::failure::{Failure, skip_damage};
-use crate::kms::Kms;
 use crate::restriction::Activity;
 use crate::runner::{self, Next, Routine};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::TimerKind;
 use crate::threads::aside::aside;
+use crate::unsealed::Core;
 
 /// The name of the job.
 pub const JOB: &str = "the deletion of keys that are no longer needed";
@@ -33,24 +33,24 @@ const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 pub struct Deletion;
 
 impl Routine for Deletion {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        kms.records.wait_for_journal_check().await;
-        let searched = runner::unless_closed(&kms, delete_due(&kms)).await;
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        core.records.wait_for_journal_check().await;
+        let searched = runner::unless_closed(&core, delete_due(&core)).await;
         let pause = searched.unwrap_or_default().saturating_mul(PAUSE_FACTOR);
         Next::After(pause.clamp(TICK, PAUSE_MAX))
     }
 }
 
 /// Does one round, and returns the time that it spent on the accounts that still hold a key.
-pub(super) async fn delete_due(kms: &Kms) -> Duration {
-    let (due, mut result) = match due_keys(kms).await {
+pub(super) async fn delete_due(core: &Core) -> Duration {
+    let (due, mut result) = match due_keys(core).await {
         Ok(due) => (due, Ok(())),
         Err(failure) => (BTreeMap::new(), Err(failure)),
     };
     let mut searched = Duration::ZERO;
     for (account, keys) in due {
         let (start, count) = (Instant::now(), keys.len());
-        let unneeded = match dependents::unneeded(kms, account, keys).await {
+        let unneeded = match dependents::unneeded(core, account, keys).await {
             Ok(unneeded) => unneeded,
             Err(failure) => {
                 result = Err(failure);
@@ -61,49 +61,54 @@ pub(super) async fn delete_due(kms: &Kms) -> Duration {
             searched += start.elapsed();
         }
         for key in unneeded {
-            match delete_if_still_due(kms, &key.name).await {
+            match delete_if_still_due(core, &key.name).await {
                 // The key changed concurrently, perhaps by a cancellation. The next round checks it
                 // again.
                 Ok(()) | Err(Failure::Conflict) => {}
                 Err(failure) => result = Err(failure),
             }
         }
-        log_failure("the timer index", kms.records.timers.refresh(&kms.records));
+        log_failure(
+            "the timer index",
+            core.records.timers.refresh(&core.records),
+        );
     }
-    note_outcome(kms, JOB, result);
+    note_outcome(core, JOB, result);
     searched
 }
 
 /// The search took time, in which the lead can end, a hold begin, or the deletion of a replica change
 /// the key. A key that is still due has gained no data, because a new deletion has a later date.
-async fn delete_if_still_due(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
-    let key = kms.records.key(name)?.filter(|key| is_due(kms, key));
-    let (Some(_lead), Some(key)) = (kms.lead(), key) else {
+async fn delete_if_still_due(core: &Core, name: &KeyName) -> Result<(), Failure> {
+    let key = core.records.key(name)?.filter(|key| is_due(core, key));
+    let (Some(_lead), Some(key)) = (core.lead(), key) else {
         return Ok(());
     };
-    delete(kms, &key).await
+    delete(core, &key).await
 }
 
-async fn due_keys(kms: &Kms) -> Result<BTreeMap<AccountId, Vec<Arc<Key>>>, Failure> {
+async fn due_keys(core: &Core) -> Result<BTreeMap<AccountId, Vec<Arc<Key>>>, Failure> {
     let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let timers = &kms.records.timers;
-    if timers.is_incomplete() || !kms.may(Activity::Destroy) || kms.lead().is_none() {
+    let timers = &core.records.timers;
+    if timers.is_incomplete() || !core.may(Activity::Destroy) || core.lead().is_none() {
         return Ok(due);
     }
-    let end = (TimerKind::Deletion, kms.deletion_time());
+    let end = (TimerKind::Deletion, core.deletion_time());
     for (name, _) in timers.first_due(end, None, usize::MAX) {
         aside().await;
         // A damaged record has its own condition.
-        let key = skip_damage(kms.records.key(&name))?.flatten();
-        if let Some(key) = key.filter(|key| is_due(kms, key)) {
+        let key = skip_damage(core.records.key(&name))?.flatten();
+        if let Some(key) = key.filter(|key| is_due(core, key)) {
             due.entry(name.account).or_default().push(key);
         }
     }
     Ok(due)
 }
 
-fn is_due(kms: &Kms, key: &Key) -> bool {
+fn is_due(core: &Core, key: &Key) -> bool {
     let record = &key.record;
-    dependents::can_hold(kms, record)
-        && record.deletion.is_some_and(|date| kms.is_window_over(date))
+    dependents::can_hold(core, record)
+        && record
+            .deletion
+            .is_some_and(|date| core.is_window_over(date))
 }

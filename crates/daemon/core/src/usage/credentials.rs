@@ -21,7 +21,7 @@ pub struct CredentialUsageRecord {
     /// When the request was authenticated.
     #[n(0)]
     pub time: Millis,
-    /// The service that was called, such as `kms`.
+    /// The service that was called, such as `core`.
     #[n(1)]
     pub service: String,
     /// The Region that was called.

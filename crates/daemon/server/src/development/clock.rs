@@ -11,9 +11,9 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::time::{iso8601, typed};
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::request::Running;
 use strongroom_core::timers;
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudhsm::registry::HsmRegistry;
 use strongroom_service_cloudwatch as cloudwatch;
 use strongroom_service_secretsmanager as secretsmanager;
@@ -38,7 +38,7 @@ enum Move {
 
 /// `GET clock`: returns domain time.
 pub(crate) fn tell<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
-    Box::pin(async move { Ok(shown(request.kms)) })
+    Box::pin(async move { Ok(shown(request.core)) })
 }
 
 /// `POST clock`: advances domain time. Fails with ValidationException for invalid input, and with
@@ -47,18 +47,18 @@ pub(crate) fn move_ahead<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let wanted = request.input()?;
         let _moving = request.development.moving_clock.lock().await;
-        let to = destination(&wanted, request.kms.domain_time()).map_err(invalid)?;
-        travel(request.kms, to).await?;
+        let to = destination(&wanted, request.core.domain_time()).map_err(invalid)?;
+        travel(request.core, to).await?;
         if let Some(server) = request.server {
             server.backups.wait_for_due_backup().await;
             server.apply_retention().await;
         }
-        Ok(shown(request.kms))
+        Ok(shown(request.core))
     })
 }
 
-fn shown(kms: &Kms) -> Vec<u8> {
-    let time = iso8601(kms.domain_time());
+fn shown(core: &Core) -> Vec<u8> {
+    let time = iso8601(core.domain_time());
     json!({ "time": time }).to_string().into_bytes()
 }
 
@@ -85,26 +85,26 @@ pub(super) fn later_time(text: &str, now: UnixMillis) -> Result<UnixMillis, Stri
 }
 
 /// Advances domain time to `to`, and runs the events that become due.
-async fn travel(kms: &Arc<Kms>, to: UnixMillis) -> Result<(), Failure> {
+async fn travel(core: &Arc<Core>, to: UnixMillis) -> Result<(), Failure> {
     let (mut at, mut attempts) = (None, 0);
-    while let Some(due) = timers::next_due(kms)?.filter(|due| *due <= to) {
+    while let Some(due) = timers::next_due(core)?.filter(|due| *due <= to) {
         attempts = if at == Some(due) { attempts + 1 } else { 1 };
         if attempts > ATTEMPTS_MAX {
             let text = "The clock stopped because a scheduled event failed. See the server log for the cause.";
             return Err(refuse_with(KmsException::KmsInternal, text));
         }
         at = Some(due);
-        kms.move_domain_time(due);
-        timers::look_at_due_keys(kms).await;
+        core.move_domain_time(due);
+        timers::look_at_due_keys(core).await;
     }
-    kms.move_domain_time(to);
-    secretsmanager::timers::run_due(kms).await?;
-    secretsmanager::overdue::sample(kms).await?;
-    cloudwatch::timers::evaluate_early(kms).await?;
+    core.move_domain_time(to);
+    secretsmanager::timers::run_due(core).await?;
+    secretsmanager::overdue::sample(core).await?;
+    cloudwatch::timers::evaluate_early(core).await?;
     // HSM backups may have expired.
-    HsmRegistry::of(kms).request_reconcile();
+    HsmRegistry::of(core).request_reconcile();
     // All events must be in the audit log before the client gets the response.
-    timers::settle(kms).await
+    timers::settle(core).await
 }
 
 #[cfg(test)]

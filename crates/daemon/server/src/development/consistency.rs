@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::UnixMillis;
-use strongroom_core::kms::SeenAlias;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::GrantId;
 use strongroom_core::storage::repository::AliasName;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::SeenAlias;
 
 use super::duration;
 

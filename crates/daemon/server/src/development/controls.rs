@@ -13,8 +13,8 @@ use strongroom_core::audit::server_events;
 use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::{Cause, Failure, log_failure};
 use strongroom_core::identity::{Caller, Identity};
-use strongroom_core::kms::Kms;
 use strongroom_core::request::Running;
+use strongroom_core::unsealed::Core;
 
 use crate::development::{ControlRequest, Development, clock, faults, reset};
 use crate::protocol::{
@@ -103,11 +103,11 @@ async fn answer_named(
     if name == HEALTH && matches!(request.method, Method::GET | Method::HEAD) {
         return health(server).await;
     }
-    let kms = server.kms().ok_or_else(sealed)?;
-    let (caller, region) = authenticate(&kms, request, &strongroom_service_kms::SERVICE).await?;
+    let core = server.core().ok_or_else(sealed)?;
+    let (caller, region) = authenticate(&core, request, &strongroom_service_kms::SERVICE).await?;
     let control_request = ControlRequest {
         server: Some(server),
-        kms: &kms,
+        core: &core,
         development,
         body: &request.body,
     };
@@ -174,24 +174,24 @@ async fn use_control(
             message: String::new(),
         },
     };
-    write_audit_record(request.kms, event, by, outcome).await?;
+    write_audit_record(request.core, event, by, outcome).await?;
     answered
 }
 
 async fn write_audit_record(
-    kms: &Arc<Kms>,
+    core: &Arc<Core>,
     event: &str,
     (caller, region): (&Caller, &Region),
     outcome: Outcome,
 ) -> Result<(), Failure> {
     let record = server_events::of_control(
-        &kms.env,
+        &core.env,
         event,
         (&caller.account, &caller.arn),
         region,
         outcome,
     );
-    let appended = kms
+    let appended = core
         .audit
         .append(encoded(&record)?, Durability::Synced)
         .await;

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use strongroom_base::Env;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::FaultSubject;
 use strongroom_core::request::Running;
+use strongroom_core::unsealed::FaultSubject;
 use strongroom_core::usage::quotas::Quotas;
 use strongroom_crypto::digest::sha256;
 
@@ -138,7 +138,7 @@ pub(crate) fn tell<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
 pub(crate) fn replace<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let written: Written = request.input()?;
-        let faults = Faults::new(&request.kms.env, &written).map_err(invalid)?;
+        let faults = Faults::new(&request.core.env, &written).map_err(invalid)?;
         let told = faults.tell().to_string().into_bytes();
         request.development.faults.store(Some(Arc::new(faults)));
         Ok(told)

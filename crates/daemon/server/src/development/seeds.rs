@@ -16,12 +16,12 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::identity::Caller;
 use strongroom_core::key_process::CallError;
 use strongroom_core::keys::chosen::{Chosen, ChosenAccessKey, ChosenKey};
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::{Input, Service};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyState;
 use strongroom_core::storage::repository::AliasName;
 use strongroom_core::storage::secrets::SecretName;
+use strongroom_core::unsealed::Core;
 use strongroom_service_iam as iam;
 use strongroom_service_kms as kms;
 use strongroom_service_secretsmanager as secretsmanager;
@@ -148,28 +148,28 @@ impl std::fmt::Display for SeedError {
     }
 }
 
-/// Creates the resources of `seed` that `kms` lacks. Users come before keys, whose policies and
+/// Creates the resources of `seed` that `core` lacks. Users come before keys, whose policies and
 /// grants may name them.
-pub(crate) async fn apply(kms: &Arc<Kms>, seed: &Seed) -> Result<(), SeedError> {
+pub(crate) async fn apply(core: &Arc<Core>, seed: &Seed) -> Result<(), SeedError> {
     for people in &seed.people {
-        people.make(kms).await?;
+        people.make(core).await?;
     }
     let mut making = JoinSet::new();
     for key in &seed.keys {
         if making.len() >= KEYS_AT_ONCE_MAX {
             made(making.join_next().await)?;
         }
-        let (kms, key) = (Arc::clone(kms), Arc::clone(key));
-        making.spawn(async move { key.make(&kms).await.map_err(at(&key.place)) });
+        let (core, key) = (Arc::clone(core), Arc::clone(key));
+        making.spawn(async move { key.make(&core).await.map_err(at(&key.place)) });
     }
     while !making.is_empty() {
         made(making.join_next().await)?;
     }
     for secret in &seed.secrets {
-        secret.make(kms).await.map_err(at(&secret.place))?;
+        secret.make(core).await.map_err(at(&secret.place))?;
     }
     for parameter in &seed.parameters {
-        parameter.make(kms).await.map_err(at(&parameter.place))?;
+        parameter.make(core).await.map_err(at(&parameter.place))?;
     }
     Ok(())
 }
@@ -189,11 +189,11 @@ fn at(place: &str) -> impl FnOnce(Failure) -> SeedError {
 }
 
 impl People {
-    async fn make(&self, kms: &Kms) -> Result<(), SeedError> {
+    async fn make(&self, core: &Core) -> Result<(), SeedError> {
         let Ok(region) = HOME_REGION.parse() else {
             return Ok(());
         };
-        let root = Root::of(kms, self.account, region);
+        let root = Root::of(core, self.account, region);
         for key in &self.access_keys {
             key.make(&root, &[]).await.map_err(at(&key.place))?;
         }
@@ -233,7 +233,7 @@ impl SeededUser {
 
 impl SeededAccessKey {
     async fn make(&self, root: &Root<'_>, owner: &[(&str, &str)]) -> Result<(), Failure> {
-        if root.kms.records.access_key(&self.chosen.id)?.is_some() {
+        if root.core.records.access_key(&self.chosen.id)?.is_some() {
             return Ok(());
         }
         let chosen = Chosen::AccessKey(Arc::clone(&self.chosen));
@@ -244,18 +244,18 @@ impl SeededAccessKey {
 impl SeededKey {
     /// Creates the key unless it exists, and adds its missing aliases and grants. Nothing is added
     /// to a key that is not Enabled.
-    async fn make(&self, kms: &Kms) -> Result<(), Failure> {
-        let root = Root::of(kms, self.name.account, self.name.region.clone());
-        if kms.records.key(&self.name)?.is_none() {
+    async fn make(&self, core: &Core) -> Result<(), Failure> {
+        let root = Root::of(core, self.name.account, self.name.region.clone());
+        if core.records.key(&self.name)?.is_none() {
             let chosen = Chosen::Key(Arc::clone(&self.chosen));
             root.kms("CreateKey", &self.creation, Some(chosen)).await?;
         }
         let is_enabled = |key: Arc<Key>| key.record.state == KeyState::Enabled;
-        if !kms.records.key(&self.name)?.is_some_and(is_enabled) {
+        if !core.records.key(&self.name)?.is_some_and(is_enabled) {
             return Ok(());
         }
         for alias in &self.aliases {
-            if !self.has_alias(kms, alias)? {
+            if !self.has_alias(core, alias)? {
                 let input = json!({"AliasName": alias, "TargetKeyId": self.name.id.as_str()});
                 root.kms("CreateAlias", &input, None).await?;
             }
@@ -271,23 +271,23 @@ impl SeededKey {
     }
 
     /// Returns whether the alias exists, for any key. An alias that was moved keeps its new target.
-    fn has_alias(&self, kms: &Kms, alias: &str) -> Result<bool, Failure> {
+    fn has_alias(&self, core: &Core, alias: &str) -> Result<bool, Failure> {
         let name = AliasName {
             account: self.name.account,
             region: self.name.region.clone(),
             name: alias.to_owned(),
         };
-        Ok(kms.records.alias(&name)?.is_some())
+        Ok(core.records.alias(&name)?.is_some())
     }
 }
 
 impl SeededParameter {
     /// Creates the parameter, unless it exists.
-    async fn make(&self, kms: &Kms) -> Result<(), Failure> {
-        if ssm::queries::parameter(&kms.records, &self.name)?.is_some() {
+    async fn make(&self, core: &Core) -> Result<(), Failure> {
+        if ssm::queries::parameter(&core.records, &self.name)?.is_some() {
             return Ok(());
         }
-        let root = Root::of(kms, self.name.account, self.name.region.clone());
+        let root = Root::of(core, self.name.account, self.name.region.clone());
         root.json(&ssm::SERVICE, "PutParameter", &self.creation, None)
             .await
     }
@@ -295,12 +295,12 @@ impl SeededParameter {
 
 impl SeededSecret {
     /// Creates the secret with its policy, unless it exists.
-    async fn make(&self, kms: &Kms) -> Result<(), Failure> {
+    async fn make(&self, core: &Core) -> Result<(), Failure> {
         let name = SecretName::at(&(self.account, self.region.clone()), &self.name);
-        if kms.records.secret(&name)?.is_some() {
+        if core.records.secret(&name)?.is_some() {
             return Ok(());
         }
-        let root = Root::of(kms, self.account, self.region.clone());
+        let root = Root::of(core, self.account, self.region.clone());
         let service = &secretsmanager::SERVICE;
         let Some(policy) = &self.policy else {
             return root
@@ -331,15 +331,15 @@ fn unless(expected: QueryException, answer: Result<(), Failure>) -> Result<bool,
 
 /// The root user of an account, as a caller in one Region.
 struct Root<'k> {
-    kms: &'k Kms,
+    core: &'k Core,
     caller: Caller,
     region: Region,
 }
 
 impl<'k> Root<'k> {
-    fn of(kms: &'k Kms, account: AccountId, region: Region) -> Self {
+    fn of(core: &'k Core, account: AccountId, region: Region) -> Self {
         Self {
-            kms,
+            core,
             caller: Caller::root(account, account.as_str().to_owned(), &region),
             region,
         }
@@ -392,7 +392,7 @@ impl<'k> Root<'k> {
     ) -> Result<(), Failure> {
         let Row { op, run, .. } = services::find(service, operation)
             .ok_or(Cause::Invariant("a seed calls an unknown operation"))?;
-        let request_id = uuid(&*self.kms.env.random);
+        let request_id = uuid(&*self.core.env.random);
         let source = Source {
             address: std::net::Ipv4Addr::LOCALHOST.into(),
             user_agent: USER_AGENT.to_owned(),
@@ -402,7 +402,7 @@ impl<'k> Root<'k> {
             via: None,
         };
         let (caller, region) = (self.caller.clone(), self.region.clone());
-        let call = Call::new(self.kms, op, caller, region, &request_id, source, input);
+        let call = Call::new(self.core, op, caller, region, &request_id, source, input);
         if let Some(chosen) = chosen {
             call.choose(chosen);
         }

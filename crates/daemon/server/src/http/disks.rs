@@ -149,8 +149,8 @@ async fn answer(
     let body = body.map_err(|_| StatusCode::REQUEST_TIMEOUT)?;
     let body = body.map_err(|_| StatusCode::BAD_REQUEST)?;
     let route = Route::parse(&head.method, head.uri.path(), &body.to_bytes())?;
-    let kms = server.serving().ok();
-    let kms = kms.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let core = server.serving().ok();
+    let core = core.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let source = Source {
         address,
         // Anonymous clients write no text to the audit log.
@@ -160,8 +160,8 @@ async fn answer(
         via: None,
         condition_keys: Vec::new(),
     };
-    let request_id = uuid(&*kms.env.random);
-    strongroom_service_disks::answer(&kms, &route, source, &request_id).await
+    let request_id = uuid(&*core.env.random);
+    strongroom_service_disks::answer(&core, &route, source, &request_id).await
 }
 
 fn response(result: Result<Document, StatusCode>) -> Response<Full<Bytes>> {

@@ -28,12 +28,12 @@ pub(super) async fn answer(
     let (status, body) = if request.method == Method::GET {
         (StatusCode::OK, json!(sign_in.settings))
     } else {
-        let kms = server
-            .kms()
+        let core = server
+            .core()
             .as_ref()
             .map(Arc::downgrade)
             .unwrap_or_default();
-        let reply = sign_in.answer(&kms, &request.body).await;
+        let reply = sign_in.answer(&core, &request.body).await;
         match reply {
             Reply::Failure { .. } => (StatusCode::BAD_REQUEST, json!(reply)),
             _ => (StatusCode::OK, json!(reply)),

@@ -6,9 +6,9 @@ use minicbor::{Decode, Encode};
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message};
 use strongroom_core::restriction::Activity;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::acme::{Problem, ProblemType};
 use strongroom_service_certificates::acm::acme::{self, Error, Response, Route};
 use strongroom_service_certificates::acm_pca::queries::CertificateQueries;
@@ -34,10 +34,10 @@ impl Message for Forwarded {
 pub(crate) fn register(server: &Server) {
     server.handle(
         |server, _, Forwarded(forward, base_url): Forwarded| async move {
-            let kms = server.kms()?;
-            let _lead = kms.lead_forwarded_call()?;
+            let core = server.core()?;
+            let _lead = core.lead_forwarded_call()?;
             let request_id = uuid(&*server.env.random);
-            answer_as_leader(&kms, &forward.into_request()?, &base_url, &request_id).await
+            answer_as_leader(&core, &forward.into_request()?, &base_url, &request_id).await
         },
     );
 }
@@ -45,11 +45,11 @@ pub(crate) fn register(server: &Server) {
 /// Answers a request to the ACME listener.
 pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let request_id = uuid(&*server.env.random);
-    let response = match server.kms() {
-        Some(kms) if let Err(restriction) = kms.records.check(Activity::Serve) => {
+    let response = match server.core() {
+        Some(core) if let Err(restriction) = core.records.check(Activity::Serve) => {
             unavailable(restriction.client_message())
         }
-        Some(kms) => answer_open(&kms, request, &request_id).await,
+        Some(core) => answer_open(&core, request, &request_id).await,
         None => unavailable(text::SEALED),
     };
     let content_type = response.content_type();
@@ -76,14 +76,14 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     }
 }
 
-async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Response {
-    let base_url = kms.settings.acme_url.as_deref().unwrap_or_default();
-    if let Some(_lead) = kms.lead()
-        && let Some(response) = answer_as_leader(kms, request, base_url, request_id).await
+async fn answer_open(core: &Core, request: &Request, request_id: &str) -> Response {
+    let base_url = core.settings.acme_url.as_deref().unwrap_or_default();
+    if let Some(_lead) = core.lead()
+        && let Some(response) = answer_as_leader(core, request, base_url, request_id).await
     {
         return response;
     }
-    let Some(nodes) = kms.nodes() else {
+    let Some(nodes) = core.nodes() else {
         return unavailable(text::NO_LEADER);
     };
     match nodes
@@ -98,12 +98,12 @@ async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Response
 
 /// The caller holds the lead. Returns `None` if the request had no effect because the lead was lost.
 async fn answer_as_leader(
-    kms: &Kms,
+    core: &Core,
     request: &Request,
     base_url: &str,
     request_id: &str,
 ) -> Option<Response> {
-    let result = dispatch(kms, request, base_url, request_id).await;
+    let result = dispatch(core, request, base_url, request_id).await;
     if let Err(Error::Failure(failure)) = &result {
         if failure.is_not_leader() {
             return None;
@@ -112,17 +112,17 @@ async fn answer_as_leader(
     }
     // A request that changed nothing may be the retry of one whose change has not yet reached all
     // nodes.
-    if let Some(nodes) = kms.nodes().filter(|_| request.method == Method::POST) {
+    if let Some(nodes) = core.nodes().filter(|_| request.method == Method::POST) {
         Box::pin(nodes.settle()).await;
     }
     let mut response = result.unwrap_or_else(Response::from);
-    response.nonce = Some(acme::new_nonce(kms));
-    response.index = acme::index_url(kms, base_url, request.uri.path());
+    response.nonce = Some(acme::new_nonce(core));
+    response.index = acme::index_url(core, base_url, request.uri.path());
     Some(response)
 }
 
 async fn dispatch(
-    kms: &Kms,
+    core: &Core,
     request: &Request,
     base_url: &str,
     request_id: &str,
@@ -132,8 +132,8 @@ async fn dispatch(
         || Problem::malformed("There is no such ACME endpoint or resource.").with_status(404);
     let (name, route) = Route::parse(path).ok_or_else(not_found)?;
     let to_endpoint = acme::Request {
-        kms,
-        endpoint: kms.records.keyed(&name.parts())?.ok_or_else(not_found)?,
+        core,
+        endpoint: core.records.keyed(&name.parts())?.ok_or_else(not_found)?,
         base_url,
         request_id,
         source: source(request).map_err(|_| not_found())?,

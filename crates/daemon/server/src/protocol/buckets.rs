@@ -13,9 +13,9 @@ use crate::server::Server;
 /// Answers a path-style S3 request. Any other operation fails with MethodNotAllowed.
 pub(crate) async fn answer(server: &Server, request: Request) -> Response<String> {
     let unavailable = match &server.serving() {
-        Ok(kms) => {
+        Ok(core) => {
             let head = head(&request);
-            return response(messages::read_bucket(kms, head, request.body.to_vec()).await);
+            return response(messages::read_bucket(core, head, request.body.to_vec()).await);
         }
         Err(restriction) => restriction.client_message(),
     };

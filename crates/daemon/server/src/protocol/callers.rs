@@ -12,10 +12,10 @@ use strongroom_base::id::Region;
 use strongroom_core::failure::Cause;
 use strongroom_core::identity::Caller;
 use strongroom_core::identity::accounts::Unverified;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::{Op, ResourceKind, Service as AwsService};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::following::Following;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 
 use super::{Channel, Request, Unanswered, kmip, service_headers};
@@ -27,7 +27,7 @@ const NO_ACCOUNT: &str = "000000000000";
 
 /// Authenticates a request, and returns its caller and Region.
 pub(crate) async fn authenticate(
-    kms: &Kms,
+    core: &Core,
     request: &Request,
     service: &'static AwsService,
 ) -> Result<(Caller, Region), Unanswered> {
@@ -38,7 +38,7 @@ pub(crate) async fn authenticate(
         service,
         op: None,
     };
-    sent.authenticate(kms).await
+    sent.authenticate(core).await
 }
 
 /// Returns whether `op` is called without a signature.
@@ -63,15 +63,15 @@ pub(super) struct Sent<'r> {
 
 impl<'r> Sent<'r> {
     /// Returns the caller, and the Region that it calls.
-    pub(super) async fn caller(&self, kms: &Kms) -> Result<(Caller, Region), Unanswered> {
+    pub(super) async fn caller(&self, core: &Core) -> Result<(Caller, Region), Unanswered> {
         match (self.form, self.op) {
             (Some(form), Some(op)) if is_unsigned(op) && kmip::account(self.request).is_none() => {
-                self.unsigned(form, kms.env.clock.now())
+                self.unsigned(form, core.env.clock.now())
             }
-            _ => match kms.records.following() {
+            _ => match core.records.following() {
                 // Boxed, so that it does not enlarge the future of every API call.
-                Some(following) => Box::pin(self.authenticate_on_standby(kms, following)).await,
-                None => self.authenticate(kms).await,
+                Some(following) => Box::pin(self.authenticate_on_standby(core, following)).await,
+                None => self.authenticate(core).await,
             },
         }
     }
@@ -80,51 +80,51 @@ impl<'r> Sent<'r> {
     /// with the journal or waits for a promotion, and tries once more.
     async fn authenticate_on_standby(
         &self,
-        kms: &Kms,
+        core: &Core,
         following: &Following,
     ) -> Result<(Caller, Region), Unanswered> {
         let seen = following.generation();
-        let outcome = self.authenticate(kms).await;
+        let outcome = self.authenticate(core).await;
         let may_be_outdated = matches!(
             outcome,
             Err(Unanswered::Unauthenticated(AuthFailure::UnknownAccessKey)
                 | Unanswered::Refused(_)
                 | Unanswered::Failed(_))
         );
-        if may_be_outdated && following.catch_up(seen).await && kms.may(Activity::Serve) {
-            return self.authenticate(kms).await;
+        if may_be_outdated && following.catch_up(seen).await && core.may(Activity::Serve) {
+            return self.authenticate(core).await;
         }
         outcome
     }
 
-    async fn authenticate(&self, kms: &Kms) -> Result<(Caller, Region), Unanswered> {
+    async fn authenticate(&self, core: &Core) -> Result<(Caller, Region), Unanswered> {
         if let Some(account) = kmip::account(self.request) {
             // Boxed, so that it does not enlarge the future of every API call.
-            return Box::pin(kmip::authenticate(kms, self.request, account, self.op)).await;
+            return Box::pin(kmip::authenticate(core, self.request, account, self.op)).await;
         }
         if let Channel::Service(principal) = &self.request.peer.channel
             && service_headers::is_itself(&self.request.headers)
         {
-            return self.service_itself(kms, principal);
+            return self.service_itself(core, principal);
         }
         if let Channel::Service(principal) = &self.request.peer.channel
             && let Some(session) = service_headers::forwarded(&self.request.headers)
         {
-            return self.forwarded(kms, principal, session);
+            return self.forwarded(core, principal, session);
         }
         self.check_plus()?;
-        let claim = self.claim(kms.env.clock.now())?;
+        let claim = self.claim(core.env.clock.now())?;
         let home = self.home(&claim.region)?;
-        let unknown = || match kms.is_placeholder_key(claim.access_key_id) {
+        let unknown = || match core.is_placeholder_key(claim.access_key_id) {
             true => AuthFailure::UnknownPlaceholder,
             false => AuthFailure::UnknownAccessKey,
         };
         let verified =
-            kms.signers.verify(kms, &claim, &home).await.map_err(
+            core.signers.verify(core, &claim, &home).await.map_err(
                 |unverified| match unverified {
                     Unverified::Refused(AuthFailure::UnknownAccessKey) => unknown().into(),
                     Unverified::Refused(AuthFailure::SignatureMismatch)
-                        if kms.is_placeholder_key(claim.access_key_id) =>
+                        if core.is_placeholder_key(claim.access_key_id) =>
                     {
                         AuthFailure::PlaceholderMismatch.into()
                     }
@@ -189,9 +189,9 @@ impl<'r> Sent<'r> {
     }
 
     /// Returns the service that owns the request's socket as the caller.
-    fn service_itself(&self, kms: &Kms, principal: &str) -> Result<(Caller, Region), Unanswered> {
+    fn service_itself(&self, core: &Core, principal: &str) -> Result<(Caller, Region), Unanswered> {
         let (region, account) = service_headers::scope(&self.request.headers)?;
-        let exists = kms.account_exists(&account);
+        let exists = core.account_exists(&account);
         if !exists.map_err(Unanswered::Failed)? {
             let text = text::unknown_service_account(account.as_str());
             return Err(AuthFailure::Incomplete(text).into());
@@ -204,15 +204,15 @@ impl<'r> Sent<'r> {
     /// unknown or has expired, or if the operation is not in [`FORWARDED`].
     fn forwarded(
         &self,
-        kms: &Kms,
+        core: &Core,
         principal: &str,
         session: &str,
     ) -> Result<(Caller, Region), Unanswered> {
-        let found = kms.forwards.find(&kms.env, session);
+        let found = core.forwards.find(&core.env, session);
         let found = found.filter(|_| principal == s3::PRINCIPAL);
         let forward = found.ok_or(AuthFailure::ExpiredSession)?;
         let session = forward.caller.session.as_ref();
-        if session.is_some_and(|session| kms.has_expired(&session.record)) {
+        if session.is_some_and(|session| core.has_expired(&session.record)) {
             return Err(AuthFailure::ExpiredSession.into());
         }
         let is_served = |op: &Op| op.service.name == "kms" && FORWARDED.contains(&op.name);

@@ -6,10 +6,10 @@ use std::pin::pin;
 use http::header::CONTENT_ENCODING;
 use strongroom_audit::gzip;
 use strongroom_aws::unsupported;
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::threads::queue::{Party, body};
 use strongroom_core::threads::scope;
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudwatch::SERVICE;
 
 use super::callers::authenticate;
@@ -40,10 +40,10 @@ pub(super) fn reply_form(protocol: Protocol) -> ReplyForm {
 /// Verifies the signature, and only then expands the body, in the account's turn for long work. A
 /// damaged or oversized body stays compressed, so the parser rejects it.
 pub(super) async fn decompress(
-    kms: Option<&Kms>,
+    core: Option<&Core>,
     request: &Request,
 ) -> Result<Option<Vec<u8>>, Unanswered> {
-    let (caller, _) = authenticate(kms.ok_or_else(sealed)?, request, &SERVICE).await?;
+    let (caller, _) = authenticate(core.ok_or_else(sealed)?, request, &SERVICE).await?;
     let party = Party::Account(caller.account);
     let length = stated_length(&request.body).min(BYTES_MAX);
     body::grow(length.max(COUNTED_BYTES_MIN));

@@ -20,13 +20,13 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Response<Bytes
         response.headers_mut().insert(ALLOW, allowed);
         return response;
     }
-    let Ok(kms) = server.serving() else {
+    let Ok(core) = server.serving() else {
         let message = "The server is sealed, or is not in contact with its cluster.\n";
         return error(StatusCode::SERVICE_UNAVAILABLE, message);
     };
     let file = request.uri.path().strip_prefix("/crl/");
     let id = file.and_then(|file| file.strip_suffix(".crl"));
-    match crls::of_id(&kms, id.unwrap_or_default()).await {
+    match crls::of_id(&core, id.unwrap_or_default()).await {
         Ok(Some(crl)) => response(StatusCode::OK, CRL_CONTENT_TYPE, crl.der),
         Ok(None) => error(
             StatusCode::NOT_FOUND,

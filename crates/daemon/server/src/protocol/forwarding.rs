@@ -12,11 +12,11 @@ use strongroom_audit::Tls;
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Lead, LinkError, Message, Nodes};
 use strongroom_core::operation::{AuditClass, Op};
 use strongroom_core::restriction::Restriction;
 use strongroom_core::threads::uncopied;
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudhsm as cloudhsm;
 use strongroom_store::StoreError;
 
@@ -128,12 +128,12 @@ impl Forward {
 /// Registers the handler for requests that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, forward: Forward| async move {
-        let kms = server.kms()?;
-        let _lead = kms.lead_forwarded_call()?;
+        let core = server.core()?;
+        let _lead = core.lead_forwarded_call()?;
         let request_id = uuid(&*server.env.random);
         let request = forward.into_request()?;
         let ((form, answer), is_uncopied) =
-            uncopied::watch(pin!(answer_with(Some(&kms), &request, &request_id))).await;
+            uncopied::watch(pin!(answer_with(Some(&core), &request, &request_id))).await;
         if let Err(Unanswered::ForLeader) = answer {
             return None;
         }
@@ -155,8 +155,8 @@ pub(crate) fn is_for_leader(op: &Op) -> bool {
 }
 
 /// Takes the lead if `op` needs it. Fails with `ForLeader` if this node cannot take it.
-pub(super) fn lead_for(kms: &Kms, op: &Op) -> Result<Option<Lead>, Unanswered> {
-    match kms.nodes() {
+pub(super) fn lead_for(core: &Core, op: &Op) -> Result<Option<Lead>, Unanswered> {
+    match core.nodes() {
         Some(nodes) if is_for_leader(op) => match nodes.lead() {
             // Without etcd there is no leader, and no change that it could be making.
             None if op.audit == AuditClass::Read && nodes.is_without_store() => Ok(None),

@@ -8,8 +8,8 @@ use strongroom_aws::kmip::{Client, READY_PATH, socket_account};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Op;
+use strongroom_core::unsealed::Core;
 use strongroom_service_kmip as service;
 
 use super::{Channel, Request, Unanswered, header};
@@ -36,9 +36,9 @@ pub(super) fn heartbeat(request: &Request) -> Option<(AccountId, LoadedFiles)> {
 }
 
 /// Notes the Region in a heartbeat.
-pub(super) fn note_region(kms: Option<&Kms>, request: &Request, account: AccountId) {
-    if let (Some(kms), Some(Ok(region))) = (kms, request.uri.query().map(str::parse)) {
-        service::regions::note(kms, account, region);
+pub(super) fn note_region(core: Option<&Core>, request: &Request, account: AccountId) {
+    if let (Some(core), Some(Ok(region))) = (core, request.uri.query().map(str::parse)) {
+        service::regions::note(core, account, region);
     }
 }
 
@@ -49,7 +49,7 @@ pub(super) fn client(request: &Request) -> Option<Client> {
 }
 
 pub(super) async fn authenticate(
-    kms: &Kms,
+    core: &Core,
     request: &Request,
     account: AccountId,
     op: Option<&Op>,
@@ -60,7 +60,7 @@ pub(super) async fn authenticate(
             "This socket serves only the calls of KMIP clients.",
         )));
     };
-    match service::authenticate(kms, account, &client).await {
+    match service::authenticate(core, account, &client).await {
         Ok(caller) => Ok((caller, client.region)),
         Err(Failure::Refused(refusal)) => Err(Unanswered::Refused(refusal)),
         Err(failure) => Err(Unanswered::Failed(failure)),

@@ -53,7 +53,7 @@ pub(super) fn check(call: &Call<'_>, headers: &HeaderMap) -> Option<Run> {
         return Some(reject_empty);
     }
     let digest = sha256(&[call.caller.arn.as_bytes(), b"\n", token.as_bytes()]);
-    let recent = call.kms.extensions.get::<Mutex<Recent>>();
+    let recent = call.core.extensions.get::<Mutex<Recent>>();
     let mut recent = recent.lock().unwrap_or_else(PoisonError::into_inner);
     match recent.insert(digest) {
         true => None,

@@ -17,8 +17,8 @@ use strongroom_aws::query;
 use strongroom_base::Env;
 use strongroom_core::identity::oidc::discovery::{Metadata, ReadSecret};
 use strongroom_core::identity::oidc::{GOOGLE, Registration, Unverified};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::EntityName;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_http_client::exchange::{encode, secure_origin};
 
@@ -70,13 +70,13 @@ impl SignIn {
         }
     }
 
-    /// Answers a form whose parameter `step` is a [`Step`]. `kms` is not held while waiting, so
+    /// Answers a form whose parameter `step` is a [`Step`]. `core` is not held while waiting, so
     /// that a sign-in cannot delay sealing.
-    pub(crate) async fn answer(&self, kms: &Weak<Kms>, body: &[u8]) -> Reply {
-        self.serve(kms, body).await.unwrap_or_else(Reply::from)
+    pub(crate) async fn answer(&self, core: &Weak<Core>, body: &[u8]) -> Reply {
+        self.serve(core, body).await.unwrap_or_else(Reply::from)
     }
 
-    async fn serve(&self, kms: &Weak<Kms>, body: &[u8]) -> Result<Reply, Interruption> {
+    async fn serve(&self, core: &Weak<Core>, body: &[u8]) -> Result<Reply, Interruption> {
         let step = parse_form(body).and_then(|form| serde_json::from_str(form.get("step")?).ok());
         let step: Step = step.ok_or_else(|| failure("the sign-in request is malformed"))?;
         // The provider checks the rest against the client's registration.
@@ -88,10 +88,13 @@ impl SignIn {
                 "the redirect URI is not that of the console or of `login`",
             ));
         }
-        let unsealed = || kms.upgrade().ok_or_else(|| failure("the server is sealed"));
+        let unsealed = || {
+            core.upgrade()
+                .ok_or_else(|| failure("the server is sealed"))
+        };
         let providers = unsealed()?.settings.identity_providers.load_full();
         let env = unsealed()?.env.clone();
-        let health = Health(kms);
+        let health = Health(core);
         let provider = match providers.discovery(&self.settings.issuer) {
             Some(_) if body.len() > DIRECT_STEP_BYTES_MAX => {
                 return Err(failure(
@@ -181,11 +184,11 @@ impl SignIn {
     }
 
     /// Verifies the token first, because the durations are settings of the roles.
-    fn set_durations(&self, kms: &Kms, offer: &mut Offer) -> Result<(), Interruption> {
+    fn set_durations(&self, core: &Core, offer: &mut Offer) -> Result<(), Interruption> {
         let settings = &self.settings;
-        let providers = kms.settings.identity_providers.load();
+        let providers = core.settings.identity_providers.load();
         let client = Registration::ClientIds(vec![settings.client_id.clone()]);
-        let now = kms.access_time().seconds();
+        let now = core.access_time().seconds();
         let unverified =
             Unverified::read(&offer.token).map_err(|_| claims::unsupported(&offer.token))?;
         let identity = providers
@@ -198,7 +201,7 @@ impl SignIn {
             .session_duration
             .map_or(i64::MAX, |seconds| seconds.0.into());
         for (terms, role) in offer.roles.iter_mut().zip(&settings.roles) {
-            terms.seconds = session_seconds(kms, role)
+            terms.seconds = session_seconds(core, role)
                 .unwrap_or(terms.seconds)
                 .min(limit);
         }
@@ -225,9 +228,9 @@ impl SignIn {
 }
 
 /// Returns the role's MaxSessionDuration. AssumeRoleWithWebIdentity reports an unreadable role.
-fn session_seconds(kms: &Kms, role: &Role) -> Option<i64> {
+fn session_seconds(core: &Core, role: &Role) -> Option<i64> {
     let account = role.arn.split(':').nth(4)?.parse().ok()?;
-    let found = kms
+    let found = core
         .records
         .role(&EntityName::new(account, role.name()))
         .ok()??;

@@ -9,12 +9,12 @@ use std::pin::pin;
 use http::{Method, Uri};
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::request::standby;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::following::Following;
 use strongroom_core::threads::uncopied;
+use strongroom_core::unsealed::Core;
 use strongroom_service_vault::{self as vault, Error, Logins, Response};
 
 use super::{Reply, Request, source};
@@ -65,21 +65,21 @@ async fn answer_anywhere(
     request: &Request,
     request_id: &str,
 ) -> Result<Response, Error> {
-    let kms = server.answering();
-    if let Some(following) = kms.as_ref().and_then(|kms| kms.records.following()) {
+    let core = server.answering();
+    if let Some(following) = core.as_ref().and_then(|core| core.records.following()) {
         Box::pin(following.wait_after_pause()).await;
     }
-    let result = match kms {
-        Some(kms) if let Err(restriction) = kms.records.check(Activity::Serve) => {
+    let result = match core {
+        Some(core) if let Err(restriction) = core.records.check(Activity::Serve) => {
             Err(Error::Unavailable(restriction.client_message()))
         }
-        Some(ref kms) if let Some(following) = kms.records.following() => {
+        Some(ref core) if let Some(following) = core.records.following() => {
             Box::pin(answer_on_standby(
-                kms, following, logins, request, request_id,
+                core, following, logins, request, request_id,
             ))
             .await
         }
-        Some(kms) => answer_open(&kms, logins, request, request_id).await,
+        Some(core) => answer_open(&core, logins, request, request_id).await,
         None => Err(Error::Unavailable("Vault is sealed")),
     };
     match result {
@@ -91,14 +91,14 @@ async fn answer_anywhere(
 /// Answers on a standby. If a token, key or version is missing and no call has checked the journal
 /// for it yet, it catches up with the journal and tries once more.
 async fn answer_on_standby(
-    kms: &Kms,
+    core: &Core,
     following: &Following,
     logins: &Logins,
     request: &Request,
     request_id: &str,
 ) -> Result<Response, Error> {
     let seen = following.generation();
-    let mut result = answer_open(kms, logins, request, request_id).await;
+    let mut result = answer_open(core, logins, request, request_id).await;
     let may_be_outdated = result.as_ref().is_err_and(|error| match error {
         Error::Call(Failure::Refused(_)) => false,
         Error::InvalidToken | Error::NotFound | Error::Invalid(_) | Error::Call(_) => true,
@@ -106,8 +106,8 @@ async fn answer_on_standby(
             false
         }
     });
-    if may_be_outdated && following.catch_up(seen).await && kms.may(Activity::Serve) {
-        result = answer_open(kms, logins, request, request_id).await;
+    if may_be_outdated && following.catch_up(seen).await && core.may(Activity::Serve) {
+        result = answer_open(core, logins, request, request_id).await;
     }
     match result {
         Err(error) if error.is_for_leader() => Err(standby::refusal(following).into()),
@@ -116,7 +116,7 @@ async fn answer_on_standby(
 }
 
 async fn answer_open(
-    kms: &Kms,
+    core: &Core,
     logins: &Logins,
     request: &Request,
     request_id: &str,
@@ -130,7 +130,7 @@ async fn answer_open(
         body: &request.body,
         source: source(request).map_err(|_| Error::InvalidToken)?,
     };
-    vault::answer(kms, request).await
+    vault::answer(core, request).await
 }
 
 /// Returns the response for `result`, and counts a request that was rejected before it became a

@@ -7,21 +7,21 @@ use strongroom_backup::Host;
 use strongroom_core::catalog::Task;
 use strongroom_core::domain::{DomainError, distribution};
 use strongroom_core::key_process::anchor::AnchorError;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
+use strongroom_core::unsealed::Core;
 
 use super::{Server, StartError, URGENT_FLUSH_TIME_MAX, settle_within};
 
 impl Host for Server {
-    fn records(&self) -> Option<Arc<Kms>> {
-        self.kms()
+    fn records(&self) -> Option<Arc<Core>> {
+        self.core()
     }
 
-    fn last_records(&self) -> Option<Arc<Kms>> {
+    fn last_records(&self) -> Option<Arc<Core>> {
         self.previous().upgrade()
     }
 
-    fn reads(&self) -> Option<Arc<Kms>> {
+    fn reads(&self) -> Option<Arc<Core>> {
         self.standby_reads()
     }
 
@@ -102,16 +102,16 @@ impl Server {
 
     async fn reopen_after(&self, work: Task<'_, ()>) -> Result<(), StartError> {
         let _changing = self.changing.lock().await;
-        let kms = self
+        let core = self
             .open
             .swap(None)
             .ok_or(StartError::Domain(DomainError::Sealed))?;
-        if let Err(failure) = settle_within(&kms, URGENT_FLUSH_TIME_MAX).await {
+        if let Err(failure) = settle_within(&core, URGENT_FLUSH_TIME_MAX).await {
             tracing::warn!(%failure, "cannot store all pending records before the store is replaced");
         }
         // The key that signs this log may not be among the new records.
         let _unsigned = self.audit.settle().await;
-        drop(kms);
+        drop(core);
         self.close_records();
         // Every call has a time limit, and a failure here would leave the server closed.
         while self.wait_for_previous().await.is_err() {

@@ -14,8 +14,8 @@ use strongroom_aws::strongroom::{
 use strongroom_aws::time::parse_iso8601;
 use strongroom_backup::journal::JournalStatus;
 use strongroom_backup::schedule::BackupStatus;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, NodeStatus};
+use strongroom_core::unsealed::Core;
 use strongroom_health::Condition;
 use tokio::task::JoinSet;
 
@@ -35,13 +35,13 @@ impl Message for ReportStatus {
 }
 
 impl Server {
-    /// Makes the status available to DescribeClusterStatus, both on `kms` and on the other nodes.
-    pub(super) fn share_status(&self, kms: &Kms) {
+    /// Makes the status available to DescribeClusterStatus, both on `core` and on the other nodes.
+    pub(super) fn share_status(&self, core: &Core) {
         self.handle(|server, _, ReportStatus| async move {
             String::from_utf8(shape::encode(&report(server).await?)).ok()
         });
         let server = self.itself.clone();
-        kms.extensions.get_or_insert_with(|| {
+        core.extensions.get_or_insert_with(|| {
             StatusSource(Box::new(move || {
                 let server = server.upgrade();
                 Box::pin(async move { Some(describe_all(server?).await) })

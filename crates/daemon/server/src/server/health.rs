@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 use strongroom_workers::BoxFuture;
 
@@ -50,22 +50,22 @@ impl Server {
         accepted.contains(&finding.condition)
     }
 
-    /// Lets the operation DescribeHealth of `kms` read the conditions.
-    pub(super) fn share_health(&self, kms: &Kms) {
+    /// Lets the operation DescribeHealth of `core` read the conditions.
+    pub(super) fn share_health(&self, core: &Core) {
         let server = self.itself.clone();
         let collect = move |account| Some(server.upgrade()?.health_for(Some(account)));
-        kms.extensions
+        core.extensions
             .get_or_insert_with(|| HealthSource(Box::new(collect)));
     }
 
     /// Collects the findings. If `account` is given, those of other accounts may be incomplete.
     fn health_for(&self, account: Option<AccountId>) -> Vec<Finding> {
         let mut findings = self.checks.findings();
-        match self.kms() {
-            Some(kms) => {
-                findings.extend(of_records(&kms));
-                findings.extend(of_services(&kms, account));
-                findings.extend(kms.nodes().into_iter().flat_map(|nodes| nodes.health()));
+        match self.core() {
+            Some(core) => {
+                findings.extend(of_records(&core));
+                findings.extend(of_services(&core, account));
+                findings.extend(core.nodes().into_iter().flat_map(|nodes| nodes.health()));
             }
             None if !self.has_restriction(Restriction::Sealed) => {
                 if let Some(reads) = self.standby_reads() {
@@ -175,7 +175,7 @@ pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
 }
 
 /// Reports that the grants of earlier versions could not be indexed, or withdraws that report.
-pub(super) fn record_grant_index(kms: &Kms, failure: Option<&Failure>) {
+pub(super) fn record_grant_index(core: &Core, failure: Option<&Failure>) {
     // The next leader builds the index.
     let failure = failure.filter(|failure| !failure.is_not_leader());
     let finding = failure.map(|failure| {
@@ -184,40 +184,40 @@ pub(super) fn record_grant_index(kms: &Kms, failure: Option<&Failure>) {
             "fix that cause, and restart the server",
         )
     });
-    kms.health.post("grant index", finding);
+    core.health.post("grant index", finding);
 }
 
 /// Returns the conditions of the store and of domain time.
-fn of_records(kms: &Kms) -> Vec<Finding> {
-    let (mut findings, store) = (Vec::new(), kms.records.health());
+fn of_records(core: &Core) -> Vec<Finding> {
+    let (mut findings, store) = (Vec::new(), core.records.health());
     if !(store.absence_proved && store.writable) {
         findings.push(Condition::StoreDamaged.found(
             "records in the store are missing or unreadable, so some calls fail",
             "restore a backup with `strongroom restore`",
         ));
     }
-    findings.extend(kms.records.check_damage());
-    if kms.earlier_records().is_some() {
+    findings.extend(core.records.check_damage());
+    if core.earlier_records().is_some() {
         let remedy = "check the disk; stop the server, and remove the folder `local` from its data folder, \
                       which loses only CloudWatch samples and can repeat syslog events";
-        let local = kms.local_records().health();
+        let local = core.local_records().health();
         if !(local.absence_proved && local.writable) {
             findings.push(
                 Condition::JobFailing.found("the store in the folder `local` is damaged", remedy),
             );
         }
-        let damage = kms.local_records().check_damage().into_iter();
+        let damage = core.local_records().check_damage().into_iter();
         findings.extend(damage.map(|found| Condition::JobFailing.found(found.cause, remedy)));
-    } else if kms.settings.journal.is_some() {
+    } else if core.settings.journal.is_some() {
         findings.push(Condition::JobFailing.found(
             "the folder `local` in the data folder could not be opened, so metrics enlarge the journal",
             "check the disk's free space, move that folder aside if it exists, and restart",
         ));
     }
-    findings.extend(of_hold(kms));
+    findings.extend(of_hold(core));
     let confirm =
         "correct the system clock, or run `strongroom domain confirm-clock` if it is right";
-    if let Some(clocks) = kms.differing_clocks() {
+    if let Some(clocks) = core.differing_clocks() {
         let side = match clocks.system > clocks.domain {
             true => "ahead",
             false => "behind",
@@ -226,20 +226,20 @@ fn of_records(kms: &Kms) -> Vec<Finding> {
             format!("the system clock and domain time disagree: the system clock is {side}");
         findings.push(Condition::ClocksDisagree.found(cause, confirm));
     }
-    if kms.records.timers.is_incomplete() {
+    if core.records.timers.is_incomplete() {
         findings.push(Condition::DeletionHeld.found(
             "the timers of keys cannot be read, so no key is deleted, rotated or expired",
             "restart the server; if that does not help, restore a backup",
         ));
-    } else if kms.is_time_held() {
+    } else if core.is_time_held() {
         let cause = "the system clock jumped ahead, or domain time cannot be read";
         findings.push(Condition::DeletionHeld.found(cause, confirm));
     }
     findings
 }
 
-fn of_hold(kms: &Kms) -> Option<Finding> {
-    Some(match kms.records.check(Activity::RunSchedules).err()? {
+fn of_hold(core: &Core) -> Option<Finding> {
+    Some(match core.records.check(Activity::RunSchedules).err()? {
         Restriction::Superseded => Condition::Superseded.found(
             "a standby was promoted, so this server refuses all calls",
             "send clients to the new server, and stop this one",
@@ -257,7 +257,7 @@ fn of_hold(kms: &Kms) -> Option<Finding> {
              differences, and choose with --keep",
         ),
         Restriction::Restored => {
-            let reason = match (kms.hold_start(), kms.records.hold_cause()) {
+            let reason = match (core.hold_start(), core.records.hold_cause()) {
                 (Err(failure), _) => {
                     format!("the server cannot read whether it was restored ({failure})")
                 }
@@ -279,10 +279,10 @@ fn of_hold(kms: &Kms) -> Option<Finding> {
     })
 }
 
-fn of_services(kms: &Kms, account: Option<AccountId>) -> Vec<Finding> {
-    let mut findings = kms.health.findings();
+fn of_services(core: &Core, account: Option<AccountId>) -> Vec<Finding> {
+    let mut findings = core.health.findings();
     for definition in CATALOG.definitions() {
-        match (definition.health)(kms, account) {
+        match (definition.health)(core, account) {
             Ok(found) => findings.extend(found),
             Err(failure) => findings.push(Condition::JobFailing.found(
                 format!("{} cannot be checked: {failure}", definition.service.title),

@@ -21,7 +21,7 @@ impl Server {
     /// their status. Does nothing if the server is open.
     pub async fn start_standby_hsms(&self) -> Vec<(String, Status)> {
         let _changing = self.changing.lock().await;
-        let Some(hosting) = self.hosting.as_ref().filter(|_| self.kms().is_none()) else {
+        let Some(hosting) = self.hosting.as_ref().filter(|_| self.core().is_none()) else {
             return Vec::new();
         };
         let roster = self.read_roster();

@@ -9,8 +9,8 @@ use std::time::Duration;
 use strongroom_backup::LOCAL_FOLDER;
 use strongroom_core::domain;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::runner::{self, Next, Routine};
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::last_use::load_deferred;
 use strongroom_core::usage::series::sharing::share_next;
 use strongroom_key_protocol::command::GetStoreKeys;
@@ -73,22 +73,22 @@ pub(super) fn open_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engine>>> 
 
 impl Server {
     /// Opens the records that only this server has, if there are any.
-    pub(super) async fn open_local_records(&self, kms: &Arc<Kms>) -> Result<(), StartError> {
+    pub(super) async fn open_local_records(&self, core: &Arc<Core>) -> Result<(), StartError> {
         let Some(engine) = &self.local_engine else {
             return Ok(());
         };
         let keys = self.key_process.call(&GetStoreKeys {}).await;
         let keys = keys.map_err(key_process_failed)?;
-        kms.keep_locally(domain::sealed_store(keys, Arc::clone(engine), &self.env));
+        core.keep_locally(domain::sealed_store(keys, Arc::clone(engine), &self.env));
         if let Err(failure) =
-            load_deferred(kms, &kms.last_uses).and(load_deferred(kms, &kms.signers.uses))
+            load_deferred(core, &core.last_uses).and(load_deferred(core, &core.signers.uses))
         {
             tracing::warn!(%failure, "the last uses of up to an hour before a crash are lost");
         }
         let folder = self.folder.path().join(LOCAL_FOLDER);
         if self.is_node() && folder.join(MOVING_FILE).exists() {
             strongroom_workers::spawn(runner::repeat(
-                Arc::downgrade(kms),
+                Arc::downgrade(core),
                 SampleMove {
                     folder,
                     after: None,
@@ -105,20 +105,20 @@ struct SampleMove {
 }
 
 impl Routine for SampleMove {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        let result = self.advance(&kms).await;
-        kms.record_job(MOVING_JOB, result.as_ref().err());
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let result = self.advance(&core).await;
+        core.record_job(MOVING_JOB, result.as_ref().err());
         result.unwrap_or(RETRY)
     }
 }
 
 impl SampleMove {
-    async fn advance(&mut self, kms: &Kms) -> Result<Next, Failure> {
-        if kms.nodes().is_none() || !kms.is_current() {
+    async fn advance(&mut self, core: &Core) -> Result<Next, Failure> {
+        if core.nodes().is_none() || !core.is_current() {
             return Err(StoreError::NotLeader.into());
         }
-        kms.check_room()?;
-        self.after = share_next(kms, &kms.measurements, self.after.as_ref()).await?;
+        core.check_room()?;
+        self.after = share_next(core, &core.measurements, self.after.as_ref()).await?;
         if self.after.is_some() {
             return Ok(Next::After(MOVING_PAUSE));
         }

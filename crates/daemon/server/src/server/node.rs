@@ -14,9 +14,9 @@ use strongroom_core::domain::distribution;
 use strongroom_core::gathering;
 use strongroom_core::key_process::Client;
 use strongroom_core::key_process::anchor::AnchorError;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes, files};
 use strongroom_core::state::hold::MARKER_FILE;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::{Fit, GetStoreKeys};
 use strongroom_service_cloudtrail::copies;
 use strongroom_service_cloudtrail::delivery;
@@ -62,7 +62,7 @@ pub(super) fn refuse_copy(parts: &Parts) -> io::Result<()> {
 impl Server {
     /// Returns the cluster, if this server is an unsealed node.
     pub fn nodes(&self) -> Option<Arc<Nodes>> {
-        self.kms()?.nodes().cloned()
+        self.core()?.nodes().cloned()
     }
 
     /// Returns whether this server is a node, sealed or not.
@@ -141,29 +141,29 @@ impl Server {
         ))
     }
 
-    /// Joins `kms` to the cluster, and registers the handlers for messages from other nodes.
-    pub(super) fn start_node(&self, kms: &Arc<Kms>, nodes: &Arc<Nodes>) {
-        kms.records.join(nodes);
-        managed_keys::register(kms);
-        gathering::register(kms);
-        self.backups.serve_nodes(kms);
+    /// Joins `core` to the cluster, and registers the handlers for messages from other nodes.
+    pub(super) fn start_node(&self, core: &Arc<Core>, nodes: &Arc<Nodes>) {
+        core.records.join(nodes);
+        managed_keys::register(core);
+        gathering::register(core);
+        self.backups.serve_nodes(core);
         for definition in CATALOG.definitions() {
-            (definition.serve_nodes)(kms);
+            (definition.serve_nodes)(core);
         }
         self.handle(|server, _, stage: distribution::Stage| async move {
             Some(stage.store(&*server.nodes()?, &server.folder).await)
         });
         self.handle(|server, _, CanServe| async move { server.can_serve() });
         self.handle(|server, _, Drain| async move { server.drain().await });
-        let weak = Arc::downgrade(kms);
+        let weak = Arc::downgrade(core);
         strongroom_workers::spawn(follow_records(
             self.itself.clone(),
             weak.clone(),
             Watched::of(nodes),
         ));
         nodes.start(Box::new(move |applied| {
-            if let Some(kms) = weak.upgrade() {
-                kms.records.invalidate(applied);
+            if let Some(core) = weak.upgrade() {
+                core.records.invalidate(applied);
             }
         }));
         self.running_node.store(Some(Arc::clone(nodes)));
@@ -184,22 +184,22 @@ impl Server {
     }
 
     async fn drain(&self) -> bool {
-        let (Some(kms), Some(nodes)) = (self.kms(), self.nodes()) else {
+        let (Some(core), Some(nodes)) = (self.core(), self.nodes()) else {
             return false;
         };
         let draining = nodes.refuse_calls();
         let is_idle = nodes.wait_for_running_calls().await;
-        let settled = settle_within(&kms, URGENT_FLUSH_TIME_MAX).await;
+        let settled = settle_within(&core, URGENT_FLUSH_TIME_MAX).await;
         let delivered = match &self.delivery {
-            Some(it) => delivery::drain(&kms, it, &audit_folder(self.folder.path())).await,
+            Some(it) => delivery::drain(&core, it, &audit_folder(self.folder.path())).await,
             None => Ok(true),
         };
-        copies::hand_over(&kms).await;
-        let weak = Arc::downgrade(&kms);
+        copies::hand_over(&core).await;
+        let weak = Arc::downgrade(&core);
         strongroom_workers::spawn(async move {
             tokio::time::sleep(REMOVAL_TIME_MAX).await;
-            if let Some(kms) = weak.upgrade() {
-                copies::serve_again(&kms).await;
+            if let Some(core) = weak.upgrade() {
+                copies::serve_again(&core).await;
             }
             drop(draining);
         });
@@ -212,17 +212,18 @@ impl Server {
 
     /// Prepares the records when this node becomes the leader, as a single server does at
     /// unsealing.
-    async fn prepare_as_leader(&self, kms: &Arc<Kms>) {
-        if let Err(error) = self.prepare(kms).await {
+    async fn prepare_as_leader(&self, core: &Arc<Core>) {
+        if let Err(error) = self.prepare(core).await {
             tracing::error!(%error, "the records could not be prepared");
         }
-        self.follow_audit_keys(kms).await;
+        self.follow_audit_keys(core).await;
     }
 
-    async fn follow_audit_keys(&self, kms: &Kms) {
+    async fn follow_audit_keys(&self, core: &Core) {
         let log = audit_folder(self.folder.path());
         if let Err(failure) =
-            audit::keys::look_after_checkpoint_keys(kms, &kms.audit_keys, &log, &kms.health).await
+            audit::keys::look_after_checkpoint_keys(core, &core.audit_keys, &log, &core.health)
+                .await
         {
             tracing::warn!(%failure, "the keys that sign the audit log cannot be read");
         }
@@ -251,7 +252,7 @@ impl Watched {
 }
 
 /// Keeps this node's files and other uncached state in step with the cluster, until it is sealed.
-async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watched) {
+async fn follow_records(server: Weak<Server>, core: Weak<Core>, mut watched: Watched) {
     let (mut is_prepared, mut noted) = (false, None);
     let mut noted_lease = None;
     loop {
@@ -262,13 +263,13 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
             changed = watched.clock.changed() => changed.map(|()| Some(Table::Clock)),
             () = tokio::time::sleep(distribution::RETRY_PAUSE) => Ok(None),
         };
-        let (Ok(table), Some(server), Some(kms)) = (changed, server.upgrade(), kms.upgrade())
+        let (Ok(table), Some(server), Some(core)) = (changed, server.upgrade(), core.upgrade())
         else {
             return;
         };
-        let Some(nodes) = kms.nodes() else { return };
-        let installed = distribution::install(&kms, nodes, &server.folder).await;
-        kms.health
+        let Some(nodes) = core.nodes() else { return };
+        let installed = distribution::install(&core, nodes, &server.folder).await;
+        core.health
             .record_job("this node's hsm.seal", installed.as_ref().err());
         if let Err(error) = installed {
             tracing::error!(%error, "the new hsm.seal cannot be installed");
@@ -276,32 +277,32 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
         if let Some(standing) = nodes.standing().filter(|it| Some(*it) != noted) {
             // After a failure, the next round tries again.
             let written = standing.write(server.folder.path());
-            kms.health
+            core.health
                 .record_job("this node's standing", written.as_ref().err());
             noted = written.is_ok().then_some(standing);
         }
         let lease = nodes.longest_other_lease();
         if noted_lease != Some(lease) {
             let written = files::write_other_lease(server.folder.path(), lease);
-            kms.health
+            core.health
                 .record_job("this node's lease file", written.as_ref().err());
             noted_lease = written.is_ok().then_some(lease);
         }
-        nodes.set_has_steady_clock(kms.differing_clocks().is_none());
-        nodes.set_has_room(kms.has_disk_room());
+        nodes.set_has_steady_clock(core.differing_clocks().is_none());
+        nodes.set_has_room(core.has_disk_room());
         let lead = nodes.lead();
         // A wrong clock must not become this node's domain time while it has no lease.
         let is_following = lead.is_none() && (nodes.check_lease() || nodes.is_clock_wrong());
         match table {
-            Some(Table::AuditKeys) => server.follow_audit_keys(&kms).await,
+            Some(Table::AuditKeys) => server.follow_audit_keys(&core).await,
             // A clock record that is read while catching up may be far behind the current time.
-            Some(Table::Clock) if is_following => kms.follow_domain_time(),
+            Some(Table::Clock) if is_following => core.follow_domain_time(),
             // A node that has just joined would otherwise have only its own clock to go by.
-            Some(Table::Clock) if lead.is_none() => kms.reload_domain_time(),
+            Some(Table::Clock) if lead.is_none() => core.reload_domain_time(),
             _ => {}
         }
         if lead.is_some() && !std::mem::replace(&mut is_prepared, true) {
-            server.prepare_as_leader(&kms).await;
+            server.prepare_as_leader(&core).await;
         }
         is_prepared &= lead.is_some();
     }

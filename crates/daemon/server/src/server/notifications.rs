@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use strongroom_core::kms::Heartbeat;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{self, Next, Worker};
+use strongroom_core::unsealed::Heartbeat;
 use strongroom_health::Condition;
 use strongroom_service_notifications::Subscription;
 use strongroom_service_notifications::conditions::{Observation, Reporter, Sender};

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_core::audit::log::{AuditStatus, ReserveState};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::Message;
 use strongroom_core::restriction::{Activity, Restriction};
+use strongroom_core::unsealed::Core;
 
 use crate::server::Server;
 
@@ -36,13 +36,13 @@ struct Relieved(AtomicBool);
 impl Server {
     /// Returns the records, if the server may answer calls.
     #[inline]
-    pub(crate) fn serving(&self) -> Result<Arc<Kms>, Restriction> {
-        let kms = self.kms().ok_or_else(|| self.closed_because())?;
-        kms.records.check(Activity::Serve)?;
-        Ok(kms)
+    pub(crate) fn serving(&self) -> Result<Arc<Core>, Restriction> {
+        let core = self.core().ok_or_else(|| self.closed_because())?;
+        core.records.check(Activity::Serve)?;
+        Ok(core)
     }
 
-    /// Returns why [`Self::kms`] has no records.
+    /// Returns why [`Self::core`] has no records.
     pub(crate) fn closed_because(&self) -> Restriction {
         match self.standby_reads() {
             Some(_) => Restriction::ReadOnly,
@@ -94,8 +94,8 @@ impl Server {
             None => Vec::new(),
         };
         let is_relieved = replies.iter().any(|(_, reply)| matches!(reply, Ok(true)));
-        if let Some(kms) = self.kms() {
-            let relieved = kms.extensions.get::<Relieved>();
+        if let Some(core) = self.core() {
+            let relieved = core.extensions.get::<Relieved>();
             relieved.0.store(is_relieved, Ordering::Relaxed);
         }
     }
@@ -121,10 +121,10 @@ impl Server {
             (Restriction::Anchor, _) => self.mismatch().is_some(),
             (Restriction::KeyProcess, _) => !self.key_process.is_connected(),
             (Restriction::AuditLog, _) => is_stuck(&self.audit_status()),
-            (Restriction::Certificate, Some(kms)) => {
-                kms.extensions.get::<Relieved>().0.load(Ordering::Relaxed)
+            (Restriction::Certificate, Some(core)) => {
+                core.extensions.get::<Relieved>().0.load(Ordering::Relaxed)
             }
-            (_, kms) => kms.is_some_and(|kms| kms.records.is(restriction)),
+            (_, core) => core.is_some_and(|core| core.records.is(restriction)),
         }
     }
 }

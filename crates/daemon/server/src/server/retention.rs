@@ -117,7 +117,7 @@ impl Server {
         before: UnixMillis,
         faults: Faults,
     ) -> Result<Pruned, String> {
-        let now = self.answering().map(|kms| Now::of(&kms));
+        let now = self.answering().map(|core| Now::of(&core));
         let now = now.ok_or_else(|| Obstacle::Sealed.to_string())?;
         let cutoff = now.cutoff_at(before).ok_or_else(|| {
             if now.has_system_passed(before) {
@@ -140,10 +140,10 @@ impl Server {
     /// Stops waiting for the usage reports of a standby that is gone. Returns its name with a
     /// description of the missing reports.
     pub async fn accept_silent_standby(&self, name: &str) -> Result<Vec<(String, String)>, String> {
-        let kms = self
-            .kms()
+        let core = self
+            .core()
             .ok_or("run this command on the unsealed main server")?;
-        let heard = kms.accept_silent_standby(name).await;
+        let heard = core.accept_silent_standby(name).await;
         let heard = heard
             .map_err(|failure| format!("{failure}; check `strongroom status`, and try again"))?;
         if heard.is_empty() {

@@ -13,9 +13,9 @@ use strongroom_core::audit::log::Durability;
 use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::Cause;
 use strongroom_core::key_process::anchor::AnchorError;
-use strongroom_core::kms::{Kms, standbys};
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::state::hold;
+use strongroom_core::unsealed::{Core, standbys};
 use strongroom_key_protocol::command::Fit;
 use strongroom_service_cloudtrail::delivery;
 use strongroom_store::remove_file;
@@ -31,7 +31,7 @@ pub(super) struct Role {
     is_standby: AtomicBool,
     pub(super) is_unsealed: AtomicBool,
     /// See [`Server::standby_reads`].
-    pub(super) reads: ArcSwapOption<Kms>,
+    pub(super) reads: ArcSwapOption<Core>,
     /// The version of `hsm.seal` that those records have last seen.
     pub(super) seal_version: AtomicU64,
 }
@@ -78,8 +78,8 @@ impl Server {
         if self.is_standby() || self.has_restriction(Restriction::Superseded) {
             return Ok(());
         }
-        let kms = self.kms();
-        let stored = kms.as_ref().and_then(|kms| kms.other_standbys().ok());
+        let core = self.core();
+        let stored = core.as_ref().and_then(|core| core.other_standbys().ok());
         let mut listed = match stored {
             Some(listed) => listed,
             None => standbys::listed_in(self.folder.path())
@@ -89,12 +89,12 @@ impl Server {
         if listed.is_empty() {
             return Ok(());
         }
-        let cause = match kms {
+        let cause = match core {
             None => "this server was already sealed, so it has told no standby now",
-            Some(kms) if kms.records.is(Restriction::Restored) => {
+            Some(core) if core.records.is(Restriction::Restored) => {
                 "a restored server that is not resumed tells no standby"
             }
-            Some(kms) if !kms.halt_standbys().await => "the journal cannot be written",
+            Some(core) if !core.halt_standbys().await => "the journal cannot be written",
             Some(_) => {
                 listed.retain(|standby| standby.is_silent(self.env.clock.now()));
                 "it may not reach the backup target"
@@ -109,19 +109,20 @@ impl Server {
 
     /// Delivers the audit log before a server stops, because a standby that replaces it could not
     /// deliver that log.
-    pub(super) async fn deliver_before_stop(&self, kms: &Arc<Kms>) {
-        if self.delivery.is_some() && kms.records.is(Restriction::Superseded) {
+    pub(super) async fn deliver_before_stop(&self, core: &Arc<Core>) {
+        if self.delivery.is_some() && core.records.is(Restriction::Superseded) {
             tracing::warn!("a superseded server delivers no audit events; keep its data folder");
         }
-        let may_have_standby =
-            self.settings.journal.is_some() && kms.is_current() && kms.may(Activity::RunSchedules);
+        let may_have_standby = self.settings.journal.is_some()
+            && core.is_current()
+            && core.may(Activity::RunSchedules);
         let Some(delivery) = self.delivery.as_ref().filter(|_| may_have_standby) else {
             return;
         };
         // Only durable records are delivered.
         let _unsynced = self.audit.settle().await;
         let log = audit_folder(self.folder.path());
-        let delivered = timeout(DELIVERY_TIME_MAX, delivery::drain(kms, delivery, &log)).await;
+        let delivered = timeout(DELIVERY_TIME_MAX, delivery::drain(core, delivery, &log)).await;
         if !matches!(delivered, Ok(Ok(true))) {
             tracing::warn!(
                 "some audit events are not delivered; they follow at the next start, unless a standby is promoted"

@@ -1,12 +1,12 @@
-//! The records from which a serving standby answers. They are kept apart from [`Server::kms`], so that
+//! The records from which a serving standby answers. They are kept apart from [`Server::core`], so that
 //! no job, operator command or other listener can reach them by accident.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strongroom_core::audit::{self, audit_folder};
-use strongroom_core::kms::{Kms, Settings, added_providers, provider_keys};
 use strongroom_core::storage::following::{Following, Overlay};
+use strongroom_core::unsealed::{Core, Settings, added_providers, provider_keys};
 use strongroom_core::{domain, timers};
 use strongroom_key_protocol::command::GetStoreKeys;
 
@@ -16,16 +16,16 @@ use crate::services::CATALOG;
 impl Server {
     /// Returns the records that answer the AWS APIs, KMIP and the Vault port.
     #[inline]
-    pub fn answering(&self) -> Option<Arc<Kms>> {
+    pub fn answering(&self) -> Option<Arc<Core>> {
         // A promotion opens the main records before it closes the standby's, possibly between these
         // reads.
-        self.kms()
+        self.core()
             .or_else(|| self.standby_reads())
-            .or_else(|| self.kms())
+            .or_else(|| self.core())
     }
 
     /// Returns the open records of a serving standby.
-    pub(crate) fn standby_reads(&self) -> Option<Arc<Kms>> {
+    pub(crate) fn standby_reads(&self) -> Option<Arc<Core>> {
         self.role.reads.load_full()
     }
 
@@ -40,18 +40,18 @@ impl Server {
         let status = self.key_process_status().await;
         let seal = status.map_err(key_process_failed)?.seal_version;
         let has_new_seal = self.role.seal_version.swap(seal, Ordering::Relaxed) != seal;
-        let Some(kms) = self.standby_reads() else {
+        let Some(core) = self.standby_reads() else {
             provider_keys::mark_outdated(self.folder.path()).map_err(StartError::Records)?;
-            let kms = self.read_replayed_store(following).await?;
-            self.load_audit_keys(&kms).await;
-            let signer = audit::keys::Checkpoints::new(Arc::clone(&kms.audit_keys));
+            let core = self.read_replayed_store(following).await?;
+            self.load_audit_keys(&core).await;
+            let signer = audit::keys::Checkpoints::new(Arc::clone(&core.audit_keys));
             self.audit.set_signer(Arc::new(signer));
             if self.runs_jobs {
-                timers::start_standby_jobs(&kms).await;
+                timers::start_standby_jobs(&core).await;
             }
-            self.share_health(&kms);
-            self.share_status(&kms);
-            self.role.reads.store(Some(kms));
+            self.share_health(&core);
+            self.share_status(&core);
+            self.role.reads.store(Some(core));
             // A tamper alarm seals the server without the lock.
             if !is_wanted() {
                 self.close_records();
@@ -61,11 +61,11 @@ impl Server {
         if has_new_seal {
             // Calls that have encountered a token of the new domain key run again.
             let _change = following.begin_change();
-            kms.signers.forget_keys();
+            core.signers.forget_keys();
         }
-        kms.reload_domain_time();
-        added_providers::follow_main_site(&kms);
-        self.load_audit_keys(&kms).await;
+        core.reload_domain_time();
+        added_providers::follow_main_site(&core);
+        self.load_audit_keys(&core).await;
         Ok(())
     }
 
@@ -86,7 +86,7 @@ impl Server {
     async fn read_replayed_store(
         &self,
         following: &Arc<Following>,
-    ) -> Result<Arc<Kms>, StartError> {
+    ) -> Result<Arc<Core>, StartError> {
         let client = self.client().map_err(key_process_failed)?;
         let presented = self.store_anchor.present_replayed(&client).await;
         presented.map_err(StartError::Anchor)?;
@@ -99,7 +99,7 @@ impl Server {
             journal: None,
             ..self.settings.clone()
         };
-        let kms = Kms::open(
+        let core = Core::open(
             &CATALOG,
             self.env.clone(),
             settings,
@@ -108,15 +108,15 @@ impl Server {
             Arc::clone(&self.audit),
             self.metrics(),
         );
-        kms.records.follow(following);
-        Ok(Arc::new(kms))
+        core.records.follow(following);
+        Ok(Arc::new(core))
     }
 
     /// The standby signs its own log with the main site's key, which a rotation wraps anew.
-    async fn load_audit_keys(&self, kms: &Kms) {
+    async fn load_audit_keys(&self, core: &Core) {
         let log = audit_folder(self.folder.path());
         let loading =
-            audit::keys::look_after_checkpoint_keys(kms, &kms.audit_keys, &log, &kms.health);
-        kms.record_job("the audit signing keys", loading.await.as_ref().err());
+            audit::keys::look_after_checkpoint_keys(core, &core.audit_keys, &log, &core.health);
+        core.record_job("the audit signing keys", loading.await.as_ref().err());
     }
 }

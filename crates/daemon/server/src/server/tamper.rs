@@ -15,7 +15,7 @@ use strongroom_base::Clock;
 use strongroom_core::audit::log::Claim;
 use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::key_process::ExitWatch;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 use strongroom_key_protocol::slot::{SlotInfo, split_destroyable};
 use strongroom_store::{Folder, Kind};
@@ -146,7 +146,7 @@ impl TamperOptions {
 /// store.
 pub(super) struct Ended {
     failures: Vec<io::Error>,
-    _records: Option<Arc<Kms>>,
+    _records: Option<Arc<Core>>,
 }
 
 impl Drop for Ended {
@@ -381,8 +381,8 @@ impl Server {
     /// Kills the key process and all HSMs, and closes the records, without waiting for anything.
     pub(super) fn end_key_processes(&self) -> Ended {
         let records = self.previous().upgrade();
-        if let Some(kms) = &records {
-            kms.records.cut_off();
+        if let Some(core) = &records {
+            core.records.cut_off();
         }
         let process = self.take_process();
         self.key_process.disconnect();

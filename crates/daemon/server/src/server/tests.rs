@@ -228,7 +228,7 @@ async fn records_opened_with_a_key_process_that_ended_are_closed_again() {
     engine.go_on();
     unsealing.await.unwrap();
     assert!(within(LONG, is_connected).await);
-    assert!(server.kms().is_none());
+    assert!(server.core().is_none());
     let status = server.key_process_status().await.unwrap();
     assert_eq!(status.phase, Phase::Sealed);
 }
@@ -260,12 +260,12 @@ async fn a_stop_waits_for_a_sealing_in_progress() {
     assert!(begun.unsealing.await.unwrap());
     let server = begun.server;
     // A request in progress holds up the sealing.
-    let request = server.kms().unwrap();
+    let request = server.core().unwrap();
     let sealing = tokio::spawn({
         let server = Arc::clone(&server);
         async move { server.seal().await }
     });
-    assert!(within(LONG, || server.kms().is_none()).await);
+    assert!(within(LONG, || server.core().is_none()).await);
     let ((), ()) = tokio::join!(
         async {
             server.close().await;
@@ -313,8 +313,8 @@ fn a_store_that_is_not_what_its_manifest_told_seals_the_server() {
     let data = temporary.path().join("data");
     let salt = live(async {
         let (server, engine) = start_again(&data).await;
-        let kms = server.kms().unwrap();
-        accounts::create(&kms, "111122223333".parse().unwrap())
+        let core = server.core().unwrap();
+        accounts::create(&core, "111122223333".parse().unwrap())
             .await
             .unwrap();
         server.close().await;
@@ -330,7 +330,7 @@ fn a_store_that_is_not_what_its_manifest_told_seals_the_server() {
     live(async {
         let (server, engine) = start_again(&data).await;
         assert!(within(LONG, || server.mismatch().is_some()).await);
-        assert!(within(LONG, || server.kms().is_none()).await);
+        assert!(within(LONG, || server.core().is_none()).await);
         assert_eq!(server.mismatch().unwrap().fit, Fit::StoreChanged);
         assert!(engine.health().surveyed);
         server.close().await;

@@ -148,8 +148,8 @@ impl Server {
     pub async fn begin_seal_hold(&self) -> Result<(), String> {
         self.hold.begin(Cause::Operator);
         let open = self.previous().upgrade();
-        for kms in open.into_iter().chain(self.standby_reads()) {
-            kms.records.cut_off();
+        for core in open.into_iter().chain(self.standby_reads()) {
+            core.records.cut_off();
         }
         let stored = self.hold.store();
         let error = stored.as_ref().err().map(ToString::to_string);
@@ -200,19 +200,19 @@ impl Server {
         self.notices
             .change(|noted| noted.sealed = Some(HELD.to_owned()));
         self.save_standby_uses().await;
-        if let Some(kms) = self.open.swap(None) {
+        if let Some(core) = self.open.swap(None) {
             // A full disk must not prevent sealing.
-            if let Err(error) = domain::write_audit_record(&kms, "SealDomain").await {
+            if let Err(error) = domain::write_audit_record(&core, "SealDomain").await {
                 tracing::warn!(%error, "cannot record the sealing in the audit log");
             }
-            if let Err(failure) = settle_within(&kms, URGENT_FLUSH_TIME_MAX).await {
+            if let Err(failure) = settle_within(&core, URGENT_FLUSH_TIME_MAX).await {
                 tracing::warn!(
                     %failure,
                     "cannot store all pending records before sealing; audit records follow after the next unseal, but recent usage may be lost"
                 );
             }
-            copies::hand_over(&kms).await;
-            kms.records.flush_journal().await;
+            copies::hand_over(&core).await;
+            core.records.flush_journal().await;
         }
         self.leave_cluster().await;
         // Requests that outlast this wait fail.

@@ -245,7 +245,7 @@ async fn a_damaged_token_is_the_servers_fault_and_no_throttled_call() {
         region: "us-east-1".parse().unwrap(),
         id: id.as_str().unwrap().parse().unwrap(),
     };
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let key = records.key(&name).unwrap().unwrap();
     let mut record = key.record.clone();
     let token = record.materials[0].token.as_mut().unwrap();

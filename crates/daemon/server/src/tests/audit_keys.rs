@@ -24,20 +24,22 @@ const LINK: [u8; 32] = [2; 32];
 const MESSAGE: &[u8] = b"2026-11-22T10:00:00Z\nbucket/key\nhash\nnull";
 
 async fn sign(bench: &Bench, sequence: u64) -> Result<Signature, Unsigned> {
-    let keys = &bench.kms.audit_keys;
+    let keys = &bench.core.audit_keys;
     keys.sign_checkpoint(WRITER, sequence, LINK).await
 }
 
 async fn look_after_both(bench: &Bench) {
-    let kms = &bench.kms;
-    look_after_checkpoint_keys(kms, &kms.audit_keys, &bench.log(), &kms.health)
+    let core = &bench.core;
+    look_after_checkpoint_keys(core, &core.audit_keys, &bench.log(), &core.health)
         .await
         .unwrap();
-    look_after_digest_keys(kms, &kms.audit_keys).await.unwrap();
+    look_after_digest_keys(core, &core.audit_keys)
+        .await
+        .unwrap();
 }
 
 fn stored(bench: &Bench, signs: AuditKeyUse) -> Vec<Stored<AuditKeyRecord>> {
-    let mut keys = bench.kms.records.list_audit_keys().unwrap();
+    let mut keys = bench.core.records.list_audit_keys().unwrap();
     keys.retain(|stored| stored.record.signs == signs);
     keys.sort_by_key(|stored| stored.record.created);
     keys
@@ -86,7 +88,7 @@ async fn the_file_beside_the_log_verifies_checkpoints() {
     let signed = sign(&bench, 1).await.unwrap();
     assert!(is_vouched_for(&bench, &signed, 1));
     assert!(!is_vouched_for(&bench, &signed, 2));
-    let now = bench.kms.env.clock.now();
+    let now = bench.core.env.clock.now();
     assert_eq!(i64::try_from(signed.time), Ok(now.0));
 }
 
@@ -99,7 +101,7 @@ async fn a_service_that_was_taken_over_gets_no_earlier_checkpoint() {
     for sequence in [7, 6, 0] {
         assert_eq!(sign(&bench, sequence).await, Err(refused), "{sequence}");
     }
-    let keys = &bench.kms.audit_keys;
+    let keys = &bench.core.audit_keys;
     keys.sign_checkpoint([9; 16], 1, LINK).await.unwrap();
     assert_eq!(sign(&bench, 7).await, Err(refused));
     // Nor by a new key, nor once the service started again.
@@ -118,9 +120,9 @@ async fn a_service_that_was_taken_over_gets_no_earlier_checkpoint() {
 async fn the_keys_outlive_the_service_and_the_domain_key() {
     let mut bench = Bench::new().await;
     look_after_both(&bench).await;
-    let now = bench.kms.env.clock.now();
+    let now = bench.core.env.clock.now();
     let first = sign(&bench, 1).await.unwrap();
-    let digest = bench.kms.audit_keys.sign_digest(now, MESSAGE).await;
+    let digest = bench.core.audit_keys.sign_digest(now, MESSAGE).await;
     let (files, tokens) = (published(&bench), tokens(&bench));
 
     bench.restart().await;
@@ -134,7 +136,7 @@ async fn the_keys_outlive_the_service_and_the_domain_key() {
     assert_eq!(rotated.key, first.key);
     assert!(is_vouched_for(&bench, &rotated, 3));
     // RSASSA-PKCS1-v1_5 is deterministic: the key is the same.
-    let again = bench.kms.audit_keys.sign_digest(now, MESSAGE).await;
+    let again = bench.core.audit_keys.sign_digest(now, MESSAGE).await;
     assert_eq!(again, digest);
 
     look_after_both(&bench).await;
@@ -143,13 +145,13 @@ async fn the_keys_outlive_the_service_and_the_domain_key() {
 }
 
 fn tokens(bench: &Bench) -> Vec<Vec<u8>> {
-    let all = bench.kms.records.list_audit_keys().unwrap().into_iter();
+    let all = bench.core.records.list_audit_keys().unwrap().into_iter();
     all.filter_map(|stored| stored.record.token).collect()
 }
 
 /// Makes every token one that the key process does not open.
 async fn lose_tokens(bench: &Bench) {
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     for Stored { version, record } in records.list_audit_keys().unwrap() {
         let mut record = record;
         record.token = record.token.map(|_| b"not a token".to_vec());
@@ -197,11 +199,16 @@ async fn no_key_is_made_while_those_that_exist_cannot_be_read() {
     let bench = Bench::new().await;
     let damaged = digest_record(0, b"no key".to_vec());
     put_all(&bench, &[damaged]).await;
-    let kms = &bench.kms;
+    let core = &bench.core;
     let checkpoint =
-        look_after_checkpoint_keys(kms, &kms.audit_keys, &bench.log(), &kms.health).await;
-    assert!(checkpoint.is_err() && look_after_digest_keys(kms, &kms.audit_keys).await.is_err());
-    assert_eq!(kms.records.list_audit_keys().unwrap().len(), 1);
+        look_after_checkpoint_keys(core, &core.audit_keys, &bench.log(), &core.health).await;
+    assert!(
+        checkpoint.is_err()
+            && look_after_digest_keys(core, &core.audit_keys)
+                .await
+                .is_err()
+    );
+    assert_eq!(core.records.list_audit_keys().unwrap().len(), 1);
 }
 
 fn digest_record(number: u16, public: Vec<u8>) -> AuditKeyRecord {
@@ -221,7 +228,7 @@ async fn put_all(bench: &Bench, records: &[AuditKeyRecord]) {
     for some in records.chunks(200) {
         let put = |changes: Changes, record| changes.put_audit_key(Expect::Absent, record);
         let changes = some.iter().fold(Changes::default(), put);
-        bench.kms.records.commit(changes).await.unwrap();
+        bench.core.records.commit(changes).await.unwrap();
     }
 }
 
@@ -239,7 +246,7 @@ async fn the_oldest_digest_key_makes_room_for_a_new_one() {
         .collect();
     put_all(&bench, &old).await;
     bench.clock.run(29 * DAY);
-    look_after_digest_keys(&bench.kms, &bench.kms.audit_keys)
+    look_after_digest_keys(&bench.core, &bench.core.audit_keys)
         .await
         .unwrap();
     let left = stored(&bench, AuditKeyUse::Digests);
@@ -259,15 +266,15 @@ async fn the_oldest_digest_key_makes_room_for_a_new_one() {
 /// The fingerprints of the keys that are told for a period of days.
 fn told(bench: &Bench, start: UnixMillis, days: (u32, u32)) -> Vec<String> {
     let at = |days| start.plus(days * DAY);
-    let keys = bench.kms.audit_keys.public_keys(at(days.0), at(days.1));
+    let keys = bench.core.audit_keys.public_keys(at(days.0), at(days.1));
     keys.into_iter().map(|key| key.fingerprint).collect()
 }
 
 #[tokio::test]
 async fn a_digest_is_signed_by_the_key_of_its_time() {
     let bench = Bench::new().await;
-    let start = bench.kms.env.clock.now();
-    let keys = &bench.kms.audit_keys;
+    let start = bench.core.env.clock.now();
+    let keys = &bench.core.audit_keys;
     assert_eq!(keys.sign_digest(start, MESSAGE).await, Err(Unsigned::NoKey));
     look_after_both(&bench).await;
     bench.clock.run(28 * DAY - Duration::from_secs(1));
@@ -306,7 +313,7 @@ async fn a_digest_is_signed_by_the_key_of_its_time() {
 
 fn public_half(bench: &Bench, fingerprint: &str) -> Vec<u8> {
     let told = bench
-        .kms
+        .core
         .audit_keys
         .public_keys(UnixMillis(0), UnixMillis(i64::MAX));
     let key = told
@@ -327,9 +334,9 @@ async fn a_clock_that_was_set_back_gets_a_key_of_its_time() {
     look_after_both(&bench).await;
     bench.clock.jump_back(90 * DAY);
     look_after_both(&bench).await;
-    let now = bench.kms.env.clock.now();
+    let now = bench.core.env.clock.now();
     let [of_now] = <[_; 1]>::try_from(told(&bench, now, (0, 0))).unwrap();
-    let keys = &bench.kms.audit_keys;
+    let keys = &bench.core.audit_keys;
     let signed = keys.sign_digest(now, MESSAGE).await.unwrap();
     assert_eq!(signed.fingerprint, of_now);
 }

@@ -124,7 +124,7 @@ impl Bench {
             root_resets: None,
         };
         let changes = Changes::default().put_account(strongroom_store::Expect::Absent, &record);
-        self.kms.records.commit(changes).await.unwrap();
+        self.core.records.commit(changes).await.unwrap();
     }
 
     /// The ARN of a new key of the account that calls are made in.

@@ -28,7 +28,7 @@ fn next(seed: &mut u64) -> u64 {
 async fn change(bench: &Bench, account: &str, number: u64) {
     let name = format!("n{}", number % NAMES);
     let renamed = format!("n{}", number / NAMES % NAMES);
-    let (records, place) = (&bench.kms.records, place(account, &name));
+    let (records, place) = (&bench.core.records, place(account, &name));
     let policies = PoliciesRecord::default();
     let changes = match number % 2 {
         0 => match records.user(&place).unwrap() {
@@ -65,7 +65,7 @@ fn replaced<R: EntityRecord + Clone>(
     number: u64,
     rename: impl FnOnce(&mut R),
 ) -> Option<Changes> {
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let reference = records.reference_version(&record.entity().id).ok()?;
     if number.is_multiple_of(3) {
         return Some(Changes::default().delete_entity(record, version, reference));
@@ -82,8 +82,8 @@ fn replaced<R: EntityRecord + Clone>(
 async fn check<R: EntityRecord>(bench: &Bench) {
     for account in ACCOUNTS {
         let account = account.parse().unwrap();
-        let all = bench.kms.records.list_entities::<R>(&account, None, 1000);
-        let counted = bench.kms.records.count_entities::<R>(&account).await;
+        let all = bench.core.records.list_entities::<R>(&account, None, 1000);
+        let counted = bench.core.records.count_entities::<R>(&account).await;
         assert_eq!(counted.unwrap(), all.unwrap().records.len(), "{account}");
     }
 }
@@ -100,7 +100,7 @@ async fn counts_are_those_of_the_records_whatever_happens() {
             if number % 7 == 0 {
                 // Counted in the middle of changes, which may or may not be seen.
                 let account = account.parse().unwrap();
-                let records = &bench.kms.records;
+                let records = &bench.core.records;
                 let counted = records.count_entities::<UserRecord>(&account).await;
                 counted.unwrap();
             }
@@ -111,7 +111,7 @@ async fn counts_are_those_of_the_records_whatever_happens() {
         check::<RoleRecord>(&bench).await;
         let account = ACCOUNTS[0].parse().unwrap();
         seen += bench
-            .kms
+            .core
             .records
             .count_entities::<UserRecord>(&account)
             .await
@@ -128,7 +128,7 @@ async fn counts_are_those_of_the_records_whatever_happens() {
 async fn a_commit_that_nobody_waits_for_is_counted() {
     let bench = Bench::with_late_commits().await;
     let account = ACCOUNTS[0];
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let counted = async || {
         let account = account.parse().unwrap();
         records.count_entities::<UserRecord>(&account).await

@@ -38,7 +38,7 @@ fn old_grant(key: &KeyName, number: usize, grantee: &str) -> GrantRecord {
 }
 
 async fn put_old_grants(bench: &Bench, key: &KeyName, grants: usize) {
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     for number in 0..grants {
         let grantee = if number % 2 == 0 { ROOT } else { USER };
         let grant = old_grant(key, number, grantee);
@@ -76,7 +76,7 @@ async fn grants_older_than_the_index_count_after_the_next_start() {
     assert_eq!(refused, Err("AccessDeniedException"));
 
     // As when the start before broke off, some are in the index already; and one that is not yet can be ended.
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let grant = old_grant(&key, 0, ROOT);
     let changes = Changes::default().put_grantee(&grant);
     records.commit(changes).await.unwrap();
@@ -87,7 +87,7 @@ async fn grants_older_than_the_index_count_after_the_next_start() {
     for _ in 0..2 {
         bench.restart().await;
         bench.call_as(AWAY, "DescribeKey", &describe).await.unwrap();
-        let mark = bench.kms.records.read::<GranteeIndexRecord>(&index_mark());
+        let mark = bench.core.records.read::<GranteeIndexRecord>(&index_mark());
         assert_eq!(mark.unwrap().unwrap().version, 1);
     }
     let mut listed = Vec::new();

@@ -67,7 +67,7 @@ pub(super) async fn role(
 
 /// Replaces the inline policies of a user.
 pub(super) async fn set_policies(bench: &Bench, account: &str, name: &str, policies: &[&str]) {
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let user = records.user(&place(account, name)).unwrap().unwrap();
     let record = UserRecord {
         policies: inline(policies),

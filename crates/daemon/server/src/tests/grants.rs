@@ -77,7 +77,7 @@ impl Granting {
     fn count(&self) -> u32 {
         let count = self
             .bench
-            .kms
+            .core
             .records
             .grant_count(&self.key_name())
             .unwrap();
@@ -87,14 +87,14 @@ impl Granting {
     async fn set_count(&self, grants: u32) {
         let old = self
             .bench
-            .kms
+            .core
             .records
             .grant_count(&self.key_name())
             .unwrap();
         let expect = old.map_or(Expect::Absent, |old| Expect::At(old.version));
         let count = GrantCountRecord { grants };
         let changes = Changes::default().put_grant_count(&self.key_name(), expect, count);
-        self.bench.kms.records.commit(changes).await.unwrap();
+        self.bench.core.records.commit(changes).await.unwrap();
     }
 }
 
@@ -165,7 +165,7 @@ async fn a_named_grant_has_one_id_whatever_the_order_and_also_when_it_is_made_ag
         assert_eq!(renewed["GrantId"], made["GrantId"], "{operation}");
         let [listed] = granting.list(json!({})).await.try_into().unwrap();
         assert_eq!(listed["Operations"], asked["Operations"]);
-        let now = granting.bench.kms.env.clock.now().seconds();
+        let now = granting.bench.core.env.clock.now().seconds();
         assert_eq!(listed["CreationDate"], json!(now));
     }
     let other = granting.create(json!({"Name": "n"})).await.unwrap();
@@ -178,7 +178,7 @@ async fn a_named_grant_of_an_earlier_version_is_found() {
     let granting = Granting::new(json!({})).await;
     let asked = json!({"Name": "n", "Operations": ["Encrypt", "Decrypt"]});
     let made = granting.create(asked.clone()).await.unwrap();
-    let records = &granting.bench.kms.records;
+    let records = &granting.bench.core.records;
     let key = granting.key_name();
     let named = |grant: &Value| parse_id(grant["GrantId"].as_str().unwrap()).unwrap();
     let mut grant = records.grant(&key, &named(&made)).unwrap().unwrap();

@@ -10,9 +10,11 @@ const ONLY_LISTS: &str = r#"{"Statement":{"Effect":"Allow","Action":"kms:List*",
 async fn a_guardrail_limits_the_root_at_once_and_until_it_is_removed() {
     let mut bench = Bench::new().await;
     bench.call("CreateKey", &json!({})).await.unwrap();
-    change(&bench.kms, ACCOUNT, Some(ONLY_LISTS)).await.unwrap();
+    change(&bench.core, ACCOUNT, Some(ONLY_LISTS))
+        .await
+        .unwrap();
     assert_eq!(
-        document(&bench.kms, ACCOUNT).unwrap().as_deref(),
+        document(&bench.core, ACCOUNT).unwrap().as_deref(),
         Some(ONLY_LISTS)
     );
     let call = bench.prepare("us-east-1", "CreateKey", &json!({}));
@@ -31,10 +33,10 @@ async fn a_guardrail_limits_the_root_at_once_and_until_it_is_removed() {
     bench.restart().await;
     let refused = bench.call("CreateKey", &json!({})).await;
     assert_eq!(refused, Err("AccessDeniedException"));
-    change(&bench.kms, ACCOUNT, None).await.unwrap();
-    assert_eq!(document(&bench.kms, ACCOUNT).unwrap(), None);
+    change(&bench.core, ACCOUNT, None).await.unwrap();
+    assert_eq!(document(&bench.core, ACCOUNT).unwrap(), None);
     bench.call("CreateKey", &json!({})).await.unwrap();
-    let listed = bench.kms.records.list_accounts(None, 10).unwrap().records;
+    let listed = bench.core.records.list_accounts(None, 10).unwrap().records;
     let ids: Vec<String> = listed
         .iter()
         .map(|account| account.id.to_string())
@@ -62,10 +64,10 @@ async fn what_is_no_guardrail_is_refused() {
             "Statement 1 of the policy is malformed: unknown element \"Principal\".",
         ),
     ] {
-        match change(&bench.kms, account, Some(text)).await {
+        match change(&bench.core, account, Some(text)).await {
             Err(Unchanged::Refused(reason)) => assert_eq!(reason, expected),
             other => panic!("{text}: {other:?}"),
         }
     }
-    assert_eq!(document(&bench.kms, ACCOUNT).unwrap(), None);
+    assert_eq!(document(&bench.core, ACCOUNT).unwrap(), None);
 }

@@ -205,7 +205,7 @@ const PENDING: (&str, &str) = ("PENDING_ROTATION", "IMPORTED");
 const EVERYWHERE: &str = "PENDING_MULTI_REGION_IMPORT_AND_ROTATION";
 
 fn expired(bench: &Bench) -> usize {
-    let outbox = bench.kms.records.outbox(None, 500).unwrap().entries;
+    let outbox = bench.core.records.outbox(None, 500).unwrap().entries;
     let records = outbox
         .iter()
         .map(|entry| Record::decode(&entry.payload).unwrap());
@@ -214,8 +214,8 @@ fn expired(bench: &Bench) -> usize {
 }
 
 fn waiting(bench: &Bench) -> usize {
-    let timers = &bench.kms.records.timers;
-    timers.refresh(&bench.kms.records).unwrap();
+    let timers = &bench.core.records.timers;
+    timers.refresh(&bench.core.records).unwrap();
     timers.count(TimerKind::Expiry)
 }
 
@@ -587,7 +587,7 @@ async fn a_new_import_moves_the_date() {
     let bench = Bench::new().await;
     let key = Importing::make(&bench, json!({})).await;
     let expiry_seconds = || {
-        let first = bench.kms.records.timers.next_expiry();
+        let first = bench.core.records.timers.next_expiry();
         first.map(|due| due.seconds())
     };
     assert_eq!(expiry_seconds(), None);
@@ -944,7 +944,7 @@ async fn cloudwatch_tells_how_long_the_first_material_lasts() {
     bench.run(Duration::ZERO).await;
     for _ in 0..4 {
         // Twice in each minute, of which the first one is not known to be whole.
-        series::tick(&bench.kms, &bench.kms.measurements)
+        series::tick(&bench.core, &bench.core.measurements)
             .await
             .unwrap();
         bench.clock.run(30 * SECOND);

@@ -27,7 +27,7 @@ const CALLS: usize = 1500;
 #[tokio::test]
 async fn a_flood_of_calls_is_answered_to_the_last() {
     let bench = Bench::new().await;
-    let key_process = &bench.kms.key_process;
+    let key_process = &bench.core.key_process;
     let made = key_process.call(&GenerateKey {
         attributes: ATTRIBUTES,
     });
@@ -62,7 +62,7 @@ async fn a_flood_of_calls_is_answered_to_the_last() {
 #[tokio::test]
 async fn one_call_more_than_may_wait_is_refused() {
     let bench = Bench::new().await;
-    let key_process = &bench.kms.key_process;
+    let key_process = &bench.core.key_process;
     let made = key_process.call(&GenerateKey {
         attributes: ATTRIBUTES,
     });
@@ -87,7 +87,7 @@ async fn one_call_more_than_may_wait_is_refused() {
 #[tokio::test]
 async fn a_call_that_is_too_long_is_refused() {
     let bench = Bench::new().await;
-    let key_process = &bench.kms.key_process;
+    let key_process = &bench.core.key_process;
     let call = |context| {
         key_process.call(&Encrypt {
             token: b"no token",

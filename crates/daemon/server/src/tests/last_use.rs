@@ -81,15 +81,15 @@ async fn successful_cryptographic_operations_are_uses_and_others_are_not() {
 async fn uses_reach_the_store_in_time_and_when_the_service_ends() {
     let mut bench = Bench::new().await;
     let key = new_key(&bench).await;
-    flush_if_due(&bench.kms, &bench.kms.last_uses)
+    flush_if_due(&bench.core, &bench.core.last_uses)
         .await
         .unwrap();
     encrypt(&bench, &key).await;
     let stored = |bench: &Bench| {
-        let stored = bench.kms.records.key_usage(&name(&key)).unwrap().unwrap();
+        let stored = bench.core.records.key_usage(&name(&key)).unwrap().unwrap();
         stored.record.time
     };
-    flush_if_due(&bench.kms, &bench.kms.last_uses)
+    flush_if_due(&bench.core, &bench.core.last_uses)
         .await
         .unwrap();
     let first = stored(&bench);
@@ -97,16 +97,16 @@ async fn uses_reach_the_store_in_time_and_when_the_service_ends() {
         .clock
         .run(FLUSH_SECONDS_MAX - Duration::from_millis(1));
     encrypt(&bench, &key).await;
-    flush_if_due(&bench.kms, &bench.kms.last_uses)
+    flush_if_due(&bench.core, &bench.core.last_uses)
         .await
         .unwrap();
     assert_eq!(stored(&bench), first);
     bench.clock.run(Duration::from_millis(1));
-    flush_if_due(&bench.kms, &bench.kms.last_uses)
+    flush_if_due(&bench.core, &bench.core.last_uses)
         .await
         .unwrap();
     assert!(stored(&bench) > first);
-    assert_eq!(bench.kms.last_uses.count(), 0);
+    assert_eq!(bench.core.last_uses.count(), 0);
     bench
         .call(
             "GenerateDataKey",
@@ -115,7 +115,7 @@ async fn uses_reach_the_store_in_time_and_when_the_service_ends() {
         .await
         .unwrap();
     bench.restart().await;
-    assert_eq!(bench.kms.last_uses.count(), 0);
+    assert_eq!(bench.core.last_uses.count(), 0);
     assert_eq!(last(&bench, &key).await["Operation"], "GenerateDataKey");
 }
 
@@ -138,25 +138,25 @@ async fn uses_of_more_keys_than_a_commit_holds_are_all_stored() {
 async fn many_busy_keys_are_stored_in_turns_and_idle_ones_at_once() {
     const COUNT: usize = FLUSH_ENTRIES_MIN * 5 / 4;
     let bench = Bench::new().await;
-    let (kms, mut keys) = (&bench.kms, Vec::new());
+    let (core, mut keys) = (&bench.core, Vec::new());
     while keys.len() < COUNT {
         keys.extend(all_at_once((0..32).map(|_| new_key(&bench))).await);
     }
     let use_all = |request_id: &str| {
         let used = Use {
             operation: "Encrypt",
-            time: kms.env.clock.now().into(),
+            time: core.env.clock.now().into(),
             event_id: "1",
             request_id,
         };
         for key in &keys {
-            kms.last_uses.note_one(&name(key), &used);
+            core.last_uses.note_one(&name(key), &used);
         }
     };
     let flush_and_count = async |request_id: &str| {
         bench.clock.run(FLUSH_SECONDS_MAX);
-        flush_if_due(kms, &kms.last_uses).await.unwrap();
-        let stored = keys.iter().map(|key| kms.records.key_usage(&name(key)));
+        flush_if_due(core, &core.last_uses).await.unwrap();
+        let stored = keys.iter().map(|key| core.records.key_usage(&name(key)));
         let stored = stored.filter_map(Result::unwrap);
         stored
             .filter(|it| it.record.request_id == request_id)
@@ -184,18 +184,18 @@ async fn usage_is_not_stored_after_the_deadline() {
     let bench = Bench::new().await;
     let key = new_key(&bench).await;
     encrypt(&bench, &key).await;
-    let (kms, name) = (&bench.kms, name(&key));
+    let (core, name) = (&bench.core, name(&key));
     let stored = || {
-        let series = kms
+        let series = core
             .records
             .list_series(&name.account, &name.region, None, 1);
-        let last_use = kms.records.key_usage(&name).unwrap();
+        let last_use = core.records.key_usage(&name).unwrap();
         (last_use.is_some(), !series.unwrap().records.is_empty())
     };
     let now = tokio::time::Instant::now();
     for (deadline, expected) in [(now, false), (now + DAY, true)] {
         let deadline = Deadline(Some(deadline));
-        timers::settle_until(kms, deadline).await.unwrap();
+        timers::settle_until(core, deadline).await.unwrap();
         assert_eq!(stored(), (expected, expected));
     }
 }
@@ -206,16 +206,16 @@ async fn damage_last_use(bench: &Bench, key: &Value) {
     let components = [account, region, damaged.id.as_str()].map(str::as_bytes);
     let row = Name::new(Table::KeyUsage, &components);
     let changes = Changes::default().put(row, Expect::Absent, &unreadable_record());
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
 }
 
 /// Lets a minute pass with a tick every 15 seconds, and returns how many jobs are failing.
 async fn failing_jobs_after_a_minute(bench: &Bench) -> usize {
     for _ in 0..4 {
         bench.clock.run(Duration::from_secs(15));
-        timers::flush_usage_if_due(&bench.kms).await;
+        timers::flush_usage_if_due(&bench.core).await;
     }
-    bench.kms.health.findings().len()
+    bench.core.health.findings().len()
 }
 
 #[tokio::test]
@@ -228,9 +228,9 @@ async fn a_damaged_last_use_is_reported_and_holds_back_no_other() {
         encrypt(&bench, key).await;
     }
     assert_eq!(failing_jobs_after_a_minute(&bench).await, 0);
-    assert_eq!(bench.kms.last_uses.count(), 1);
+    assert_eq!(bench.core.last_uses.count(), 1);
     for key in &keys[1..] {
-        assert!(bench.kms.records.key_usage(&name(key)).unwrap().is_some());
+        assert!(bench.core.records.key_usage(&name(key)).unwrap().is_some());
     }
     assert_eq!(failing_jobs_after_a_minute(&bench).await, 1);
 }
@@ -246,9 +246,9 @@ async fn a_deletion_that_damage_prevents_is_reported() {
     }
     for failing in [0, 0, 1] {
         bench.run(7 * DAY).await;
-        assert_eq!(bench.kms.health.findings().len(), failing);
+        assert_eq!(bench.core.health.findings().len(), failing);
     }
-    assert!(bench.kms.records.key(&name(&sound)).unwrap().is_none());
+    assert!(bench.core.records.key(&name(&sound)).unwrap().is_none());
 }
 
 #[tokio::test]
@@ -256,7 +256,7 @@ async fn failing_flushes_are_reported_until_they_succeed() {
     let (bench, is_full) = Bench::with_fillable_store().await;
     let key = new_key(&bench).await;
     encrypt(&bench, &key).await;
-    timers::flush_usage_if_due(&bench.kms).await;
+    timers::flush_usage_if_due(&bench.core).await;
     encrypt(&bench, &key).await;
     for (full, failing) in [(true, 0), (true, 1), (true, 2), (false, 0)] {
         is_full.store(full, Ordering::Relaxed);
@@ -270,7 +270,7 @@ async fn a_clock_that_is_set_back_does_not_move_the_last_use_back() {
     let key = new_key(&bench).await;
     let use_and_store = async || {
         encrypt(&bench, &key).await;
-        timers::settle(&bench.kms).await.unwrap();
+        timers::settle(&bench.core).await.unwrap();
         last(&bench, &key).await["Timestamp"].clone()
     };
     // Domain time lags, as after a stop of ten days.
@@ -287,23 +287,31 @@ async fn the_last_use_goes_with_the_key() {
     let bench = Bench::new().await;
     let (stored, noted) = (new_key(&bench).await, new_key(&bench).await);
     encrypt(&bench, &stored).await;
-    strongroom_core::usage::last_use::flush(&bench.kms, &bench.kms.last_uses, Deadline::default())
-        .await
-        .unwrap();
+    strongroom_core::usage::last_use::flush(
+        &bench.core,
+        &bench.core.last_uses,
+        Deadline::default(),
+    )
+    .await
+    .unwrap();
     encrypt(&bench, &noted).await;
     for key in [&stored, &noted] {
         let input = json!({"KeyId": key, "PendingWindowInDays": 7});
         bench.call("ScheduleKeyDeletion", &input).await.unwrap();
     }
     bench.run(7 * DAY).await;
-    strongroom_core::usage::last_use::flush(&bench.kms, &bench.kms.last_uses, Deadline::default())
-        .await
-        .unwrap();
+    strongroom_core::usage::last_use::flush(
+        &bench.core,
+        &bench.core.last_uses,
+        Deadline::default(),
+    )
+    .await
+    .unwrap();
     for key in [&stored, &noted] {
-        assert!(bench.kms.records.key(&name(key)).unwrap().is_none());
-        assert!(bench.kms.records.key_usage(&name(key)).unwrap().is_none());
+        assert!(bench.core.records.key(&name(key)).unwrap().is_none());
+        assert!(bench.core.records.key_usage(&name(key)).unwrap().is_none());
     }
-    assert_eq!(bench.kms.last_uses.count(), 0);
+    assert_eq!(bench.core.last_uses.count(), 0);
 }
 
 #[test]

@@ -21,7 +21,7 @@ use crate::workbench::Bench;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
     /// A call of KMS by the root.
-    Kms(&'static str, &'static str),
+    Core(&'static str, &'static str),
     /// A call of KMS by a user whose signature was verified before anything else happened.
     User(&'static str, &'static str),
     /// A call of IAM by the root.
@@ -93,7 +93,7 @@ impl Scene {
                 answer.await.map(|_| Value::Null)
             }
             Act::Timers => {
-                timers::look_at_due_keys(&bench.kms).await;
+                timers::look_at_due_keys(&bench.core).await;
                 Ok(Value::Null)
             }
             Act::All(_) => unreachable!("one act at a time"),
@@ -133,7 +133,7 @@ trait Stage {
 
 /// What there is in the end: whatever the timers were kept from, they do at their next tick.
 async fn end_of<S: Stage>(scene: &Scene) -> String {
-    timers::look_at_due_keys(&scene.bench.kms).await;
+    timers::look_at_due_keys(&scene.bench.core).await;
     S::look(scene)
 }
 

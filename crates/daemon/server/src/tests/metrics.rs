@@ -6,7 +6,7 @@ use crate::workbench::Bench;
 #[tokio::test]
 async fn what_a_call_looks_up_and_commits_is_counted() {
     let bench = Bench::new().await;
-    let metrics = &bench.kms.metrics;
+    let metrics = &bench.core.metrics;
     let hits = || metrics.hits(CacheName::Keys);
     let misses = || metrics.misses(CacheName::Keys);
     let commits = || metrics.commits(CommitResult::Committed);

@@ -7,11 +7,11 @@ use crate::workbench::Bench;
 async fn put(bench: &Bench, number: u32, payload: &[u8]) {
     let event_id = format!("ffffffff-0000-4000-8000-{number:012}");
     let changes = Changes::default().put_outbox(&event_id, payload);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
 }
 
 fn waiting(bench: &Bench) -> usize {
-    bench.kms.records.outbox(None, 1000).unwrap().entries.len()
+    bench.core.records.outbox(None, 1000).unwrap().entries.len()
 }
 
 #[tokio::test]
@@ -21,15 +21,15 @@ async fn records_move_to_the_log_once() {
         bench.call("CreateKey", &json!({})).await.unwrap();
     }
     assert_eq!(waiting(&bench), 3);
-    let before = bench.kms.audit.status().sequence;
-    empty(&bench.kms, &bench.kms.audit, &bench.kms.outbox)
+    let before = bench.core.audit.status().sequence;
+    empty(&bench.core, &bench.core.audit, &bench.core.outbox)
         .await
         .unwrap();
-    empty(&bench.kms, &bench.kms.audit, &bench.kms.outbox)
+    empty(&bench.core, &bench.core.audit, &bench.core.outbox)
         .await
         .unwrap();
     assert_eq!(waiting(&bench), 0);
-    assert_eq!(bench.kms.audit.status().sequence, before + 3);
+    assert_eq!(bench.core.audit.status().sequence, before + 3);
 }
 
 #[tokio::test]
@@ -48,10 +48,10 @@ async fn damaged_entries_are_counted_and_in_nobodys_way() {
         bench.call("CreateKey", &json!({})).await.unwrap();
     }
     for _ in 0..2 {
-        empty(&bench.kms, &bench.kms.audit, &bench.kms.outbox)
+        empty(&bench.core, &bench.core.audit, &bench.core.outbox)
             .await
             .unwrap();
-        assert_eq!(bench.kms.audit.status().passed_over, 301);
+        assert_eq!(bench.core.audit.status().passed_over, 301);
     }
     assert_eq!(waiting(&bench), 301);
 }

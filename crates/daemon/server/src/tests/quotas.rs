@@ -19,8 +19,8 @@ fn quotas(written: Value) -> Result<Quotas, String> {
 /// A bench with these quotas.
 async fn limited(written: Value) -> Bench {
     let mut bench = Bench::new().await;
-    let kms = Arc::get_mut(&mut bench.kms).unwrap();
-    kms.settings.quotas = Some(Arc::new(quotas(written).unwrap()));
+    let core = Arc::get_mut(&mut bench.core).unwrap();
+    core.settings.quotas = Some(Arc::new(quotas(written).unwrap()));
     bench
 }
 

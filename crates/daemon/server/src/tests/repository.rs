@@ -77,7 +77,7 @@ async fn whoever_reads_a_key_while_it_is_forgotten_finds_no_older_policy() {
             .parse()
             .unwrap(),
     };
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let document = |sid: &str| {
         let statement = json!({
             "Sid": sid, "Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "kms:*", "Resource": "*",

@@ -106,14 +106,14 @@ impl<'b> Turning<'b> {
 }
 
 fn waiting(bench: &Bench) -> usize {
-    let timers = &bench.kms.records.timers;
-    timers.refresh(&bench.kms.records).unwrap();
+    let timers = &bench.core.records.timers;
+    timers.refresh(&bench.core.records).unwrap();
     timers.count(TimerKind::Rotation)
 }
 
 /// What the service noted that it did by itself: operation, key, whether it told more.
 fn events(bench: &Bench) -> Vec<(String, String, bool)> {
-    let outbox = bench.kms.records.outbox(None, 500).unwrap().entries;
+    let outbox = bench.core.records.outbox(None, 500).unwrap().entries;
     let records = outbox
         .iter()
         .map(|entry| Record::decode(&entry.payload).unwrap());

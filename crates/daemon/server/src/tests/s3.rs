@@ -126,7 +126,7 @@ impl Bench {
     /// Sends a message as the gateway does.
     async fn message<M: Message>(&self, message: &M) -> Result<M::Reply, Error> {
         let body = serde_json::to_vec(message).unwrap();
-        let (status, body) = handle(&self.kms, (M::PATH, &http::HeaderMap::new()), &body).await;
+        let (status, body) = handle(&self.core, (M::PATH, &http::HeaderMap::new()), &body).await;
         if status.is_success() {
             return Ok(serde_json::from_slice(&body).unwrap());
         }

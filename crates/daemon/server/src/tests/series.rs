@@ -58,7 +58,7 @@ fn note(bench: &Bench, key: &KeyName, minute: i64, times: usize) {
     let keys = std::slice::from_ref(key);
     for _ in 0..times {
         note_request(
-            &bench.kms.measurements,
+            &bench.core.measurements,
             Operation::Encrypt,
             keys,
             at(minute),
@@ -84,7 +84,7 @@ fn counts(bench: &Bench, series: &Series, by_hour: bool) -> Vec<(i64, u64)> {
         step: 1,
         detail: strongroom_core::usage::series::Detail::Histograms,
     };
-    let (samples, _) = measured(&bench.kms, &bench.kms.measurements, series, &minutes).unwrap();
+    let (samples, _) = measured(&bench.core, &bench.core.measurements, series, &minutes).unwrap();
     let samples = samples.into_iter();
     samples
         .map(|(minute, one)| (minute.0 - START.0, one.count))
@@ -101,8 +101,8 @@ async fn counts_are_the_same_before_and_after_they_are_stored() {
     }
     let all = vec![(0, 2), (59, 1), (60, 3), (960, 1)];
     assert_eq!(counts(&bench, &series, false), all);
-    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
-    assert!(bench.kms.measurements.noted(&series).is_empty());
+    flush(&bench.core, &bench.core.measurements).await.unwrap();
+    assert!(bench.core.measurements.noted(&series).is_empty());
     assert_eq!(counts(&bench, &series, false), all);
     // More in a minute that is stored already.
     note(&bench, &key, 59, 4);
@@ -110,7 +110,7 @@ async fn counts_are_the_same_before_and_after_they_are_stored() {
     assert_eq!(counts(&bench, &series, false), all);
     bench.restart().await;
     assert_eq!(counts(&bench, &series, false), all);
-    let stored = bench.kms.records.series(&series).unwrap().unwrap().record;
+    let stored = bench.core.records.series(&series).unwrap().unwrap().record;
     assert_eq!(stored.days_by_minute, [20_833, 20_834]);
     assert_eq!(stored.last, at(960).into());
 }
@@ -124,10 +124,10 @@ async fn what_is_noted_while_it_is_stored_is_not_lost() {
         note(&bench, &key, 0, 3);
         note(&bench, &key, 1, 1);
     };
-    let (flushed, ()) = tokio::join!(flush(&bench.kms, &bench.kms.measurements), noting);
+    let (flushed, ()) = tokio::join!(flush(&bench.core, &bench.core.measurements), noting);
     flushed.unwrap();
     assert_eq!(counts(&bench, &series, false), [(0, 5), (1, 1)]);
-    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
+    flush(&bench.core, &bench.core.measurements).await.unwrap();
     assert_eq!(counts(&bench, &series, false), [(0, 5), (1, 1)]);
 }
 
@@ -135,7 +135,7 @@ async fn what_is_noted_while_it_is_stored_is_not_lost() {
 async fn two_flushes_at_once_store_a_sample_once() {
     let bench = Bench::with_late_commits().await;
     note(&bench, &own(1), 0, 2);
-    let flush = || flush(&bench.kms, &bench.kms.measurements);
+    let flush = || flush(&bench.core, &bench.core.measurements);
     tokio::try_join!(flush(), flush()).unwrap();
     assert_eq!(counts(&bench, &encrypts(&own(1)), false), [(0, 2)]);
 }
@@ -144,24 +144,24 @@ async fn two_flushes_at_once_store_a_sample_once() {
 async fn they_are_stored_each_minute() {
     let bench = Bench::new().await;
     let (key, series) = (own(1), encrypts(&own(1)));
-    tick(&bench.kms, &bench.kms.measurements).await.unwrap();
+    tick(&bench.core, &bench.core.measurements).await.unwrap();
     note(&bench, &key, 0, 1);
     bench
         .clock
         .run(FLUSH_SECONDS_MAX - Duration::from_millis(1));
-    tick(&bench.kms, &bench.kms.measurements).await.unwrap();
-    assert!(bench.kms.records.series(&series).unwrap().is_none());
+    tick(&bench.core, &bench.core.measurements).await.unwrap();
+    assert!(bench.core.records.series(&series).unwrap().is_none());
     bench.clock.run(Duration::from_millis(1));
-    tick(&bench.kms, &bench.kms.measurements).await.unwrap();
-    assert!(bench.kms.records.series(&series).unwrap().is_some());
+    tick(&bench.core, &bench.core.measurements).await.unwrap();
+    assert!(bench.core.records.series(&series).unwrap().is_some());
 }
 
 #[tokio::test]
 async fn the_series_of_many_keys_are_stored_in_turns_and_others_each_minute() {
     const COUNT: usize = FLUSH_ENTRIES_MIN * 5 / 4;
     let bench = Bench::new().await;
-    let measurements = &bench.kms.measurements;
-    tick(&bench.kms, measurements).await.unwrap();
+    let measurements = &bench.core.measurements;
+    tick(&bench.core, measurements).await.unwrap();
     for number in 0..COUNT {
         note(&bench, &own(number), 0, 2);
     }
@@ -172,7 +172,7 @@ async fn the_series_of_many_keys_are_stored_in_turns_and_others_each_minute() {
         note_sample(measurements, total, at(0), 1.0);
     }
     bench.clock.run(FLUSH_SECONDS_MAX);
-    tick(&bench.kms, measurements).await.unwrap();
+    tick(&bench.core, measurements).await.unwrap();
     let waiting = unstored(measurements);
     assert!(!waiting.is_empty());
     for series in &waiting {
@@ -180,7 +180,7 @@ async fn the_series_of_many_keys_are_stored_in_turns_and_others_each_minute() {
         assert_eq!(counts(&bench, series, false), [(0, 2)]);
     }
     bench.clock.run(FLUSH_SECONDS_MAX);
-    tick(&bench.kms, measurements).await.unwrap();
+    tick(&bench.core, measurements).await.unwrap();
     assert_eq!(unstored(measurements), []);
     for series in &waiting {
         assert_eq!(counts(&bench, series, false), [(0, 2)]);
@@ -196,16 +196,16 @@ async fn many_series_are_stored_in_several_commits() {
             note(&bench, &own(number), hour * HOUR_MINUTES, 1);
         }
     }
-    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
+    flush(&bench.core, &bench.core.measurements).await.unwrap();
     let hours = |all: &[(i64, u64)]| all.len();
     for number in 0..count {
         let series = encrypts(&own(number));
         // What is too much for one flush waits for the next.
-        assert_eq!(bench.kms.measurements.noted(&series).len(), 2);
+        assert_eq!(bench.core.measurements.noted(&series).len(), 2);
         assert_eq!(hours(&counts(&bench, &series, false)), 6);
     }
-    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
-    assert_eq!(unstored(&bench.kms.measurements), []);
+    flush(&bench.core, &bench.core.measurements).await.unwrap();
+    assert_eq!(unstored(&bench.core.measurements), []);
 }
 
 #[tokio::test]
@@ -215,11 +215,11 @@ async fn minutes_become_hours_and_hours_end() {
     note(&bench, &key, 0, 2);
     note(&bench, &key, 1, 3);
     note(&bench, &key, 60, 4);
-    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
+    flush(&bench.core, &bench.core.measurements).await.unwrap();
     let sweep = async |days: u32| {
         bench.clock.run(DAY * days);
-        bench.kms.domain_time();
-        retention::sweep(&bench.kms, &bench.kms.measurements)
+        bench.core.domain_time();
+        retention::sweep(&bench.core, &bench.core.measurements)
             .await
             .unwrap();
     };
@@ -229,19 +229,19 @@ async fn minutes_become_hours_and_hours_end() {
     assert_eq!(counts(&bench, &series, false), []);
     assert_eq!(counts(&bench, &series, true), [(0, 5), (60, 4)]);
     let hour = Span::Hour(START.hour());
-    assert!(bench.kms.records.samples(&series, hour).unwrap().is_none());
+    assert!(bench.core.records.samples(&series, hour).unwrap().is_none());
     // One that comes late joins its hour.
     note(&bench, &key, 1, 1);
-    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
+    flush(&bench.core, &bench.core.measurements).await.unwrap();
     sweep(0).await;
     assert_eq!(counts(&bench, &series, true), [(0, 6), (60, 4)]);
     sweep(455 - 16).await;
     assert_eq!(counts(&bench, &series, true), [(0, 6), (60, 4)]);
     sweep(1).await;
     assert_eq!(counts(&bench, &series, true), []);
-    assert!(bench.kms.records.series(&series).unwrap().is_none());
+    assert!(bench.core.records.series(&series).unwrap().is_none());
     let day = Span::Day(START.day());
-    assert!(bench.kms.records.samples(&series, day).unwrap().is_none());
+    assert!(bench.core.records.samples(&series, day).unwrap().is_none());
 }
 
 #[tokio::test]
@@ -251,11 +251,11 @@ async fn every_series_is_swept_in_its_turn() {
     for number in 0..count {
         note(&bench, &own(number), 0, 1);
     }
-    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
+    flush(&bench.core, &bench.core.measurements).await.unwrap();
     bench.clock.run(DAY * 16);
     let rolled = |number: usize| counts(&bench, &encrypts(&own(number)), false).is_empty();
     for done in [count - 1, count] {
-        retention::sweep(&bench.kms, &bench.kms.measurements)
+        retention::sweep(&bench.core, &bench.core.measurements)
             .await
             .unwrap();
         assert_eq!((0..count).filter(|one| rolled(*one)).count(), done);
@@ -265,19 +265,19 @@ async fn every_series_is_swept_in_its_turn() {
 #[tokio::test]
 async fn a_single_server_ages_the_samples_in_both_of_its_stores() {
     let bench = Bench::new().await;
-    let (kms, count) = (&bench.kms, retention::SERIES_PER_STEP + 1);
+    let (core, count) = (&bench.core, retention::SERIES_PER_STEP + 1);
     (0..count).for_each(|number| note(&bench, &own(number), 0, 1));
-    flush(kms, &kms.measurements).await.unwrap();
-    let keys = kms.key_process.call(&GetStoreKeys {}).await.unwrap();
-    kms.keep_locally(sealed_store(keys, Arc::new(Memory::default()), &kms.env));
+    flush(core, &core.measurements).await.unwrap();
+    let keys = core.key_process.call(&GetStoreKeys {}).await.unwrap();
+    core.keep_locally(sealed_store(keys, Arc::new(Memory::default()), &core.env));
     note(&bench, &own(0), 1, 1);
-    flush(kms, &kms.measurements).await.unwrap();
+    flush(core, &core.measurements).await.unwrap();
     bench.clock.run(DAY * 16);
-    kms.domain_time();
+    core.domain_time();
     for _ in 0..2 {
-        retention::sweep(kms, &kms.measurements).await.unwrap();
+        retention::sweep(core, &core.measurements).await.unwrap();
     }
-    for (records, count) in [(&kms.records, count), (kms.local_records(), 1)] {
+    for (records, count) in [(&core.records, count), (core.local_records(), 1)] {
         for series in (0..count).map(|number| encrypts(&own(number))) {
             assert!(
                 records
@@ -292,11 +292,11 @@ async fn a_single_server_ages_the_samples_in_both_of_its_stores() {
 #[tokio::test]
 async fn the_sweep_names_and_skips_a_damaged_series() {
     let bench = Bench::new().await;
-    let (records, count) = (&bench.kms.records, 2 * retention::SERIES_PER_STEP);
+    let (records, count) = (&bench.core.records, 2 * retention::SERIES_PER_STEP);
     for number in 0..count {
         note(&bench, &own(number), 0, 1);
     }
-    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
+    flush(&bench.core, &bench.core.measurements).await.unwrap();
     let KeyName {
         account, region, ..
     } = own(0);
@@ -310,7 +310,7 @@ async fn the_sweep_names_and_skips_a_damaged_series() {
     let row = Name::new(Table::Series, &components);
     let changes = Changes::default().put(row, Expect::At(1), &unreadable_record());
     records.commit(changes).await.unwrap();
-    let run_tick = || tick(&bench.kms, &bench.kms.measurements);
+    let run_tick = || tick(&bench.core, &bench.core.measurements);
     for _ in 0..3 {
         assert!(!run_tick().await.unwrap());
         bench.clock.run(FLUSH_SECONDS_MAX);
@@ -418,7 +418,7 @@ async fn failed_and_other_calls_are_not_counted() {
         ),
     ] {
         let _ = bench.call(operation, &input).await;
-        let mut series = unstored(&bench.kms.measurements);
+        let mut series = unstored(&bench.core.measurements);
         series.retain(|series| !matches!(series.metric, MetricKind::Latency | MetricKind::Calls));
         assert_eq!(series, [], "{operation}");
     }

@@ -74,8 +74,8 @@ impl Doomed {
 }
 
 fn waiting(bench: &Bench) -> usize {
-    let timers = &bench.kms.records.timers;
-    timers.refresh(&bench.kms.records).unwrap();
+    let timers = &bench.core.records.timers;
+    timers.refresh(&bench.core.records).unwrap();
     timers.count(TimerKind::Deletion)
 }
 
@@ -123,13 +123,13 @@ async fn the_grace_period_is_whole_although_domain_time_lags() {
     for full in [true, false] {
         is_full.store(full, Ordering::Relaxed);
         bench.run(DAY / 4).await;
-        bench.kms.observe_deletion_grace();
+        bench.core.observe_deletion_grace();
     }
     // Domain time catches up meanwhile.
     for _ in 0..23 {
         bench.run(DAY / 24).await;
     }
-    assert!(!bench.kms.is_time_held());
+    assert!(!bench.core.is_time_held());
     key.cancel(&bench).await;
 }
 
@@ -138,12 +138,12 @@ async fn a_deletion_that_a_full_store_interrupts_cannot_be_cancelled() {
     let (bench, is_full) = Bench::with_fillable_store().await;
     let key = Doomed::make(&bench).await;
     key.schedule(&bench, 7).await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
     records.commit(finalized.unwrap()).await.unwrap();
     // No search precedes a confirmed deletion, so its first wait is for a commit.
     let (root, input) = (bench.root(), json!({"KeyId": key.id}));
-    let service = bench.kms.catalog.definition("strongroom").unwrap().service;
+    let service = bench.core.catalog.definition("strongroom").unwrap().service;
     let confirmed = bench.json_with(&root, "us-east-1", service, "ConfirmKeyLoss", &input);
     confirmed.await.unwrap();
     // The store fills while the removal of the alias is being committed.
@@ -166,7 +166,7 @@ async fn a_clock_that_jumps_deletes_nothing_early() {
     bench.clock.jump(DAY * 400);
     bench.run(SECOND).await;
     key.check_waits(&bench).await;
-    assert!(bench.kms.is_time_held());
+    assert!(bench.core.is_time_held());
     bench.run(DAY - SECOND * 2).await;
     key.check_waits(&bench).await;
     // The server has run for a day beside the clock: it is believed.
@@ -230,10 +230,10 @@ async fn what_is_noted_late_or_in_vain_loses_no_timer() {
     key.schedule(&bench, 7).await;
     bench.run(SECOND).await;
     // A cancellation that was overtaken by the next schedule, and one of a key that is gone.
-    bench.kms.records.timers.note_change(&key.name());
+    bench.core.records.timers.note_change(&key.name());
     let mut absent = key.name();
-    absent.id = strongroom_base::id::KeyId::generate(&*bench.kms.env.random);
-    bench.kms.records.timers.note_change(&absent);
+    absent.id = strongroom_base::id::KeyId::generate(&*bench.core.env.random);
+    bench.core.records.timers.note_change(&absent);
     bench.run(SECOND).await;
     assert_eq!(waiting(&bench), 1);
     bench.run(DAY * 7).await;

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use strongroom_base::Secret;
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_health::Condition;
 use strongroom_key_protocol::application::Command;
 use strongroom_service_cloudhsm::crypto_user::{CryptoUser, UserError};
@@ -41,18 +41,18 @@ struct Faults(Mutex<BTreeMap<String, UserError>>);
 
 impl Login {
     /// Returns the current login of `key_store`. This does not contact an HSM.
-    pub(super) fn of(kms: &Kms, key_store: &Arc<KeyStore>) -> Result<Arc<Self>, ErrorResponse> {
+    pub(super) fn of(core: &Core, key_store: &Arc<KeyStore>) -> Result<Arc<Self>, ErrorResponse> {
         let options = &key_store.options;
-        let logins = kms.extensions.get::<Logins>();
+        let logins = core.extensions.get::<Logins>();
         let mut logins = locked(&logins.0);
         let password = key_store.password.load_full();
         let known = logins.get(&options.uri_path);
         if let Some(login) = known.filter(|login| Arc::ptr_eq(&login.password, &password)) {
             return Ok(Arc::clone(login));
         }
-        let cluster = find_cluster(kms, options)?;
+        let cluster = find_cluster(core, options)?;
         let text = Secret::new(password.text.expose().clone());
-        let epoch = u64::from_be_bytes(kms.env.random_bytes());
+        let epoch = u64::from_be_bytes(core.env.random_bytes());
         let user = CryptoUser::new(cluster.clone(), &options.user, text, epoch);
         // A touched file keeps a login that works, because a new one could fail.
         let kept = known.filter(|login| login.user.can_replace(&user));
@@ -71,26 +71,26 @@ impl Login {
     /// Executes a command as the crypto user, and logs failures that an operator must repair.
     pub(super) fn call<'c, 's, C: Command<'c>>(
         &'s self,
-        kms: &'s Kms,
+        core: &'s Core,
         command: &C,
     ) -> BoxFuture<'s, Result<C::Reply, ErrorResponse>>
     where
         C::Reply: 'static,
     {
-        Box::pin(self.finish(kms, self.user.call(kms, command)))
+        Box::pin(self.finish(core, self.user.call(core, command)))
     }
 
     async fn finish<R>(
         &self,
-        kms: &Kms,
+        core: &Core,
         call: BoxFuture<'_, Result<R, UserError>>,
     ) -> Result<R, ErrorResponse> {
         let (result, uri_path) = (call.await, &self.key_store.options.uri_path);
         match &result {
             // The condition `hsm_down` reports this.
             Err(UserError::Unavailable) => {}
-            Ok(_) | Err(UserError::Refused(_)) => record_fault(kms, uri_path, None),
-            Err(fault) => record_fault(kms, uri_path, Some(*fault)),
+            Ok(_) | Err(UserError::Refused(_)) => record_fault(core, uri_path, None),
+            Err(fault) => record_fault(core, uri_path, Some(*fault)),
         }
         result.map_err(|cause| self.report(cause))
     }
@@ -108,8 +108,8 @@ impl Login {
 }
 
 /// Reports or withdraws the health condition of one key store.
-fn record_fault(kms: &Kms, uri_path: &str, fault: Option<UserError>) {
-    let faults = kms.extensions.get::<Faults>();
+fn record_fault(core: &Core, uri_path: &str, fault: Option<UserError>) {
+    let faults = core.extensions.get::<Faults>();
     let mut faults = locked(&faults.0);
     if let Some(fault) = fault {
         faults.insert(uri_path.to_owned(), fault);
@@ -122,11 +122,11 @@ fn record_fault(kms: &Kms, uri_path: &str, fault: Option<UserError>) {
             errors::of_user(*fault).message,
         )
     });
-    kms.health.post("XKS proxy", findings);
+    core.health.post("XKS proxy", findings);
 }
 
-fn find_cluster(kms: &Kms, options: &KeyStoreOptions) -> Result<ResourceName, ErrorResponse> {
-    let found = kms
+fn find_cluster(core: &Core, options: &KeyStoreOptions) -> Result<ResourceName, ErrorResponse> {
+    let found = core
         .records
         .hsm_cluster_with_id(&options.cluster)
         .map_err(|failure| {
@@ -135,7 +135,7 @@ fn find_cluster(kms: &Kms, options: &KeyStoreOptions) -> Result<ResourceName, Er
         })?;
     let name = found.as_ref().map(ResourceName::of_cluster);
     name.ok_or_else(|| {
-        record_fault(kms, &options.uri_path, Some(UserError::ClusterNotFound));
+        record_fault(core, &options.uri_path, Some(UserError::ClusterNotFound));
         errors::of_user(UserError::ClusterNotFound)
     })
 }

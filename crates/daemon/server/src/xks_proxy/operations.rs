@@ -3,7 +3,7 @@
 
 use strongroom_base::Secret;
 use strongroom_core::failure::Cause;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::application::{self as api, Object};
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 use strongroom_key_protocol::mechanism::GCM_IV_BYTES;
@@ -33,13 +33,13 @@ const USAGES: &[(u32, &str)] = &[
 
 /// The HSMs of a key store, as its crypto user sees them.
 struct Hsm<'h> {
-    kms: &'h Kms,
+    core: &'h Core,
     login: &'h Login,
 }
 
 /// Executes `action` on the key with the label `key_id`, and returns the response body.
-pub(super) async fn execute(kms: &Kms, login: &Login, key_id: &str, action: &Action) -> Outcome {
-    let hsm = Hsm { kms, login };
+pub(super) async fn execute(core: &Core, login: &Login, key_id: &str, action: &Action) -> Outcome {
+    let hsm = Hsm { core, login };
     Ok(match action {
         Action::GetKeyMetadata => describe(&hsm.find_key(key_id).await?).encode().into(),
         Action::Encrypt {
@@ -82,7 +82,7 @@ impl Hsm<'_> {
             template: Attributes::from_encoded(&template),
             owners: self.login.key_owners.as_bytes(),
         };
-        let mut found = self.login.call(self.kms, &command).await?;
+        let mut found = self.login.call(self.core, &command).await?;
         match found.owners.0.as_slice() {
             [first, second] => Err(errors::ambiguous_label(first, second)),
             _ => found.first.0.pop().ok_or_else(errors::key_not_found),
@@ -106,7 +106,7 @@ impl Hsm<'_> {
         aad: &[u8],
     ) -> Result<Ciphertext, ErrorResponse> {
         let command = aes::encrypt(key, None, aad, plaintext);
-        let output = self.login.call(self.kms, &command).await?.data;
+        let output = self.login.call(self.core, &command).await?.data;
         let parts = output.expose().split_first_chunk::<GCM_IV_BYTES>();
         let (iv, rest) = parts.ok_or_else(wrong_result)?;
         let parts = rest.split_last_chunk::<TAG_BYTES>();
@@ -131,7 +131,7 @@ impl Hsm<'_> {
         }
         let data = [ciphertext.data.as_slice(), ciphertext.tag.as_slice()].concat();
         let command = aes::decrypt(key, &ciphertext.iv, aad, &data);
-        Ok(self.login.call(self.kms, &command).await?.data)
+        Ok(self.login.call(self.core, &command).await?.data)
     }
 
     /// Returns the integrity value of a ciphertext that decrypts to `plaintext`.
@@ -189,7 +189,7 @@ impl Hsm<'_> {
             template: Attributes::from_encoded(&encoded),
             after: 0,
         };
-        let found = self.login.call(self.kms, &search).await?;
+        let found = self.login.call(self.core, &search).await?;
         if let Some(key) = found.objects.0.first() {
             return Ok(key.handle);
         }
@@ -198,7 +198,7 @@ impl Hsm<'_> {
         template.set_flag(cka::DECRYPT, true);
         let template = template.encode();
         let command = aes::generate_key(&template);
-        Ok(self.login.call(self.kms, &command).await?.handle)
+        Ok(self.login.call(self.core, &command).await?.handle)
     }
 }
 

@@ -7,8 +7,8 @@ use strongroom_core::access::strictness;
 use strongroom_core::audit::log::Durability;
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Strictness;
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudhsm::queries::ResourceName;
 use strongroom_xks::{ErrorResponse, RequestMetadata, SERVICE};
 
@@ -30,28 +30,28 @@ pub(super) struct Event<'e> {
 
 impl Event<'_> {
     /// Appends the record to the audit log.
-    pub(super) async fn write(&self, kms: &Kms) -> Result<(), ErrorResponse> {
-        self.append(kms).await.map_err(|failure| {
+    pub(super) async fn write(&self, core: &Core) -> Result<(), ErrorResponse> {
+        self.append(core).await.map_err(|failure| {
             tracing::error!(%failure, "the XKS proxy cannot write an audit record");
             errors::internal(&failure)
         })
     }
 
-    async fn append(&self, kms: &Kms) -> Result<(), Failure> {
-        let record = self.record(kms)?;
-        let durability = match strictness::of_accounts(kms, [record.account]) {
+    async fn append(&self, core: &Core) -> Result<(), Failure> {
+        let record = self.record(core)?;
+        let durability = match strictness::of_accounts(core, [record.account]) {
             Strictness::Strict => Durability::Synced,
             Strictness::Usual => Durability::Written,
         };
         let payload = server_events::encoded(&record)?;
-        let appended = kms.audit.append(payload, durability).await;
+        let appended = core.audit.append(payload, durability).await;
         appended.map_err(|_| Failure::Internal(Cause::Audit))
     }
 
     /// The record belongs to the account and Region of the cluster. The KMS key is not one of its
     /// resources: an account of this server with the same number would get a copy of the event.
-    fn record(&self, kms: &Kms) -> Result<Record, Cause> {
-        let (request, env) = (self.request, &kms.env);
+    fn record(&self, core: &Core) -> Result<Record, Cause> {
+        let (request, env) = (self.request, &core.env);
         let operation = request.operation.name();
         let base = match self.cluster {
             Some(name) => {

@@ -20,13 +20,13 @@ use crate::acm_pca::queries::CertificateWrites;
 
 /// Builds AcmeAccount or AcmeAccountSummary, which have the same members.
 macro_rules! describe {
-    ($shape:ident, $kms:expr, $record:expr) => {{
+    ($shape:ident, $core:expr, $record:expr) => {{
         let record: &AcmeAccountRecord = $record;
         let path = format!("account/{}", record.id);
         let binding = child_arn(&record.endpoint, BINDING, &record.binding);
         let contacts = record.contacts.iter().map(|url| url.as_str().into());
         $shape {
-            account_url: resources::public_url($kms, &record.endpoint, &path).map(Into::into),
+            account_url: resources::public_url($core, &record.endpoint, &path).map(Into::into),
             public_key_thumbprint: Jwk::parse(&record.key)
                 .ok()
                 .map(|it| it.thumbprint().into()),
@@ -57,7 +57,7 @@ impl Operation for DescribeAcmeAccount {
         let input = request.input();
         let record = find(request.call(), &input.acme_endpoint_arn, &input.account_url)?.record;
         Ok(DescribeAcmeAccountResponse {
-            acme_account: Some(describe!(AcmeAccount, request.kms(), &record)),
+            acme_account: Some(describe!(AcmeAccount, request.core(), &record)),
         })
     }
 }
@@ -74,18 +74,18 @@ impl Operation for ListAcmeAccounts {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let endpoint = resources::endpoint(request.call(), input.acme_endpoint_arn.as_str())?
             .record
             .name;
         let (token, limit) = (input.next_token.as_ref(), input.max_results.map(|it| it.0));
         let page =
-            resources::page::<AcmeAccountRecord>(kms, &[endpoint.id.as_bytes()], token, limit)
+            resources::page::<AcmeAccountRecord>(core, &[endpoint.id.as_bytes()], token, limit)
                 .await?;
         let summaries = page
             .records
             .iter()
-            .map(|it| describe!(AcmeAccountSummary, kms, it));
+            .map(|it| describe!(AcmeAccountSummary, core, it));
         Ok(ListAcmeAccountsResponse {
             acme_accounts: Some(AcmeAccountList(summaries.collect())),
             next_token: page.next.map(Into::into),
@@ -128,6 +128,6 @@ fn find(
         .as_str()
         .rsplit_once("/account/")
         .map_or("", |(_, id)| id);
-    resources::child(call.kms, &endpoint, id)?
+    resources::child(call.core, &endpoint, id)?
         .ok_or_else(|| resources::not_found("The ACME account"))
 }

@@ -20,7 +20,6 @@ use strongroom_aws::json::Json;
 use strongroom_core::call::{Call, Source};
 use strongroom_core::failure::{Cause, Failure, Unreadable};
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::{Answer, AuditClass, Input, Op, ResourceKind};
 use strongroom_core::request::{self, ATTEMPTS_MAX};
 use strongroom_core::storage::records::Stored;
@@ -28,6 +27,7 @@ use strongroom_core::threads::aside::aside;
 use strongroom_core::threads::queue::Party;
 use strongroom_core::threads::scope;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::acme::{Jwk, Jws, Nonces, Problem, ProblemType, Signer};
 
 use super::records::{AccountStatus, AcmeAccountRecord, EndpointRecord};
@@ -53,7 +53,7 @@ type Account = Stored<AcmeAccountRecord>;
 
 /// A request to an endpoint.
 pub struct Request<'r> {
-    pub kms: &'r Kms,
+    pub core: &'r Core,
     pub endpoint: Stored<EndpointRecord>,
     /// The scheme and host at which the client reaches the server.
     pub base_url: &'r str,
@@ -62,15 +62,15 @@ pub struct Request<'r> {
 }
 
 /// Returns the URL of the directory, if `path` leads to another resource of an endpoint (§7.1).
-pub fn index_url(kms: &Kms, base_url: &str, path: &str) -> Option<String> {
+pub fn index_url(core: &Core, base_url: &str, path: &str) -> Option<String> {
     let (endpoint, route) = Route::parse(path)?;
-    let is_linked = route != Route::Directory && !resources::is_orphan(kms, &endpoint).ok()?;
+    let is_linked = route != Route::Directory && !resources::is_orphan(core, &endpoint).ok()?;
     is_linked.then(|| resources::url(base_url, &endpoint, "directory"))
 }
 
 /// Returns a new nonce.
-pub fn new_nonce(kms: &Kms) -> String {
-    with_nonces(kms, Nonces::issue)
+pub fn new_nonce(core: &Core) -> String {
+    with_nonces(core, Nonces::issue)
 }
 
 impl Request<'_> {
@@ -104,7 +104,7 @@ impl Request<'_> {
         let jws = Jws::parse(body)?;
         // §6.5: even a request that fails uses up its nonce.
         let nonce = jws.nonce.as_deref().unwrap_or_default();
-        let is_fresh = with_nonces(self.kms, |nonces| nonces.redeem(nonce));
+        let is_fresh = with_nonces(self.core, |nonces| nonces.redeem(nonce));
         let url = format!("{}{path}", self.base_url);
         if jws.url != url {
             let detail = format!("The JWS must be signed for the URL {url}.");
@@ -124,7 +124,7 @@ impl Request<'_> {
             (Some(AccountStatus::Valid), _) => Party::Account(self.name().account),
             _ => Party::Anonymous,
         };
-        request::run_change(self.kms, party, pin!(self.run(route, &jws, payload))).await?
+        request::run_change(self.core, party, pin!(self.run(route, &jws, payload))).await?
     }
 
     async fn run(&self, route: Route<'_>, jws: &Jws, payload: &[u8]) -> Result<Response, Error> {
@@ -199,7 +199,7 @@ impl Request<'_> {
             Signer::Id(url) => url,
         };
         let id = url.strip_prefix(&self.account_url("")).unwrap_or_default();
-        let account: Account = resources::child(self.kms, self.name(), id)?.ok_or_else(|| {
+        let account: Account = resources::child(self.core, self.name(), id)?.ok_or_else(|| {
             Problem::new(
                 ProblemType::AccountDoesNotExist,
                 "This endpoint has no such account.",
@@ -249,10 +249,18 @@ impl Request<'_> {
         account: Option<&str>,
         mut parameters: Vec<(String, Value)>,
     ) -> Result<Call<'_>, Failure> {
-        self.kms.check_room_for(op)?;
+        self.core.check_room_for(op)?;
         let (region, source) = (self.name().region.clone(), self.source.clone());
         let input = Input::Json(Json::Null);
-        let call = Call::new(self.kms, op, caller, region, self.request_id, source, input);
+        let call = Call::new(
+            self.core,
+            op,
+            caller,
+            region,
+            self.request_id,
+            source,
+            input,
+        );
         parameters.extend(account.map(|id| ("accountUrl".to_owned(), self.account_url(id).into())));
         call.note_parameters(Value::Object(parameters));
         call.note_resource(endpoint_arn(self.name()));
@@ -274,7 +282,7 @@ async fn audited<T: Send>(
         Err(Error::Failure(Failure::Refused(refusal))) => refusal.clone(),
         Ok(_) | Err(Error::Failure(_)) => return result,
     };
-    if !quotas::count_refusal(call.kms, sender) {
+    if !quotas::count_refusal(call.core, sender) {
         return result;
     }
     match request::record(call, Err(refusal.into())).await {
@@ -287,9 +295,9 @@ fn not_found() -> Problem {
     Problem::malformed("This account has no such resource.").with_status(404)
 }
 
-fn with_nonces<T>(kms: &Kms, use_nonces: impl FnOnce(&mut Nonces) -> T) -> T {
-    let create = || Mutex::new(Nonces::new(&kms.env.random_bytes()));
-    let nonces = kms.extensions.get_or_insert_with(create);
+fn with_nonces<T>(core: &Core, use_nonces: impl FnOnce(&mut Nonces) -> T) -> T {
+    let create = || Mutex::new(Nonces::new(&core.env.random_bytes()));
+    let nonces = core.extensions.get_or_insert_with(create);
     let mut nonces = locked(&nonces);
     use_nonces(&mut nonces)
 }

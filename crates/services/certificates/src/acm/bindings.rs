@@ -95,7 +95,7 @@ impl Operation for CreateAcmeExternalAccountBinding {
         let derived = hash.and_then(|hash| hash.first_chunk().copied());
         let id = derived.map_or_else(|| uuid(&*env.random), uuid_of_hash);
         call.note_resource(child_arn(&endpoint, BINDING, &id));
-        let record = match resources::child(call.kms, &endpoint, &id)? {
+        let record = match resources::child(call.core, &endpoint, &id)? {
             Some(earlier) => earlier.record,
             None => {
                 let now = env.clock.now();
@@ -109,7 +109,7 @@ impl Operation for CreateAcmeExternalAccountBinding {
                     expires: input
                         .expiration
                         .as_ref()
-                        .map(|it| expiry(it, call.kms.later_time()))
+                        .map(|it| expiry(it, call.core.later_time()))
                         .transpose()?,
                     revoked: None,
                     last_used: None,
@@ -170,7 +170,7 @@ impl Operation for GetAcmeExternalAccountBindingCredentials {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let arn = request.input().acme_external_account_binding_arn.as_str();
         let record = resources::binding(request.call(), arn)?.record;
-        if !record.is_usable(request.kms().later_time()) {
+        if !record.is_usable(request.core().later_time()) {
             return Err(invalid("The binding is revoked or has expired. Create another.").into());
         }
         Ok(GetAcmeExternalAccountBindingCredentialsResponse {
@@ -198,7 +198,7 @@ impl Operation for ListAcmeExternalAccountBindings {
             .name;
         let (token, limit) = (input.next_token.as_ref(), input.max_results.map(|it| it.0));
         let page =
-            resources::page::<BindingRecord>(call.kms, &[endpoint.id.as_bytes()], token, limit)
+            resources::page::<BindingRecord>(call.core, &[endpoint.id.as_bytes()], token, limit)
                 .await?;
         let summaries = page
             .records
@@ -276,7 +276,7 @@ fn role_name(arn: &str) -> &str {
 fn role_of_binding(call: &Call<'_>, arn: &str) -> Result<NamedResource, Failure> {
     let arn = resources::binding(call, arn)?.record.role_arn;
     let name = EntityName::new(call.caller.account, role_name(&arn));
-    let role = call.kms.records.role(&name)?;
+    let role = call.core.records.role(&name)?;
     Ok(NamedResource {
         tags: role.map_or_else(Vec::new, |role| role.record.tags.clone()),
         shared: None,
@@ -288,12 +288,12 @@ fn role_of_binding(call: &Call<'_>, arn: &str) -> Result<NamedResource, Failure>
 /// and trusts the service.
 fn trusting_role(call: &Call<'_>, endpoint: &ResourceName, arn: &str) -> Result<String, Failure> {
     let role = call
-        .kms
+        .core
         .records
         .role(&EntityName::new(call.caller.account, role_name(arn)))?;
     let role = role.filter(|role| role_arn(call.region.partition(), &role.record.entity) == arn);
     let role = role.ok_or_else(|| invalid(format!("This account has no role {arn}.")))?;
-    match acme::is_trusted(call.kms, endpoint, &role)? {
+    match acme::is_trusted(call.core, endpoint, &role)? {
         true => Ok(role.record.entity.id.clone()),
         false => Err(invalid(format!(
             "The trust policy of {arn} must allow sts:AssumeRole for the service {PRINCIPAL}."

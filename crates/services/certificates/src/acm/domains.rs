@@ -18,9 +18,9 @@ use strongroom_base::id::uuid_of_hash;
 use strongroom_base::network::Network;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_pki::Issuer;
 use strongroom_pki::acme::is_host_name;
@@ -108,9 +108,9 @@ impl Operation for CreateAcmeDomainValidation {
         };
         let arn = child_arn(&record.endpoint, DOMAIN, &record.id);
         call.note_resource(arn.clone());
-        match resources::child::<DomainRecord>(call.kms, &record.endpoint, &record.id)? {
+        match resources::child::<DomainRecord>(call.core, &record.endpoint, &record.id)? {
             None => {
-                let found = authority::read(call.kms, &issuer)?;
+                let found = authority::read(call.core, &issuer)?;
                 let found = found.ok_or_else(|| invalid("The CA of this endpoint is deleted."))?;
                 check_issuable(&found.record.issuer()?, &record)
                     .map_err(|error| invalid(error.to_string()))?;
@@ -167,7 +167,7 @@ impl Operation for ListAcmeDomainValidations {
             .name;
         let (token, limit) = (input.next_token.as_ref(), input.max_results.map(|it| it.0));
         let page =
-            resources::page::<DomainRecord>(call.kms, &[endpoint.id.as_bytes()], token, limit)
+            resources::page::<DomainRecord>(call.core, &[endpoint.id.as_bytes()], token, limit)
                 .await?;
         let summaries = page
             .records
@@ -207,7 +207,7 @@ impl Operation for UpdateAcmeDomainValidation {
         }
         domain.record.updated = request.env().clock.now().into();
         let _guard = request
-            .kms()
+            .core()
             .locks
             .write(ISSUANCE_LOCK, &request.caller().account)
             .await;
@@ -237,11 +237,15 @@ impl Operation for DeleteAcmeDomainValidation {
 }
 
 /// Returns whether a domain validation of `endpoint` covers the identifier `name`.
-pub(super) fn is_approved(kms: &Kms, endpoint: &ResourceName, name: &str) -> Result<bool, Failure> {
+pub(super) fn is_approved(
+    core: &Core,
+    endpoint: &ResourceName,
+    name: &str,
+) -> Result<bool, Failure> {
     if let Ok(address) = name.parse::<IpAddr>() {
         for network in Network::containing(address) {
             let key = id(endpoint, &network.to_string());
-            let found = resources::child::<DomainRecord>(kms, endpoint, &key)?;
+            let found = resources::child::<DomainRecord>(core, endpoint, &key)?;
             if found.is_some_and(|stored| stored.record.scope.exact) {
                 return Ok(true);
             }
@@ -251,7 +255,7 @@ pub(super) fn is_approved(kms: &Kms, endpoint: &ResourceName, name: &str) -> Res
     let host = name.strip_prefix("*.").unwrap_or(name);
     let parents = std::iter::successors(Some(host), |host| Some(host.split_once('.')?.1));
     for domain in parents {
-        let found = resources::child::<DomainRecord>(kms, endpoint, &id(endpoint, domain))?;
+        let found = resources::child::<DomainRecord>(core, endpoint, &id(endpoint, domain))?;
         let Some(scope) = found.map(|stored| stored.record.scope) else {
             continue;
         };
@@ -270,13 +274,13 @@ pub(super) fn is_approved(kms: &Kms, endpoint: &ResourceName, name: &str) -> Res
 
 /// Errors: ValidationException if `issuer` allows no name of some validation of `endpoint`.
 pub(super) async fn require_all_issuable(
-    kms: &Kms,
+    core: &Core,
     endpoint: &ResourceName,
     issuer: &Issuer,
 ) -> Result<(), Failure> {
     let leading = [endpoint.id.as_bytes()];
     let read = |after: Option<&Cursor>, limit| {
-        kms.records
+        core.records
             .list_keyed::<DomainRecord>(&leading, after, limit)
     };
     let validations = scan::all(read).await?;

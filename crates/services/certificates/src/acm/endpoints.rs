@@ -15,12 +15,12 @@ use strongroom_base::id::uuid;
 use strongroom_core::access::authorize::{Authorized, Entity, Keys, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::locks::LockClass;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Cursor;
 
 use super::records::EndpointRecord;
@@ -43,11 +43,11 @@ const CREATION_LOCK: LockClass = LockClass("acm:endpoints");
 
 /// Builds AcmeEndpoint or AcmeEndpointSummary, which have the same members.
 macro_rules! describe {
-    ($shape:ident, $kms:expr, $record:expr) => {{
+    ($shape:ident, $core:expr, $record:expr) => {{
         let record: &EndpointRecord = $record;
         $shape {
             acme_endpoint_arn: Some(endpoint_arn(&record.name).into()),
-            endpoint_url: resources::public_url($kms, &record.name, "directory").map(Into::into),
+            endpoint_url: resources::public_url($core, &record.name, "directory").map(Into::into),
             status: Some(AcmeEndpointStatus::Active),
             authorization_behavior: Some(AcmeAuthorizationBehavior::PreApproved),
             contact: Some(match record.requires_contact {
@@ -103,7 +103,7 @@ impl Operation for CreateAcmeEndpoint {
         let account = request.caller().account;
         let (_guard, request) = lock_and_reauthorize(request, CREATION_LOCK, &account).await?;
         let (call, input) = (request.call(), request.input());
-        if call.kms.settings.acme_url.is_none() {
+        if call.core.settings.acme_url.is_none() {
             return Err(invalid(
                 "This server has no ACME listener. Add [acme] to its configuration, or pass --acme \
                  to `strongroom dev`.",
@@ -124,7 +124,7 @@ impl Operation for CreateAcmeEndpoint {
             former_authorities: None,
         };
         lifetime::seconds(&record.tags, &issuer)?;
-        let earlier = admit(call.kms, &record).await?;
+        let earlier = admit(call.core, &record).await?;
         let arn = endpoint_arn(earlier.as_ref().unwrap_or(&record.name));
         call.note_resource(arn.clone());
         if earlier.is_none() {
@@ -151,7 +151,7 @@ impl Operation for DescribeAcmeEndpoint {
         let arn = request.input().acme_endpoint_arn.as_str();
         let record = resources::endpoint(request.call(), arn)?.record;
         Ok(DescribeAcmeEndpointResponse {
-            acme_endpoint: Some(describe!(AcmeEndpoint, request.kms(), &record)),
+            acme_endpoint: Some(describe!(AcmeEndpoint, request.core(), &record)),
         })
     }
 }
@@ -168,14 +168,14 @@ impl Operation for ListAcmeEndpoints {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let scope = scope(&request.caller().account, &request.call().region);
         let (token, limit) = (input.next_token.as_ref(), input.max_results.map(|it| it.0));
-        let page = resources::page::<EndpointRecord>(kms, &scope, token, limit).await?;
+        let page = resources::page::<EndpointRecord>(core, &scope, token, limit).await?;
         let summaries = page
             .records
             .iter()
-            .map(|it| describe!(AcmeEndpointSummary, kms, it));
+            .map(|it| describe!(AcmeEndpointSummary, core, it));
         Ok(ListAcmeEndpointsResponse {
             acme_endpoints: Some(AcmeEndpointList(summaries.collect())),
             next_token: page.next.map(Into::into),
@@ -205,7 +205,7 @@ impl Operation for UpdateAcmeEndpoint {
         }
         endpoint.record.updated = request.env().clock.now().into();
         let _guard = request
-            .kms()
+            .core()
             .locks
             .write(ISSUANCE_LOCK, &request.caller().account)
             .await;
@@ -241,7 +241,7 @@ pub(super) async fn delete<O: Operation>(
     if let Some(resource) = Resource::read(request.call(), arn)? {
         request.call().note_resource(arn.to_owned());
         let _guard = request
-            .kms()
+            .core()
             .locks
             .write(ISSUANCE_LOCK, &request.caller().account)
             .await;
@@ -269,7 +269,7 @@ pub(super) fn check_tags(list: Option<&TagList>) -> Result<(), Refusal> {
 pub(super) fn active_authority(call: &Call<'_>, arn: &str) -> Result<AuthorityRecord, Failure> {
     let record = authority::find(call, arn).map_err(as_invalid)?.record;
     record
-        .require_status(call.kms, &[Active])
+        .require_status(call.core, &[Active])
         .map_err(as_invalid)?;
     Ok(record)
 }
@@ -299,10 +299,10 @@ fn key_algorithms(authority: &CertificateAuthority) -> Result<Option<Vec<String>
 
 /// Returns the endpoint that an identical request has created, if any. Errors:
 /// ServiceQuotaExceededException.
-async fn admit(kms: &Kms, record: &EndpointRecord) -> Result<Option<ResourceName>, Failure> {
+async fn admit(core: &Core, record: &EndpointRecord) -> Result<Option<ResourceName>, Failure> {
     let scope = scope(&record.name.account, &record.name.region);
     let read = |after: Option<&Cursor>, limit| {
-        kms.records
+        core.records
             .list_keyed::<EndpointRecord>(&scope, after, limit)
     };
     let existing = scan::all(read).await?;

@@ -13,7 +13,7 @@ pub(super) const REVOKED: Declaration =
     Declaration::new(Unusable, |subject| describe(subject, "was revoked"));
 pub(super) const ENDPOINT_DELETED: Declaration = Declaration::new(Destroyed, |subject| {
     // The deletion of an endpoint that does not exist succeeds, and commits nothing.
-    subject.kms?;
+    subject.core?;
     let id = last_part(subject.arn());
     let sentence = format!(
         "The ACME endpoint {id} was deleted. Its clients can no longer renew certificates."
@@ -22,6 +22,6 @@ pub(super) const ENDPOINT_DELETED: Declaration = Declaration::new(Destroyed, |su
 });
 
 fn describe(subject: &Subject<'_>, event: &str) -> Option<Description> {
-    let der = store::der(subject.kms?, subject.arn());
+    let der = store::der(subject.core?, subject.arn());
     Some(of_certificate(subject, der, event))
 }

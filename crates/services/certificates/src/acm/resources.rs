@@ -8,9 +8,9 @@ use strongroom_core::access::authorize::{
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{Stored, TagRecord};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_pki::Template;
 
@@ -49,8 +49,8 @@ impl Resource {
         let name = &endpoint.record.name;
         Ok(match rest.split('/').collect::<Vec<_>>()[..] {
             [""] => Some(Self::Endpoint(endpoint)),
-            ["", DOMAIN, id] => child(call.kms, name, id)?.map(Self::Domain),
-            ["", BINDING, id] => child(call.kms, name, id)?.map(Self::Binding),
+            ["", DOMAIN, id] => child(call.core, name, id)?.map(Self::Domain),
+            ["", BINDING, id] => child(call.core, name, id)?.map(Self::Binding),
             _ => None,
         })
     }
@@ -114,16 +114,16 @@ pub(super) fn binding(call: &Call<'_>, arn: &str) -> Result<Stored<BindingRecord
 
 /// Reads a record of `endpoint`.
 pub(super) fn child<R: Keyed>(
-    kms: &Kms,
+    core: &Core,
     endpoint: &ResourceName,
     id: &str,
 ) -> Result<Option<Stored<R>>, Failure> {
-    kms.records.keyed(&[endpoint.id.as_bytes(), id.as_bytes()])
+    core.records.keyed(&[endpoint.id.as_bytes(), id.as_bytes()])
 }
 
 /// Returns whether `endpoint` is deleted.
-pub(super) fn is_orphan(kms: &Kms, endpoint: &ResourceName) -> Result<bool, Failure> {
-    Ok(kms
+pub(super) fn is_orphan(core: &Core, endpoint: &ResourceName) -> Result<bool, Failure> {
+    Ok(core
         .records
         .keyed::<EndpointRecord>(&endpoint.parts())?
         .is_none())
@@ -137,18 +137,18 @@ pub(super) async fn create<O: Operation, R: Keyed>(
     let charge = Charge::of(request.caller().account, record);
     let charge = charge.refused_as(CertificateException::ServiceQuotaExceeded);
     let commit = request.commit(Changes::default().insert(record));
-    charge.commit(request.kms(), commit).await
+    charge.commit(request.core(), commit).await
 }
 
 /// Reads one page of a list. Errors: ValidationException.
 pub(super) async fn page<R: Keyed>(
-    kms: &Kms,
+    core: &Core,
     leading: &[&[u8]],
     token: Option<&Text>,
     limit: Option<i32>,
 ) -> Result<Page<R>, Failure> {
     let (token, limit) = (token.map(Text::as_str), limit.unwrap_or(PAGE_SIZE_DEFAULT));
-    let page = pagination::page(kms, leading, token, limit).await?;
+    let page = pagination::page(core, leading, token, limit).await?;
     Ok(page.ok_or_else(|| invalid("NextToken does not belong to this list."))?)
 }
 
@@ -171,8 +171,8 @@ pub(super) fn url(base_url: &str, endpoint: &ResourceName, resource: &str) -> St
 }
 
 /// As [`url`], for this server's ACME listener, if it has one.
-pub(super) fn public_url(kms: &Kms, endpoint: &ResourceName, resource: &str) -> Option<String> {
-    let base_url = kms.settings.acme_url.as_deref()?;
+pub(super) fn public_url(core: &Core, endpoint: &ResourceName, resource: &str) -> Option<String> {
+    let base_url = core.settings.acme_url.as_deref()?;
     Some(url(base_url, endpoint, resource))
 }
 
@@ -252,7 +252,7 @@ fn enclosing_endpoint<'a>(
         return Ok(None);
     };
     Ok(call
-        .kms
+        .core
         .records
         .keyed(&name.parts())?
         .map(|endpoint| (endpoint, rest)))

@@ -84,17 +84,17 @@ async fn apply_settings(
     let current = authority::arn(&endpoint.authority);
     let record = endpoints::active_authority(call, target.unwrap_or(&current))?;
     lifetime::seconds(&endpoint.tags, &record)?;
-    endpoint.updated = call.kms.env.clock.now().into();
+    endpoint.updated = call.core.env.clock.now().into();
     if record.name == endpoint.authority {
         return Ok(());
     }
-    if let Some(old) = authority::read(call.kms, &endpoint.authority)? {
+    if let Some(old) = authority::read(call.core, &endpoint.authority)? {
         lifetime::check_move(&endpoint.tags, &old.record, &record)?;
     }
-    keys::usable(call.kms, &record).map_err(endpoints::as_invalid)?;
-    let issuer = record.active_issuer(call.kms).await;
+    keys::usable(call.core, &record).map_err(endpoints::as_invalid)?;
+    let issuer = record.active_issuer(call.core).await;
     let issuer = issuer.map_err(endpoints::as_invalid)?;
-    domains::require_all_issuable(call.kms, &endpoint.name, &issuer).await?;
+    domains::require_all_issuable(call.core, &endpoint.name, &issuer).await?;
     let former = endpoint.former_authorities.get_or_insert_default();
     former.retain(|id| *id != record.name.id);
     former.insert(0, endpoint.authority.id.clone());

@@ -19,8 +19,8 @@ use strongroom_base::{UnixMillis, hex};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::keys::life_cycle::end_of_window;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 
 use super::authority::{self, Authority};
 use super::queries::scope;
@@ -56,8 +56,8 @@ impl Operation for DescribeCertificateAuthority {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let arn = request.input().certificate_authority_arn.as_str();
         let authority = authority::find(request.call(), arn)?;
-        let is_lacking = !request.kms().settings.has_crl_listener;
-        let key_obstacle = match keys::usable(request.kms(), &authority.record) {
+        let is_lacking = !request.core().settings.has_crl_listener;
+        let key_obstacle = match keys::usable(request.core(), &authority.record) {
             Ok(_) => None,
             Err(Failure::Refused(refusal)) => {
                 Some(Text::from(refusal.message.as_deref().unwrap_or_default()))
@@ -68,7 +68,7 @@ impl Operation for DescribeCertificateAuthority {
             }
         };
         Ok(Description {
-            certificate_authority: describe(request.kms(), &authority.record)?,
+            certificate_authority: describe(request.core(), &authority.record)?,
             lacks_crl_listener: is_lacking.then_some(LacksCrlListener(true)),
             key_obstacle,
         })
@@ -87,11 +87,11 @@ impl Operation for ListCertificateAuthorities {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let scope = scope(&request.caller().account, &request.call().region);
         let token = input.next_token.as_ref().map(|token| token.as_str());
         let limit = input.max_results.map_or(PAGE_SIZE_DEFAULT, |limit| limit.0);
-        let page = pagination::page::<AuthorityRecord>(kms, &scope, token, limit).await?;
+        let page = pagination::page::<AuthorityRecord>(core, &scope, token, limit).await?;
         let mut page = page.ok_or_else(invalid_token)?;
         if input.resource_owner == Some(ResourceOwner::OtherAccounts) {
             (page.records, page.next) = (Vec::new(), None);
@@ -99,8 +99,8 @@ impl Operation for ListCertificateAuthorities {
         let listed = page
             .records
             .iter()
-            .filter(|record| !record.is_purgeable(kms));
-        let listed = listed.map(|record| describe(kms, record));
+            .filter(|record| !record.is_purgeable(core));
+        let listed = listed.map(|record| describe(core, record));
         Ok(ListCertificateAuthoritiesResponse {
             certificate_authorities: Some(CertificateAuthorities(
                 listed.collect::<Result<_, _>>()?,
@@ -133,10 +133,10 @@ impl Operation for UpdateCertificateAuthority {
         let mut authority =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?;
         let record = &mut authority.record;
-        record.require_status_or(request.kms(), &[Active, Disabled], text::CANNOT_UPDATE)?;
+        record.require_status_or(request.core(), &[Active, Disabled], text::CANNOT_UPDATE)?;
         // Only disabling may use the store's reserve, so repeated calls cannot exhaust it.
         if record.is_disabled || input.status != Some(Disabled) {
-            request.kms().check_room()?;
+            request.core().check_room()?;
         }
         if let Some(revocation) = &input.revocation_configuration {
             record.crl = crls::settings(Some(revocation))?;
@@ -166,17 +166,17 @@ impl Operation for DeleteCertificateAuthority {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let mut authority =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?;
         let allowed = [Disabled, Expired, PendingCertificate];
         authority
             .record
-            .require_status_or(kms, &allowed, text::CANNOT_DELETE)?;
+            .require_status_or(core, &allowed, text::CANNOT_DELETE)?;
         let days = input.permanent_deletion_time_in_days;
         let days = days.map_or(RESTORATION_DAYS_DEFAULT, |days| days.0.unsigned_abs());
-        authority.record.restorable_until = Some(end_of_window(kms, days));
-        let release = keys::release(kms, &authority.record)?;
+        authority.record.restorable_until = Some(end_of_window(core, days));
+        let release = keys::release(core, &authority.record)?;
         save_with(&request, authority, release).await
     }
 }
@@ -195,7 +195,9 @@ impl Operation for RestoreCertificateAuthority {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let arn = request.input().certificate_authority_arn.as_str();
         let mut authority = authority::find(request.call(), arn)?;
-        authority.record.require_status(request.kms(), &[Deleted])?;
+        authority
+            .record
+            .require_status(request.core(), &[Deleted])?;
         if authority.record.unused_since.is_some() {
             return Err(invalid_state(
                 "The CA released its adopted key when it was deleted. Create another CA.",
@@ -232,7 +234,7 @@ pub(super) fn invalid_token() -> Failure {
     )
 }
 
-fn describe(kms: &Kms, record: &AuthorityRecord) -> Result<CertificateAuthority, Failure> {
+fn describe(core: &Core, record: &AuthorityRecord) -> Result<CertificateAuthority, Failure> {
     let issuer = record.expires.map(|_| record.issuer()).transpose()?;
     let time = |seconds: i64| TStamp(UnixMillis(seconds.saturating_mul(1000)));
     Ok(CertificateAuthority {
@@ -245,7 +247,7 @@ fn describe(kms: &Kms, record: &AuthorityRecord) -> Result<CertificateAuthority,
             false => CertificateAuthorityType::Subordinate,
         }),
         serial: issuer.as_ref().map(|it| hex::encode(&it.serial).into()),
-        status: Some(record.status(kms.later_time())),
+        status: Some(record.status(core.later_time())),
         not_before: issuer.as_ref().map(|it| time(it.validity.not_before)),
         not_after: issuer.as_ref().map(|it| time(it.validity.not_after)),
         certificate_authority_configuration: Some(record.configuration()?),

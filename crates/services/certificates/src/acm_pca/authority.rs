@@ -12,8 +12,8 @@ use strongroom_core::access::authorize::{
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::signature::Curve;
 use strongroom_pki::validity::rfc3339;
 use strongroom_pki::{Csr, Issuer, KeyType, Serial, SignatureAlgorithm};
@@ -81,9 +81,9 @@ pub(crate) fn find(call: &Call<'_>, arn: &str) -> Result<Authority, Failure> {
 }
 
 /// Reads a CA, unless its restoration period is over.
-pub(crate) fn read(kms: &Kms, name: &ResourceName) -> Result<Option<Authority>, Failure> {
-    let stored = kms.records.keyed::<AuthorityRecord>(&name.parts())?;
-    Ok(stored.filter(|stored| !stored.record.is_purgeable(kms)))
+pub(crate) fn read(core: &Core, name: &ResourceName) -> Result<Option<Authority>, Failure> {
+    let stored = core.records.keyed::<AuthorityRecord>(&name.parts())?;
+    Ok(stored.filter(|stored| !stored.record.is_purgeable(core)))
 }
 
 /// Returns whether the caller has `action` on a CA of its account, in any Region.
@@ -133,7 +133,7 @@ pub(super) fn parse_arn(arn: &str) -> Option<ResourceName> {
 fn own(call: &Call<'_>, arn: &str) -> Result<Option<Authority>, Failure> {
     match parse_arn(arn) {
         Some(name) if name.account == call.caller.account && name.region == call.region => {
-            read(call.kms, &name)
+            read(call.core, &name)
         }
         _ => Ok(None),
     }
@@ -174,10 +174,10 @@ impl AuthorityRecord {
     /// Errors: InvalidStateException unless its status is one of `allowed`.
     pub(crate) fn require_status(
         &self,
-        kms: &Kms,
+        core: &Core,
         allowed: &[CertificateAuthorityStatus],
     ) -> Result<(), Failure> {
-        match self.status_mismatch(kms, allowed) {
+        match self.status_mismatch(core, allowed) {
             None => Ok(()),
             Some(cause) if self.restorable_until.is_none() => Err(invalid_state(cause)),
             Some(cause) => Err(invalid_state(format!("{} {cause}", text::DELETED))),
@@ -187,18 +187,22 @@ impl AuthorityRecord {
     /// As [`Self::require_status`], for an operation whose message AWS begins with `summary`.
     pub(crate) fn require_status_or(
         &self,
-        kms: &Kms,
+        core: &Core,
         allowed: &[CertificateAuthorityStatus],
         summary: &str,
     ) -> Result<(), Failure> {
-        match self.status_mismatch(kms, allowed) {
+        match self.status_mismatch(core, allowed) {
             None => Ok(()),
             Some(cause) => Err(invalid_state(format!("{summary} {cause}"))),
         }
     }
 
-    fn status_mismatch(&self, kms: &Kms, allowed: &[CertificateAuthorityStatus]) -> Option<String> {
-        let status = self.status(kms.later_time());
+    fn status_mismatch(
+        &self,
+        core: &Core,
+        allowed: &[CertificateAuthorityStatus],
+    ) -> Option<String> {
+        let status = self.status(core.later_time());
         if allowed.contains(&status) {
             return None;
         }
@@ -213,10 +217,10 @@ impl AuthorityRecord {
 
     /// Returns it as the issuer of certificates other than its own. Errors: InvalidStateException
     /// unless it is active, and its path is already valid and not revoked.
-    pub(crate) async fn active_issuer(&self, kms: &Kms) -> Result<Issuer, Failure> {
-        self.require_status(kms, &[CertificateAuthorityStatus::Active])?;
+    pub(crate) async fn active_issuer(&self, core: &Core) -> Result<Issuer, Failure> {
+        self.require_status(core, &[CertificateAuthorityStatus::Active])?;
         let issuer = self.issuer()?;
-        if kms.env.clock.now().seconds() < issuer.validity.not_before {
+        if core.env.clock.now().seconds() < issuer.validity.not_before {
             let start = rfc3339(issuer.validity.not_before);
             return Err(invalid_state(format!(
                 "{} The certificate of {} is not valid before {start}.",
@@ -224,7 +228,7 @@ impl AuthorityRecord {
                 issuer.last_to_begin()
             )));
         }
-        match revoked_path::find(kms, &self.name, &issuer).await? {
+        match revoked_path::find(core, &self.name, &issuer).await? {
             Some(subject) => Err(invalid_state(format!(
                 "{} The certificate of {subject} is revoked. The CA issues nothing until you \
                  import a certificate and chain without it.",
@@ -234,9 +238,9 @@ impl AuthorityRecord {
         }
     }
 
-    pub(super) fn is_purgeable(&self, kms: &Kms) -> bool {
+    pub(super) fn is_purgeable(&self, core: &Core) -> bool {
         self.restorable_until
-            .is_some_and(|end| kms.is_window_over(end))
+            .is_some_and(|end| core.is_window_over(end))
     }
 
     pub(crate) fn configuration(&self) -> Result<CertificateAuthorityConfiguration, Failure> {

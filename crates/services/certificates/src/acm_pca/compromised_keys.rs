@@ -9,10 +9,10 @@ use strongroom_aws::acm_pca::RevocationReason;
 use strongroom_aws::error::CertificateException;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::{Failure, refuse_with, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::scan::Listed;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::{Csr, Serial, Summary};
 use strongroom_store::{Cursor, Table};
 
@@ -31,11 +31,11 @@ struct CompromisedKeys {
 }
 
 /// Errors: MalformedCSRException if a CA of `account` has revoked the key of `csr` as compromised.
-pub(super) async fn refuse(kms: &Kms, account: AccountId, csr: &Csr) -> Result<(), Failure> {
+pub(super) async fn refuse(core: &Core, account: AccountId, csr: &Csr) -> Result<(), Failure> {
     let key = csr.key_hash()?;
-    let view = kms.records.view::<CompromisedKeys>(&()).await?;
+    let view = core.records.view::<CompromisedKeys>(&()).await?;
     for (authority, _) in view.by_key.get(&key).into_iter().flatten() {
-        let issuer = kms.records.authority_name(authority)?;
+        let issuer = core.records.authority_name(authority)?;
         if issuer.is_some_and(|issuer| issuer.account == account) {
             let message = "A certificate with this key was revoked as compromised, so the key is \
                            not certified again. Generate a new key.";

@@ -91,7 +91,7 @@ impl Operation for CreateCertificateAuthority {
 
     async fn run(request: Request<'_>) -> Result<Self::Output, Failure> {
         let needs_listener = request.input().require_crl_listener.as_ref();
-        if needs_listener.is_some_and(|it| it.0) && !request.kms().settings.has_crl_listener {
+        if needs_listener.is_some_and(|it| it.0) && !request.core().settings.has_crl_listener {
             let message = "The server has no CRL listener, so clients could not fetch the CRL. Add \
                            a [crl] table to its configuration, or pass --crl to `strongroom dev`. \
                            For a CA without a CRL, pass --no-crl.";
@@ -155,7 +155,7 @@ async fn admit(
     record: &AuthorityRecord,
 ) -> Result<Option<AuthorityRecord>, Failure> {
     let (records, scope) = (
-        &request.kms().records,
+        &request.core().records,
         scope(&record.name.account, &record.name.region),
     );
     let read =
@@ -181,13 +181,13 @@ async fn with_generated_key(
     record: AuthorityRecord,
     spec: KeySpec,
 ) -> Result<CreateCertificateAuthorityResponse, Failure> {
-    let kms = request.kms();
-    kms.take_room_for_key(record.name.account, &record.name.region)
+    let core = request.core();
+    core.take_room_for_key(record.name.account, &record.name.region)
         .await?;
     let mut key = keys::blank_record(&record, spec);
-    material::turn(kms, spec).await?;
-    let _making = kms.making_token();
-    let generated = material::generate(kms, &key).await?;
+    material::turn(core, spec).await?;
+    let _making = core.making_token();
+    let generated = material::generate(core, &key).await?;
     key.materials.push(generated);
     material::require_wanted(spec)?;
     let changes = creation(&key, None);
@@ -201,15 +201,15 @@ async fn with_adopted_key(
 ) -> Result<CreateCertificateAuthorityResponse, Failure> {
     let key = request.key_at(KEY_TARGET)?;
     keys::require_signer(request.call(), key)?;
-    keys::require_adoptable(request.kms(), key, spec)?;
-    keys::require_usable(request.kms(), key)?;
+    keys::require_adoptable(request.core(), key, spec)?;
+    keys::require_usable(request.core(), key)?;
     record.key = key.name.id.clone();
     let is_first = key.record.certificate_authority.is_none();
     record.unused_since = is_first.then_some(record.created);
     let mut reserved = key.record.clone();
     reserved.certificate_authority = Some(record.name.id.clone());
     let changes = Changes::default().put_key(Expect::At(key.version), &reserved);
-    keys::wait_to_sign(request.kms(), key).await?;
+    keys::wait_to_sign(request.core(), key).await?;
     commit(request, record, key, changes).await
 }
 
@@ -220,20 +220,20 @@ async fn commit(
     key: &Key,
     changes: Changes,
 ) -> Result<CreateCertificateAuthorityResponse, Failure> {
-    let (kms, configuration) = (
-        request.kms(),
+    let (core, configuration) = (
+        request.core(),
         &request.input().certificate_authority_configuration,
     );
-    let public_key = keys::public_key(kms, key).await?;
+    let public_key = keys::public_key(core, key).await?;
     let csr = Csr::draft(configuration, &public_key, record.default_algorithm()?)?;
-    record.csr = keys::sign(kms, key, &csr).await?;
+    record.csr = keys::sign(core, key, &csr).await?;
     // An imported RSA key may have an exponent that no CSR is accepted with.
     Csr::from_der(&record.csr).map_err(|error| invalid_args(error.to_string()))?;
     let response = respond(request, &record);
     request.call().note_key(key);
     let commit = request.commit(changes.insert(&record).insert(&record.name));
     Charge::of(record.name.account, &record)
-        .commit(kms, commit)
+        .commit(core, commit)
         .await?;
     Ok(response)
 }

@@ -7,9 +7,9 @@ use std::ops::ControlFlow;
 use strongroom_aws::acm_pca::RevocationReason;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::crl::Entry;
 use strongroom_store::Cursor;
 
@@ -37,11 +37,11 @@ impl Entries {
     /// Updates the entries for a CRL that is valid for `lifetime` seconds.
     pub(super) async fn update(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         authority: &Authority,
         lifetime: i64,
     ) -> Result<(), Failure> {
-        let (records, id) = (&kms.records, authority.record.name.id.as_str());
+        let (records, id) = (&core.records, authority.record.name.id.as_str());
         let revision = records.revision(id);
         // If this update fails, the next one reads everything.
         let earlier = self.read.take().filter(|it| it.0 == authority.version);
@@ -68,7 +68,7 @@ impl Entries {
         // RFC 5280 §3.3: an entry stays for one CRL after its certificate expires. The sweep
         // deletes its record after RETENTION, which caps that time.
         let oldest =
-            retention_time(kms).seconds() - lifetime.min(RETENTION.as_secs().cast_signed());
+            retention_time(core).seconds() - lifetime.min(RETENTION.as_secs().cast_signed());
         self.by_serial.retain(|_, it| it.expires >= oldest);
         self.read = Some((authority.version, revision));
         Ok(())

@@ -14,10 +14,10 @@ use strongroom_aws::acm_pca::{
 use strongroom_aws::error::Refusal;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::queue::Party;
 use strongroom_core::threads::scope;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::crl;
 use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
 
@@ -117,27 +117,27 @@ pub(super) fn url(authority: &AuthorityRecord) -> Option<String> {
 }
 
 /// Returns the CRL of the CA with this id, if there is such a CA and it publishes one.
-pub async fn of_id(kms: &Kms, id: &str) -> Result<Option<Crl>, Failure> {
-    let Some(name) = kms.records.authority_name(id)? else {
+pub async fn of_id(core: &Core, id: &str) -> Result<Option<Crl>, Failure> {
+    let Some(name) = core.records.authority_name(id)? else {
         return Ok(None);
     };
-    let Some(authority) = authority::read(kms, &name)? else {
+    let Some(authority) = authority::read(core, &name)? else {
         return Ok(None);
     };
     // Anyone may ask, but only the CA's account and time make a CRL outdated. As a revocation, the
     // build does not keep its slot locked behind the account's ordinary calls.
-    let building = pin!(current(kms, &authority, SameSecond::Wait));
+    let building = pin!(current(core, &authority, SameSecond::Wait));
     scope::run(Party::Revocations(name.account), building).await
 }
 
 /// Returns the CRL of `authority`, if it publishes one. While its key is unusable, the last CRL is
 /// returned until that expires.
 pub(super) async fn current(
-    kms: &Kms,
+    core: &Core,
     authority: &Authority,
     same_second: SameSecond,
 ) -> Result<Option<Crl>, Failure> {
-    let (crls, record) = (kms.extensions.get::<Crls>(), &authority.record);
+    let (crls, record) = (core.extensions.get::<Crls>(), &authority.record);
     let is_published = !record.path.is_empty() && record.restorable_until.is_none();
     let Some(settings) = record.crl.as_ref().filter(|_| is_published) else {
         locked(&crls.0).remove(&record.name.id);
@@ -145,21 +145,21 @@ pub(super) async fn current(
     };
     let slot = Arc::clone(locked(&crls.0).entry(record.name.id.clone()).or_default());
     // Read before the wait, so that requests that arrive during one build share the next.
-    let inputs = Inputs::of(kms, authority);
+    let inputs = Inputs::of(core, authority);
     let mut slot = slot.lock().await;
     let Slot { latest, entries } = &mut *slot;
-    let now = kms.env.clock.now().seconds();
+    let now = core.env.clock.now().seconds();
     if latest.as_ref().is_some_and(|crl| crl.is_fresh(inputs, now)) {
         return Ok(latest.clone());
     }
     if latest.as_ref().is_some_and(|crl| crl.signed() == now) {
         match same_second {
-            SameSecond::Wait => wait_until_after(kms, now).await,
+            SameSecond::Wait => wait_until_after(core, now).await,
             SameSecond::Keep => return Ok(latest.clone()),
         }
     }
     let previous_number = latest.as_ref().map_or(0, |crl| crl.number);
-    match build(kms, authority, settings, entries, previous_number).await {
+    match build(core, authority, settings, entries, previous_number).await {
         Ok(crl) => *latest = Some(crl),
         Err(Failure::Refused(_)) if latest.as_ref().is_some_and(|it| now < it.period.not_after) => {
         }
@@ -169,10 +169,10 @@ pub(super) async fn current(
 }
 
 impl Inputs {
-    fn of(kms: &Kms, authority: &Authority) -> Self {
+    fn of(core: &Core, authority: &Authority) -> Self {
         Self {
             version: authority.version,
-            revision: kms.records.revision(&authority.record.name.id),
+            revision: core.records.revision(&authority.record.name.id),
         }
     }
 }
@@ -196,28 +196,28 @@ impl Crl {
 }
 
 async fn build(
-    kms: &Kms,
+    core: &Core,
     authority: &Authority,
     settings: &CrlSettingsRecord,
     entries: &mut Entries,
     previous_number: u128,
 ) -> Result<Crl, Failure> {
     let record = &authority.record;
-    let key = keys::usable(kms, record)?;
-    let inputs = Inputs::of(kms, authority);
+    let key = keys::usable(core, record)?;
+    let inputs = Inputs::of(core, authority);
     // Nodes share no counter, so the number is the time, with random low bits against ties.
-    let started = u128::from(kms.env.clock.now().0.unsigned_abs());
-    let number = (started << 32) | u128::from(u32::from_be_bytes(kms.env.random_bytes()));
+    let started = u128::from(core.env.clock.now().0.unsigned_abs());
+    let number = (started << 32) | u128::from(u32::from_be_bytes(core.env.random_bytes()));
     let number = number.max(previous_number + 1);
     let lifetime = i64::from(settings.days) * DAY_SECONDS;
-    entries.update(kms, authority, lifetime).await?;
+    entries.update(core, authority, lifetime).await?;
     // Another node may have signed a CRL earlier in the second of the newest revocation.
-    let second = kms.env.clock.now().seconds();
-    if kms.nodes().is_some() && entries.iter().any(|entry| entry.revoked_at == second) {
-        wait_until_after(kms, second).await;
-        entries.update(kms, authority, lifetime).await?;
+    let second = core.env.clock.now().seconds();
+    if core.nodes().is_some() && entries.iter().any(|entry| entry.revoked_at == second) {
+        wait_until_after(core, second).await;
+        entries.update(core, authority, lifetime).await?;
     }
-    let now = kms.env.clock.now().seconds();
+    let now = core.env.clock.now().seconds();
     let period = Period {
         not_before: now - BACKDATING_SECONDS,
         not_after: now + lifetime,
@@ -231,8 +231,8 @@ async fn build(
     let encoded = encoding.await.map_err(|_| Cause::Task("encoding a CRL"))?;
     let (digest, unsigned, returned) = encoded.ok_or(Cause::Encoding("a CRL"))?;
     *entries = returned;
-    keys::wait_to_sign(kms, &key).await?;
-    let signature = keys::sign_digest(kms, &key, algorithm, &digest).await?;
+    keys::wait_to_sign(core, &key).await?;
+    let signature = keys::sign_digest(core, &key, algorithm, &digest).await?;
     let der = unsigned.with_signature(&signature);
     Ok(Crl {
         der: der.map_err(|_| Cause::Encoding("a CRL"))?.into(),
@@ -242,8 +242,8 @@ async fn build(
     })
 }
 
-async fn wait_until_after(kms: &Kms, second: i64) {
-    tokio::time::sleep(UnixMillis((second + 1) * 1000).since(kms.env.clock.now())).await;
+async fn wait_until_after(core: &Core, second: i64) {
+    tokio::time::sleep(UnixMillis((second + 1) * 1000).since(core.env.clock.now())).await;
 }
 
 fn enabled_settings(crl: &CrlConfiguration) -> Result<CrlSettingsRecord, Refusal> {

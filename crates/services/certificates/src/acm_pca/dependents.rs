@@ -22,7 +22,7 @@ pub(super) const AUTHORITIES: Kind = Kind {
 };
 
 fn visit(search: &mut Search<'_>, authority: AuthorityRecord) -> Result<(), Failure> {
-    let note = match authority.status(search.kms.env.clock.now()) {
+    let note = match authority.status(search.core.env.clock.now()) {
         Status::Deleted => Some("deleted, but restorable"),
         Status::Expired => Some("expired"),
         _ => None,

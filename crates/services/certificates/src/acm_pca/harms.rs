@@ -98,17 +98,17 @@ fn serial_of<'s>(subject: &'s Subject<'_>) -> Option<&'s str> {
 
 /// Returns the certificate with the call's serial number in DER.
 fn issued(subject: &Subject<'_>) -> Option<Vec<u8>> {
-    let (kms, serial) = (subject.kms?, serial_of(subject)?);
+    let (core, serial) = (subject.core?, serial_of(subject)?);
     let serial = Serial(crl::serial_number(serial)?.try_into().ok()?);
     let issuer = authority::parse_arn(subject.arn())?;
-    Some(kms.records.certificate(&issuer.id, serial).ok()??.der)
+    Some(core.records.certificate(&issuer.id, serial).ok()??.der)
 }
 
 /// Returns the ARN of the call's CA, and its subject or else its ID.
 fn authority_of<'s>(subject: &'s Subject<'_>) -> Option<(&'s str, String)> {
     let arn = subject.parameter("certificateAuthorityArn")?;
     let read = || {
-        let stored = authority::read(subject.kms?, &authority::parse_arn(arn)?).ok()??;
+        let stored = authority::read(subject.core?, &authority::parse_arn(arn)?).ok()??;
         Some(shortened(&stored.record.issuer().ok()?.subject()))
     };
     Some((arn, read().unwrap_or_else(|| last_part(arn).to_owned())))

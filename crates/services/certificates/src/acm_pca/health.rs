@@ -3,7 +3,7 @@
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding};
 
 use super::crls::Crl;
@@ -13,10 +13,10 @@ use super::records::AuthorityRecord;
 const RENEW: &str = "import a new certificate for the CA, or retire the CA by deleting it";
 
 /// Reports the expiry of a CA that is neither disabled nor deleted.
-pub(super) fn of_authority(kms: &Kms, authority: &AuthorityRecord) -> Option<Finding> {
+pub(super) fn of_authority(core: &Core, authority: &AuthorityRecord) -> Option<Finding> {
     let is_in_use = !authority.is_disabled && authority.restorable_until.is_none();
     let end = UnixMillis::from(authority.expires.filter(|_| is_in_use)?);
-    let (condition, verb) = match kms.later_time() {
+    let (condition, verb) = match core.later_time() {
         now if end < now => (Condition::CaExpired, "expired"),
         now if end <= now.plus(EXPIRY_NOTICE) => (Condition::CaExpiring, "expires"),
         _ => return None,
@@ -30,13 +30,13 @@ pub(super) fn of_authority(kms: &Kms, authority: &AuthorityRecord) -> Option<Fin
 /// Reports the outcome of a refresh that began at `started`. CRLs live for days, so one is reported
 /// when it cannot be renewed, rather than when it is about to expire.
 pub(super) fn of_crl(
-    kms: &Kms,
+    core: &Core,
     authority: &AuthorityRecord,
     refreshed: &Result<Option<Crl>, Failure>,
     started: UnixMillis,
 ) -> Option<Finding> {
     let arn = authority.arn();
-    let is_key_usable = || keys::usable(kms, authority).is_ok();
+    let is_key_usable = || keys::usable(core, authority).is_ok();
     let (condition, cause) = match refreshed {
         Ok(None) => return None,
         Ok(Some(crl)) if started.seconds() < crl.renewal_time() && is_key_usable() => return None,

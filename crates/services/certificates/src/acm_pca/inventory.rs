@@ -14,9 +14,9 @@ use strongroom_aws::strongroom::{
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::page_tokens;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::{Serial, Summary, crl};
 
 use super::queries::CertificateQueries;
@@ -41,21 +41,21 @@ impl Operation for ListIssuedCertificates {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let arn = input.certificate_authority_arn.as_str();
         let record = authority::find(request.call(), arn)?.record;
-        let query = Query::new(kms, input)?;
+        let query = Query::new(core, input)?;
         let limit = input.limit.and_then(|limit| usize::try_from(limit.0).ok());
         let limit = limit.unwrap_or(PAGE_SIZE_DEFAULT);
         let mut found = match &input.serial {
-            Some(serial) => look_up(kms, &record.name.id, &query, serial.as_str())?,
-            None => search(kms, &record.name.id, &query, limit + 1).await?,
+            Some(serial) => look_up(core, &record.name.id, &query, serial.as_str())?,
+            None => search(core, &record.name.id, &query, limit + 1).await?,
         };
         let next_marker = page_tokens::truncate(&mut found, limit)
             .map(|last| page_tokens::issue(arn, &last.to_string()).into());
         let mut certificates = Vec::new();
         for position in found {
-            certificates.extend(describe(kms, &record, &query, position)?);
+            certificates.extend(describe(core, &record, &query, position)?);
         }
         Ok(ListIssuedCertificatesResponse {
             certificates: IssuedCertificateList(certificates),
@@ -65,8 +65,8 @@ impl Operation for ListIssuedCertificates {
 }
 
 /// Frees the memory that the inventory of the CA with this id takes on this node.
-pub(super) fn forget(kms: &Kms, authority: &str) {
-    kms.records.drop_view::<Index>(&authority.to_owned());
+pub(super) fn forget(core: &Core, authority: &str) {
+    core.records.drop_view::<Index>(&authority.to_owned());
 }
 
 /// The filters of a request.
@@ -84,9 +84,9 @@ struct Query {
 }
 
 impl Query {
-    fn new(kms: &Kms, input: &ListIssuedCertificatesRequest) -> Result<Self, Failure> {
+    fn new(core: &Core, input: &ListIssuedCertificatesRequest) -> Result<Self, Failure> {
         // Verifiers follow the system clock, which only a development server runs ahead of.
-        let now = expiry_time(kms);
+        let now = expiry_time(core);
         // A certificate is valid throughout its last second.
         let second = UnixMillis(now.seconds().saturating_mul(1000));
         let earliest = input.expires_after.map_or(i64::MIN, |time| time.0.0);
@@ -151,12 +151,12 @@ impl Query {
 
 /// Returns the first `count` matches.
 async fn search(
-    kms: &Kms,
+    core: &Core,
     authority: &str,
     query: &Query,
     count: usize,
 ) -> Result<Vec<Position>, Failure> {
-    let index = Index::current(kms, authority).await?;
+    let index = Index::current(core, authority).await?;
     let range = (Bound::Excluded(query.after), Bound::Unbounded);
     let mut found = Vec::new();
     for (examined, (position, entry)) in (1..).zip(index.entries.range(range)) {
@@ -175,7 +175,7 @@ async fn search(
 
 /// Returns the certificate with the serial number `text`, if it matches. This needs no index.
 fn look_up(
-    kms: &Kms,
+    core: &Core,
     authority: &str,
     query: &Query,
     text: &str,
@@ -189,7 +189,7 @@ fn look_up(
     let Ok(serial) = <[u8; 16]>::try_from(serial) else {
         return Ok(Vec::new());
     };
-    let found = index::read(&kms.records, authority, serial)?;
+    let found = index::read(&core.records, authority, serial)?;
     let found = found.filter(|(position, entry)| {
         query.after < *position && position.expires < query.before && query.accepts(entry)
     });
@@ -198,17 +198,17 @@ fn look_up(
 
 /// Returns `None` if the certificate was deleted since the search.
 fn describe(
-    kms: &Kms,
+    core: &Core,
     authority: &AuthorityRecord,
     query: &Query,
     position: Position,
 ) -> Result<Option<IssuedCertificate>, Failure> {
     let (id, serial) = (authority.name.id.as_str(), Serial(position.serial));
-    let Some(certificate) = kms.records.certificate(id, serial)? else {
+    let Some(certificate) = core.records.certificate(id, serial)? else {
         return Ok(None);
     };
     let summary = Summary::of_certificate(&certificate.der)?;
-    let revocation = index::revocation(&kms.records, &certificate)?;
+    let revocation = index::revocation(&core.records, &certificate)?;
     let start = UnixMillis(summary.validity.not_before.saturating_mul(1000));
     Ok(Some(IssuedCertificate {
         certificate_arn: authority.certificate_arn(serial).into(),

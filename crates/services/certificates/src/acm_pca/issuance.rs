@@ -70,7 +70,7 @@ impl Operation for IssueCertificate {
         let token = Token::of(call, &authority.record, input)?;
         let id = &authority.record.name.id;
         let earlier = match token.as_ref().and_then(Token::earlier_serial) {
-            Some(serial) => call.kms.records.certificate(id, serial)?,
+            Some(serial) => call.core.records.certificate(id, serial)?,
             None => None,
         };
         let certificate = match earlier {
@@ -85,7 +85,7 @@ impl Operation for IssueCertificate {
                 }
                 let commit = request.commit(changes.insert(&certificate));
                 Charge::of(call.caller.account, &certificate)
-                    .commit(call.kms, commit)
+                    .commit(call.core, commit)
                     .await?;
                 certificate
             }
@@ -113,15 +113,15 @@ impl Operation for GetCertificate {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let record =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?.record;
         let allowed = [PendingCertificate, Active, Disabled, Expired];
-        record.require_status_or(kms, &allowed, &text::no_issued_certificates(&record.arn()))?;
+        record.require_status_or(core, &allowed, &text::no_issued_certificates(&record.arn()))?;
         let arn = input.certificate_arn.as_str();
         let serial = arn.rsplit('/').next().and_then(Serial::parse);
         let found = match serial.filter(|serial| record.certificate_arn(*serial) == arn) {
-            Some(serial) => kms.records.certificate(&record.name.id, serial)?,
+            Some(serial) => core.records.certificate(&record.name.id, serial)?,
             None => None,
         };
         let certificate = found.ok_or_else(|| {
@@ -139,23 +139,23 @@ pub(crate) async fn issue(
     authority: &Authority,
     request: &CertificateRequest<'_>,
 ) -> Result<(CertificateRecord, Changes), Failure> {
-    let (kms, record) = (call.kms, &authority.record);
-    let now = kms.env.clock.now();
+    let (core, record) = (call.core, &authority.record);
+    let now = core.env.clock.now();
     check_authority(call, record, request, now)?;
-    compromised_keys::refuse(kms, record.name.account, request.csr).await?;
-    let key = keys::usable(kms, record)?;
-    let serial = Serial::new(kms.env.random_bytes());
+    compromised_keys::refuse(core, record.name.account, request.csr).await?;
+    let key = keys::usable(core, record)?;
+    let serial = Serial::new(core.env.random_bytes());
     let issuer = match request.template.is_root() {
         true => record.issuer()?,
-        false => record.active_issuer(kms).await?,
+        false => record.active_issuer(core).await?,
     };
     let unsigned = request.draft(&issuer, serial, crls::url(record).as_deref())?;
-    keys::wait_to_sign(kms, &key).await?;
+    keys::wait_to_sign(core, &key).await?;
     let certificate = CertificateRecord {
         authority: record.name.id.clone(),
         serial: serial.0,
         expires: Millis(request.validity.not_after.saturating_mul(1000)),
-        der: keys::sign(kms, &key, &unsigned).await?,
+        der: keys::sign(core, &key, &unsigned).await?,
         is_self_signed: request.template.is_root(),
         acme_account: None,
     };
@@ -169,7 +169,7 @@ pub(crate) async fn issue(
         event_id: &call.event_id,
         request_id: call.request_id,
     };
-    kms.last_uses
+    core.last_uses
         .note(&key.name.account, used, std::slice::from_ref(&key.name));
     let changes = match record.unused_since {
         None => Changes::default().if_unchanged(authority),
@@ -190,7 +190,7 @@ async fn issue_requested(
     input: &IssueCertificateRequest,
 ) -> Result<(CertificateRecord, Changes), Failure> {
     let key_type = authority::key_type(&authority.record.configuration()?)?;
-    let now = call.kms.env.clock.now().seconds();
+    let now = call.core.env.clock.now().seconds();
     let request = CertificateRequest {
         template: Template::of_arn(call.region.partition(), &template_arn(input))?,
         algorithm: SignatureAlgorithm::new(input.signing_algorithm, key_type)?,
@@ -217,7 +217,7 @@ fn check_authority(
     now: UnixMillis,
 ) -> Result<(), Failure> {
     let require = |allowed: &[CertificateAuthorityStatus]| {
-        record.require_status_or(call.kms, allowed, text::CANNOT_ISSUE)
+        record.require_status_or(call.core, allowed, text::CANNOT_ISSUE)
     };
     if request.template.is_root() {
         if !record.is_root {
@@ -309,9 +309,9 @@ impl Token {
         let hash = sha256(&[&shape::encode(input)]);
         Ok(Some(Self {
             hash,
-            now: call.kms.env.clock.now(),
+            now: call.core.env.clock.now(),
             earlier: call
-                .kms
+                .core
                 .records
                 .keyed(&[authority.name.id.as_bytes(), &hash])?,
         }))

@@ -10,7 +10,6 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::keys::life_cycle::end_of_window;
 use strongroom_core::keys::material;
 use strongroom_core::keys::material::private_key_turn;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{CHANGEABLE, Key, KeyName, wire_state};
 use strongroom_core::storage::records::{
     KeyOrigin, KeyRecord, KeySpec, KeyState, KeyUsage, PolicyKind,
@@ -18,6 +17,7 @@ use strongroom_core::storage::records::{
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::storage::spec::signature_scheme;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::signature::{Curve, Hash};
 use strongroom_key_protocol::command as hsm;
 use strongroom_key_protocol::scheme::SignatureInput;
@@ -88,7 +88,7 @@ pub(super) fn require_signer(call: &Call<'_>, key: &Key) -> Result<(), Failure> 
 }
 
 /// Checks that a CA may adopt `key`. Errors: InvalidArgsException.
-pub(super) fn require_adoptable(kms: &Kms, key: &Key, spec: KeySpec) -> Result<(), Failure> {
+pub(super) fn require_adoptable(core: &Core, key: &Key, spec: KeySpec) -> Result<(), Failure> {
     let refuse = |reason: &str| Err(invalid_args(format!("The key {} {reason}", key.arn)).into());
     let record = &key.record;
     if record.spec != spec || record.usage != KeyUsage::SignVerify {
@@ -100,16 +100,18 @@ pub(super) fn require_adoptable(kms: &Kms, key: &Key, spec: KeySpec) -> Result<(
         return refuse("must be a single-Region key.");
     }
     match &record.certificate_authority {
-        Some(id) if kms.records.authority_name(id)?.is_some() => refuse("already belongs to a CA."),
+        Some(id) if core.records.authority_name(id)?.is_some() => {
+            refuse("already belongs to a CA.")
+        }
         _ => Ok(()),
     }
 }
 
 /// Returns the id of the CA that uses `key`, whatever the key's own record says.
-pub async fn authority_of_key(kms: &Kms, key: &KeyName) -> Result<Option<String>, Failure> {
+pub async fn authority_of_key(core: &Core, key: &KeyName) -> Result<Option<String>, Failure> {
     let leading = scope(&key.account, &key.region);
     let all = scan::all(|after, limit| {
-        kms.records
+        core.records
             .list_keyed::<AuthorityRecord>(&leading, after, limit)
     })
     .await?;
@@ -118,21 +120,21 @@ pub async fn authority_of_key(kms: &Kms, key: &KeyName) -> Result<Option<String>
 }
 
 /// Reads the key of `authority`. Errors: InvalidStateException unless it may sign.
-pub(crate) fn usable(kms: &Kms, authority: &AuthorityRecord) -> Result<Arc<Key>, Failure> {
+pub(crate) fn usable(core: &Core, authority: &AuthorityRecord) -> Result<Arc<Key>, Failure> {
     let name = key_name(authority);
-    let key = kms.records.key(&name)?;
+    let key = core.records.key(&name)?;
     // A development server can create another key with the id of a deleted one.
     let key = key.filter(|key| is_reserved_by(key, authority));
     let key =
         key.ok_or_else(|| invalid_state(format!("The CA's key {} is deleted.", name.arn())))?;
-    let key = kms.as_of_now(key);
-    require_usable(kms, &key)?;
+    let key = core.as_of_now(key);
+    require_usable(core, &key)?;
     Ok(key)
 }
 
 /// Errors: InvalidStateException.
-pub(super) fn require_usable(kms: &Kms, key: &Key) -> Result<(), Failure> {
-    if is_first_version_retired(&kms.records, key)? {
+pub(super) fn require_usable(core: &Core, key: &Key) -> Result<(), Failure> {
+    if is_first_version_retired(&core.records, key)? {
         return Err(invalid_state(format!(
             "A CA signs with the first version of its key, and that of {} is retired. Lower the \
              key's min_decryption_version, or create a CA with another key.",
@@ -150,12 +152,12 @@ pub(super) fn require_usable(kms: &Kms, key: &Key) -> Result<(), Failure> {
 }
 
 /// Returns the DER SubjectPublicKeyInfo of `key`.
-pub(super) async fn public_key(kms: &Kms, key: &Key) -> Result<Vec<u8>, Failure> {
+pub(super) async fn public_key(core: &Core, key: &Key) -> Result<Vec<u8>, Failure> {
     if let Some(der) = token_public_key(key) {
         return Ok(der.to_vec());
     }
     let (_, token) = key.material_in_use()?;
-    Ok(kms
+    Ok(core
         .key_process
         .call(&hsm::GetPublicKey { token })
         .await?
@@ -163,16 +165,16 @@ pub(super) async fn public_key(kms: &Kms, key: &Key) -> Result<Vec<u8>, Failure>
 }
 
 /// Waits for a turn in the key process. A PKCS#11 token has its own queues.
-pub(super) async fn wait_to_sign(kms: &Kms, key: &Key) -> Result<(), Failure> {
+pub(super) async fn wait_to_sign(core: &Core, key: &Key) -> Result<(), Failure> {
     if token_public_key(key).is_none() {
-        private_key_turn(kms, key.record.spec).await?;
+        private_key_turn(core, key.record.spec).await?;
     }
     Ok(())
 }
 
 /// Has the key process or the key's PKCS#11 token sign `digest`, after [`wait_to_sign`].
 pub(super) async fn sign_digest(
-    kms: &Kms,
+    core: &Core,
     key: &Key,
     algorithm: SignatureAlgorithm,
     digest: &[u8],
@@ -184,7 +186,7 @@ pub(super) async fn sign_digest(
         (rsa, _) => (rsa, digest.to_vec()),
     };
     let scheme = signature_scheme(kms_algorithm(algorithm));
-    if let Some(signer) = TokenSigner::of(kms, key).map_err(token_failure)? {
+    if let Some(signer) = TokenSigner::of(core, key).map_err(token_failure)? {
         let signature = signer.sign(scheme, SignatureInput::Digest, &digest).await;
         return signature.map_err(token_failure);
     }
@@ -194,18 +196,18 @@ pub(super) async fn sign_digest(
         input: SignatureInput::Digest,
         message: &digest,
     };
-    Ok(kms.key_process.call(&command).await?.signature)
+    Ok(core.key_process.call(&command).await?.signature)
 }
 
 /// Signs `unsigned`, and returns the result in DER.
-pub(super) async fn sign(kms: &Kms, key: &Key, unsigned: &Unsigned) -> Result<Vec<u8>, Failure> {
-    let signature = sign_digest(kms, key, unsigned.algorithm(), &unsigned.digest()).await?;
+pub(super) async fn sign(core: &Core, key: &Key, unsigned: &Unsigned) -> Result<Vec<u8>, Failure> {
+    let signature = sign_digest(core, key, unsigned.algorithm(), &unsigned.digest()).await?;
     Ok(unsigned.with_signature(&signature)?)
 }
 
 /// Returns the changes that allow kms:Sign again on a key that `authority` adopted and never used.
-pub(super) fn release(kms: &Kms, authority: &AuthorityRecord) -> Result<Changes, Failure> {
-    let key = kms.records.key(&key_name(authority))?;
+pub(super) fn release(core: &Core, authority: &AuthorityRecord) -> Result<Changes, Failure> {
+    let key = core.records.key(&key_name(authority))?;
     let key = key.filter(|key| authority.unused_since.is_some() && is_reserved_by(key, authority));
     Ok(key.map_or_else(Changes::default, |key| {
         Changes::default().put_key(Expect::At(key.version), &unreserved(&key))
@@ -213,15 +215,16 @@ pub(super) fn release(kms: &Kms, authority: &AuthorityRecord) -> Result<Changes,
 }
 
 /// Schedules the deletion of the key that was generated for `authority`. An adopted key is kept.
-pub(super) async fn retire(kms: &Kms, authority: &AuthorityRecord) -> Result<Changes, Failure> {
-    let key = kms.records.key(&key_name(authority))?;
+pub(super) async fn retire(core: &Core, authority: &AuthorityRecord) -> Result<Changes, Failure> {
+    let key = core.records.key(&key_name(authority))?;
     let is_generated = authority.key.as_str() == authority.name.id;
     let Some(key) = key.filter(|key| is_generated && CHANGEABLE.contains(&key.record.state)) else {
         return Ok(Changes::default());
     };
-    let mut record = material::in_state(kms, key.record.clone(), KeyState::PendingDeletion).await?;
-    record.deletion = Some(end_of_window(kms, DELETION_WINDOW_DAYS));
-    kms.records.change_key(Changes::default(), &key, &record)
+    let mut record =
+        material::in_state(core, key.record.clone(), KeyState::PendingDeletion).await?;
+    record.deletion = Some(end_of_window(core, DELETION_WINDOW_DAYS));
+    core.records.change_key(Changes::default(), &key, &record)
 }
 
 /// Turns an exception of KMS into InvalidStateException, as for a disabled key.

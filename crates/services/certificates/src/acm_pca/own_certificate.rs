@@ -14,8 +14,8 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::acm_pca as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Cause, Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Millis;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::validity::rfc3339;
 use strongroom_pki::{Error, Issuer};
 
@@ -38,7 +38,7 @@ impl Operation for GetCertificateAuthorityCsr {
         let arn = request.input().certificate_authority_arn.as_str();
         let record = authority::find(request.call(), arn)?.record;
         let allowed = [PendingCertificate, Active, Disabled, Expired];
-        record.require_status_or(request.kms(), &allowed, &text::no_signing_request(arn))?;
+        record.require_status_or(request.core(), &allowed, &text::no_signing_request(arn))?;
         Ok(GetCertificateAuthorityCsrResponse {
             csr: Some(pem::encode(pem::CERTIFICATE_REQUEST, &record.csr).into()),
         })
@@ -60,7 +60,7 @@ impl Operation for GetCertificateAuthorityCertificate {
         let arn = request.input().certificate_authority_arn.as_str();
         let record = authority::find(request.call(), arn)?.record;
         let allowed = [Active, Disabled, Expired];
-        record.require_status_or(request.kms(), &allowed, &text::no_signing_request(arn))?;
+        record.require_status_or(request.core(), &allowed, &text::no_signing_request(arn))?;
         let missing = Cause::Inconsistent("a CA has an expiry but no certificate");
         let certificate = record.path.first().ok_or(missing)?;
         Ok(GetCertificateAuthorityCertificateResponse {
@@ -82,11 +82,11 @@ impl Operation for ImportCertificateAuthorityCertificate {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let mut authority =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?;
         let record = &mut authority.record;
-        record.require_status(kms, &[PendingCertificate, Active, Disabled, Expired])?;
+        record.require_status(core, &[PendingCertificate, Active, Disabled, Expired])?;
         let chain = input
             .certificate_chain
             .as_ref()
@@ -94,15 +94,15 @@ impl Operation for ImportCertificateAuthorityCertificate {
         require_chain_for_type(record, chain)?;
         let path = Issuer::import(&record.own_csr()?, &input.certificate.0, chain)?;
         let issuer = Issuer::of_path(&path)?;
-        check_replacement(kms, record, &issuer)?;
-        check_revocation(kms, record, &issuer).await?;
+        check_replacement(core, record, &issuer)?;
+        check_revocation(core, record, &issuer).await?;
         let earlier = Charge::of(record.name.account, record);
         record.expires = Some(Millis(issuer.validity.not_after.saturating_mul(1000)));
         record.path = path.into_iter().map(Into::into).collect();
         record.unused_since = None;
         let growth = Charge::of(record.name.account, record).beyond(&earlier);
         growth
-            .commit(kms, authorities::save(&request, authority))
+            .commit(core, authorities::save(&request, authority))
             .await
     }
 }
@@ -117,7 +117,7 @@ fn require_chain_for_type(record: &AuthorityRecord, chain: &[u8]) -> Result<(), 
 }
 
 async fn check_revocation(
-    kms: &Kms,
+    core: &Core,
     record: &AuthorityRecord,
     issuer: &Issuer,
 ) -> Result<(), Failure> {
@@ -129,15 +129,19 @@ async fn check_revocation(
         );
         return Err(Error::Certificate(message).into());
     }
-    if let Some(subject) = revoked_path::find(kms, &record.name, issuer).await? {
+    if let Some(subject) = revoked_path::find(core, &record.name, issuer).await? {
         let message = format!("The certificate of {subject} is revoked. Have a new one issued.");
         return Err(Error::Certificate(message).into());
     }
     Ok(())
 }
 
-fn check_replacement(kms: &Kms, record: &AuthorityRecord, issuer: &Issuer) -> Result<(), Failure> {
-    let (now, later) = (kms.env.clock.now().seconds(), kms.later_time().seconds());
+fn check_replacement(
+    core: &Core,
+    record: &AuthorityRecord,
+    issuer: &Issuer,
+) -> Result<(), Failure> {
+    let (now, later) = (core.env.clock.now().seconds(), core.later_time().seconds());
     if issuer.validity.not_after < later {
         let end = rfc3339(issuer.validity.not_after);
         let subject = issuer.first_to_expire();

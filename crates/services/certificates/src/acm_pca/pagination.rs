@@ -2,9 +2,9 @@
 
 use strongroom_base::hex;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::page_tokens;
 use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Cursor;
 
 use super::queries::Keyed;
@@ -18,7 +18,7 @@ pub(crate) struct Page<R> {
 /// Reads up to `limit` records whose names begin with `leading`. Returns `None` if `token` is not
 /// one of this list.
 pub(crate) async fn page<R: Keyed>(
-    kms: &Kms,
+    core: &Core,
     leading: &[&[u8]],
     token: Option<&str>,
     limit: i32,
@@ -31,7 +31,7 @@ pub(crate) async fn page<R: Keyed>(
         Some(None) => return Ok(None),
     };
     let read =
-        |after: Option<&Cursor>, limit| kms.records.list::<R>(R::TABLE, leading, after, limit);
+        |after: Option<&Cursor>, limit| core.records.list::<R>(R::TABLE, leading, after, limit);
     let page = scan::page(after, usize::try_from(limit).unwrap_or(1), read).await?;
     let position = page.next.map(|cursor| hex::encode(cursor.as_bytes()));
     Ok(Some(Page {

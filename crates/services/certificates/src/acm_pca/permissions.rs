@@ -14,9 +14,9 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 
 use super::authorities::invalid_token;
 use super::authority;
@@ -34,10 +34,10 @@ const ACTIONS: [ActionType; 3] = [
 
 /// Reads the permission of a CA.
 pub(crate) fn read(
-    kms: &Kms,
+    core: &Core,
     authority: &ResourceName,
 ) -> Result<Option<Stored<PermissionRecord>>, Failure> {
-    kms.records.keyed(&[authority.id.as_bytes()])
+    core.records.keyed(&[authority.id.as_bytes()])
 }
 
 /// AWS Private CA API, CreatePermission.
@@ -66,7 +66,7 @@ impl Operation for CreatePermission {
         let input = request.input();
         let name = find(request.call(), &input.certificate_authority_arn)?;
         check_grantee(&name, &input.principal, input.source_account.as_ref())?;
-        if read(request.kms(), &name)?.is_some() {
+        if read(request.core(), &name)?.is_some() {
             let message = format!("The CA already has a permission for {PRINCIPAL}.");
             return Err(refuse_with(
                 CertificateException::PermissionAlreadyExists,
@@ -97,7 +97,7 @@ impl Operation for DeletePermission {
         let input = request.input();
         let name = find(request.call(), &input.certificate_authority_arn)?;
         check_grantee(&name, &input.principal, input.source_account.as_ref())?;
-        let stored = read(request.kms(), &name)?.ok_or_else(|| {
+        let stored = read(request.core(), &name)?.ok_or_else(|| {
             let message = format!("The CA has no permission for {PRINCIPAL}.");
             refuse_with(CertificateException::ResourceNotFound, message)
         })?;
@@ -123,7 +123,7 @@ impl Operation for ListPermissions {
         if input.next_token.is_some() {
             return Err(invalid_token());
         }
-        let found = read(request.kms(), &name)?.map(|stored| describe(&name, &stored.record));
+        let found = read(request.core(), &name)?.map(|stored| describe(&name, &stored.record));
         Ok(ListPermissionsResponse {
             next_token: None,
             permissions: Some(PermissionList(found.into_iter().collect())),
@@ -133,7 +133,7 @@ impl Operation for ListPermissions {
 
 fn find(call: &Call<'_>, arn: &Arn) -> Result<ResourceName, Failure> {
     let record = authority::find(call, arn.as_str())?.record;
-    record.require_status(call.kms, &[PendingCertificate, Active, Disabled, Expired])?;
+    record.require_status(call.core, &[PendingCertificate, Active, Disabled, Expired])?;
     call.note_resource(record.arn());
     Ok(record.name)
 }

@@ -11,9 +11,9 @@ use strongroom_aws::text::acm_pca as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::{Serial, Summary, crl};
 
 use super::compromised_keys::is_compromise;
@@ -43,7 +43,7 @@ impl Operation for RevokeCertificate {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let (kms, input) = (request.kms(), request.input());
+        let (core, input) = (request.core(), request.input());
         let record =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?.record;
         request.call().note_resource(record.arn());
@@ -53,7 +53,7 @@ impl Operation for RevokeCertificate {
         let unrecorded = text.strip_prefix(UNRECORDED);
         let serial = crl::serial_number(unrecorded.unwrap_or(text));
         let found = match serial.as_deref().map(<[u8; 16]>::try_from) {
-            Some(Ok(serial)) => kms.records.certificate(&record.name.id, Serial(serial))?,
+            Some(Ok(serial)) => core.records.certificate(&record.name.id, Serial(serial))?,
             Some(Err(_)) | None => None,
         };
         if found.is_none() {
@@ -70,7 +70,7 @@ impl Operation for RevokeCertificate {
             }
             (Some(certificate), _) => {
                 request
-                    .commit(revoke(kms, &record, &certificate, reason)?)
+                    .commit(revoke(core, &record, &certificate, reason)?)
                     .await?;
             }
             (None, Some(_)) if same_key.is_some() => {
@@ -82,9 +82,9 @@ impl Operation for RevokeCertificate {
             }
             (None, Some(serial)) => {
                 // Unlike the revocations of recorded certificates, these could fill the store.
-                kms.check_room()?;
+                core.check_room()?;
                 // The certificate may outlive the CA's current one, which can be renewed.
-                let entry = entry(kms, &record, serial, Millis(i64::MAX), reason)?;
+                let entry = entry(core, &record, serial, Millis(i64::MAX), reason)?;
                 if record.crl.is_none() {
                     return Err(invalid_state(
                         "The CA publishes no CRL, so the certificate would stay valid. Enable its \
@@ -93,7 +93,7 @@ impl Operation for RevokeCertificate {
                 }
                 let commit = request.commit(listing(Changes::default(), &entry));
                 Charge::of(record.name.account, &entry)
-                    .commit(kms, commit)
+                    .commit(core, commit)
                     .await?;
             }
             (None, None) if unrecorded.is_some() => {
@@ -121,17 +121,17 @@ impl Operation for RevokeCertificate {
 /// the CA or its key is disabled. Errors: RequestAlreadyProcessedException, InvalidRequestException,
 /// InvalidStateException.
 pub(crate) fn revoke(
-    kms: &Kms,
+    core: &Core,
     authority: &AuthorityRecord,
     certificate: &CertificateRecord,
     reason: RevocationReason,
 ) -> Result<Changes, Failure> {
-    revoke_all(kms, authority, std::slice::from_ref(certificate), reason)
+    revoke_all(core, authority, std::slice::from_ref(certificate), reason)
 }
 
 /// As [`revoke`], for several certificates in one commit.
 pub(crate) fn revoke_all(
-    kms: &Kms,
+    core: &Core,
     authority: &AuthorityRecord,
     certificates: &[CertificateRecord],
     reason: RevocationReason,
@@ -146,7 +146,7 @@ pub(crate) fn revoke_all(
     let mut changes = Changes::default();
     for certificate in certificates {
         let (serial, expires) = (certificate.serial.to_vec(), certificate.expires);
-        changes = listing(changes, &entry(kms, authority, serial, expires, reason)?);
+        changes = listing(changes, &entry(core, authority, serial, expires, reason)?);
     }
     Ok(changes)
 }
@@ -166,11 +166,11 @@ async fn revoke_key(
     certificate: &CertificateRecord,
     reason: RevocationReason,
 ) -> Result<Changes, Failure> {
-    let (kms, others) = (call.kms, same_key::others(call, certificate).await?);
-    let is_revoked = same_key::is_revoked(kms, authority, &certificate.serial)?;
+    let (core, others) = (call.core, same_key::others(call, certificate).await?);
+    let is_revoked = same_key::is_revoked(core, authority, &certificate.serial)?;
     let mut changes = match is_revoked && !others.is_empty() {
         true => Changes::default(),
-        false => revoke(kms, authority, certificate, reason)?,
+        false => revoke(core, authority, certificate, reason)?,
     };
     let mut serials = vec![Value::Text(Serial(certificate.serial).to_string())];
     let mut issuers = BTreeSet::from([authority.arn()]);
@@ -179,7 +179,7 @@ async fn revoke_key(
         let serial = other.serial.to_vec();
         changes = listing(
             changes,
-            &entry(kms, &issuer, serial, other.expires, reason)?,
+            &entry(core, &issuer, serial, other.expires, reason)?,
         );
         serials.push(Value::Text(Serial(other.serial).to_string()));
     }
@@ -198,21 +198,21 @@ fn listing(changes: Changes, entry: &RevocationRecord) -> Changes {
 
 /// Returns a record that lists `serial` until `expires`.
 fn entry(
-    kms: &Kms,
+    core: &Core,
     authority: &AuthorityRecord,
     serial: Vec<u8>,
     expires: Millis,
     reason: RevocationReason,
 ) -> Result<RevocationRecord, Failure> {
-    authority.require_status(kms, &[Active, Disabled, Expired])?;
+    authority.require_status(core, &[Active, Disabled, Expired])?;
     let record = RevocationRecord {
         authority: authority.name.id.clone(),
         serial,
         expires,
-        revoked: kms.env.clock.now().into(),
+        revoked: core.env.clock.now().into(),
         reason: reason.as_str().to_owned(),
     };
-    if kms
+    if core
         .records
         .keyed::<RevocationRecord>(&record.components())?
         .is_some()

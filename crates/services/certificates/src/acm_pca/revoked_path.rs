@@ -2,8 +2,8 @@
 //! The server fetches no CRLs, so it does not learn of other revocations.
 
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::scan::{self, RECORDS_AT_ONCE};
+use strongroom_core::unsealed::Core;
 use strongroom_pki::Issuer;
 use strongroom_store::Cursor;
 
@@ -14,17 +14,17 @@ use crate::acm_pca::queries::CertificateQueries;
 
 /// Returns the subject of a revoked certificate in the path of `issuer`, the CA with this name.
 pub(super) async fn find(
-    kms: &Kms,
+    core: &Core,
     name: &ResourceName,
     issuer: &Issuer,
 ) -> Result<Option<String>, Failure> {
     if issuer.revocable().next().is_none() {
         return Ok(None);
     }
-    for parent in possible_parents(kms, name, issuer).await? {
+    for parent in possible_parents(core, name, issuer).await? {
         for certificate in issuer.revocable() {
             let key = [parent.name.id.as_bytes(), certificate.serial()];
-            if kms.records.keyed::<RevocationRecord>(&key)?.is_some()
+            if core.records.keyed::<RevocationRecord>(&key)?.is_some()
                 && certificate.is_issued_by(&parent.issuer()?)
             {
                 return Ok(Some(certificate.subject()));
@@ -36,13 +36,13 @@ pub(super) async fn find(
 
 /// Returns the CAs of the same account and Region, and any others whose CRLs the path points to.
 async fn possible_parents(
-    kms: &Kms,
+    core: &Core,
     name: &ResourceName,
     issuer: &Issuer,
 ) -> Result<Vec<AuthorityRecord>, Failure> {
     let scope = scope(&name.account, &name.region);
     let read = |after: Option<&Cursor>, limit| {
-        kms.records
+        core.records
             .list_keyed::<AuthorityRecord>(&scope, after, limit)
     };
     // Most accounts have few CAs, and their issuing need not move to the thread for long reads.
@@ -54,9 +54,9 @@ async fn possible_parents(
     for url in issuer.revocable().filter_map(|it| it.crl_url()) {
         let is_new = |id: &&str| parents.iter().all(|it| it.record.name.id != *id);
         if let Some(id) = id_in_url(&url).filter(is_new)
-            && let Some(name) = kms.records.authority_name(id)?
+            && let Some(name) = core.records.authority_name(id)?
         {
-            parents.extend(authority::read(kms, &name)?);
+            parents.extend(authority::read(core, &name)?);
         }
     }
     Ok(parents.into_iter().map(|stored| stored.record).collect())

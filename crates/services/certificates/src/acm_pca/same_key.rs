@@ -5,8 +5,8 @@ use strongroom_aws::error::CertificateException;
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::scan::{self, Listed};
+use strongroom_core::unsealed::Core;
 use strongroom_pki::Summary;
 use strongroom_store::Cursor;
 
@@ -25,17 +25,17 @@ pub(super) async fn others(
     call: &Call<'_>,
     certificate: &CertificateRecord,
 ) -> Result<Vec<(AuthorityRecord, CertificateRecord)>, Failure> {
-    let kms = call.kms;
+    let core = call.core;
     let key = Summary::of_certificate(&certificate.der)?.key_hash;
     // Verifiers follow the system clock, and accept a certificate throughout its last second.
-    let now = kms.env.clock.now().seconds();
+    let now = core.env.clock.now().seconds();
     let has_key = |der: &[u8]| {
         let summary = Summary::of_certificate(der);
         summary.is_ok_and(|summary| summary.key_hash == key && summary.validity.not_after >= now)
     };
     let account = call.caller.account.as_str();
-    let exists = |authority: &AuthorityRecord| !authority.is_purgeable(kms);
-    let authorities = list(kms, account, exists).await?;
+    let exists = |authority: &AuthorityRecord| !authority.is_purgeable(core);
+    let authorities = list(core, account, exists).await?;
     let mut others = Vec::new();
     for issuer in &authorities {
         let is_other = |other: &CertificateRecord| {
@@ -49,8 +49,8 @@ pub(super) async fn others(
                 .path
                 .first()
                 .is_some_and(|own| has_key(own.as_slice()));
-        for other in list(kms, &issuer.name.id, is_other).await? {
-            if !is_revoked(kms, issuer, &other.serial)? {
+        for other in list(core, &issuer.name.id, is_other).await? {
+            if !is_revoked(core, issuer, &other.serial)? {
                 check_revocable(call, issuer, &other, is_crl_optional)?;
                 others.push((issuer.clone(), other));
             }
@@ -66,7 +66,7 @@ pub(super) async fn others(
             continue;
         };
         let is_covered = own == certificate.der || others.iter().any(|(_, other)| own == other.der);
-        if !is_covered && has_key(own) && !has_revoked_certificate(kms, holder, &authorities)? {
+        if !is_covered && has_key(own) && !has_revoked_certificate(core, holder, &authorities)? {
             return Err(refuse(
                 "A CA with this key now has a certificate that no CA of this account has a record of",
             ));
@@ -77,12 +77,12 @@ pub(super) async fn others(
 
 /// Returns whether `issuer` has revoked the certificate with this serial number.
 pub(super) fn is_revoked(
-    kms: &Kms,
+    core: &Core,
     issuer: &AuthorityRecord,
     serial: &[u8],
 ) -> Result<bool, Failure> {
     let name = [issuer.name.id.as_bytes(), serial];
-    Ok(kms.records.keyed::<RevocationRecord>(&name)?.is_some())
+    Ok(core.records.keyed::<RevocationRecord>(&name)?.is_some())
 }
 
 fn check_revocable(
@@ -102,7 +102,7 @@ fn check_revocable(
     } else if issuer.crl.is_none() {
         "That CA publishes no CRL until you enable one with UpdateCertificateAuthority"
     } else {
-        match keys::usable(call.kms, issuer) {
+        match keys::usable(call.core, issuer) {
             Ok(_) => return Ok(()),
             Err(Failure::Refused(_)) => "That CA signs no CRL until you enable its key",
             Err(failure) => return Err(failure),
@@ -116,7 +116,7 @@ fn check_revocable(
 
 /// Returns whether one of `issuers` has revoked the current certificate of `holder`.
 fn has_revoked_certificate(
-    kms: &Kms,
+    core: &Core,
     holder: &AuthorityRecord,
     issuers: &[AuthorityRecord],
 ) -> Result<bool, Failure> {
@@ -126,7 +126,7 @@ fn has_revoked_certificate(
         return Ok(false);
     };
     for issuer in issuers {
-        if is_revoked(kms, issuer, own.serial())? && own.is_issued_by(&issuer.issuer()?) {
+        if is_revoked(core, issuer, own.serial())? && own.is_issued_by(&issuer.issuer()?) {
             return Ok(true);
         }
     }
@@ -136,12 +136,12 @@ fn has_revoked_certificate(
 /// Returns the records under `parent` that `keep` accepts. A damaged one must not prevent a
 /// revocation.
 async fn list<R: Keyed>(
-    kms: &Kms,
+    core: &Core,
     parent: &str,
     keep: impl Fn(&R) -> bool,
 ) -> Result<Vec<R>, Failure> {
     let read = |after: Option<&Cursor>, limit| {
-        let page = kms
+        let page = core
             .records
             .list_readable::<R>(R::TABLE, &[parent.as_bytes()], after, limit)?;
         let records = page.records.into_iter().map(|stored| stored.record);

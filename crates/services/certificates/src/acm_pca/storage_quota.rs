@@ -7,8 +7,8 @@ use std::sync::Mutex;
 use strongroom_aws::error::CertificateException;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas;
 use strongroom_store::Table;
 
@@ -62,11 +62,11 @@ impl Charge {
     /// together exceed the quota.
     pub(crate) async fn commit<T>(
         self,
-        kms: &Kms,
+        core: &Core,
         commit: impl Future<Output = Result<T, Failure>>,
     ) -> Result<T, Failure> {
-        let mebibytes = quotas::certificate_mib(kms.quotas().as_deref());
-        let usage = kms.extensions.get::<Usage>();
+        let mebibytes = quotas::certificate_mib(core.quotas().as_deref());
+        let usage = core.extensions.get::<Usage>();
         if self.bytes > 0 && usage.of(self.account) + self.bytes > mebibytes.saturating_mul(1 << 20)
         {
             let message = format!(
@@ -80,25 +80,25 @@ impl Charge {
         usage.update(self.table, |counts| {
             *counts.last_pass.entry(self.account).or_default() += self.bytes;
         });
-        self.count(kms);
+        self.count(core);
         Ok(output)
     }
 
     /// Adds the charge to the current pass over its table.
-    pub(super) fn count(&self, kms: &Kms) {
-        kms.extensions.get::<Usage>().update(self.table, |counts| {
+    pub(super) fn count(&self, core: &Core) {
+        core.extensions.get::<Usage>().update(self.table, |counts| {
             *counts.current_pass.entry(self.account).or_default() += self.bytes;
         });
     }
 }
 
-pub(super) fn begin_pass(kms: &Kms, table: Table) {
-    let usage = kms.extensions.get::<Usage>();
+pub(super) fn begin_pass(core: &Core, table: Table) {
+    let usage = core.extensions.get::<Usage>();
     usage.update(table, |counts| counts.current_pass.clear());
 }
 
-pub(super) fn end_pass(kms: &Kms, table: Table) {
-    let usage = kms.extensions.get::<Usage>();
+pub(super) fn end_pass(core: &Core, table: Table) {
+    let usage = core.extensions.get::<Usage>();
     usage.update(table, |counts| {
         counts.last_pass = std::mem::take(&mut counts.current_pass);
     });

@@ -8,10 +8,10 @@ use std::time::Duration;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_store::{Cursor, Table};
 
 use super::queries::Keyed;
@@ -36,12 +36,12 @@ enum Position {
 /// Examines the next page of `R`'s table. `owner` returns `None` for a record that is to be deleted.
 /// Call it only on the leader.
 pub(crate) async fn step<R: Keyed>(
-    kms: &Kms,
-    owner: fn(&Kms, &R) -> Result<Option<AccountId>, Failure>,
+    core: &Core,
+    owner: fn(&Core, &R) -> Result<Option<AccountId>, Failure>,
 ) -> Result<(), Failure> {
-    let (positions, now) = (kms.extensions.get::<Positions>(), kms.domain_time());
+    let (positions, now) = (core.extensions.get::<Positions>(), core.domain_time());
     // A node that leads again starts a new pass, to count what other leaders have stored.
-    let term = kms.nodes().map_or(0, |nodes| nodes.term());
+    let term = core.nodes().map_or(0, |nodes| nodes.term());
     let position = locked(&positions.0).get(&R::TABLE).cloned();
     let after = match position.filter(|it| it.0 == term).map(|it| it.1) {
         Some(Position::PausedUntil(end)) if now < end => return Ok(()),
@@ -49,12 +49,12 @@ pub(crate) async fn step<R: Keyed>(
         Some(Position::PausedUntil(_)) | None => None,
     };
     if after.is_none() {
-        storage_quota::begin_pass(kms, R::TABLE);
+        storage_quota::begin_pass(core, R::TABLE);
     }
     let pause = Position::PausedUntil(now.plus(PAUSE));
     // If the page cannot be read, it is not retried at every tick.
     locked(&positions.0).insert(R::TABLE, (term, pause.clone()));
-    let page = kms
+    let page = core
         .records
         .list_readable::<R>(R::TABLE, &[], after.as_ref(), PAGE_SIZE)?;
     let is_last_page = page.next.is_none();
@@ -63,21 +63,21 @@ pub(crate) async fn step<R: Keyed>(
     let mut changes: Option<Changes> = None;
     for stored in page.records {
         // A damaged owner is not a deleted one.
-        let Some(owner) = skip_damage(owner(kms, &stored.record))? else {
+        let Some(owner) = skip_damage(owner(core, &stored.record))? else {
             continue;
         };
         match owner {
-            Some(account) => Charge::of(account, &stored.record).count(kms),
+            Some(account) => Charge::of(account, &stored.record).count(core),
             None => changes = Some(changes.unwrap_or_default().remove(&stored)),
         }
     }
     if is_last_page {
-        storage_quota::end_pass(kms, R::TABLE);
+        storage_quota::end_pass(core, R::TABLE);
     }
-    let Some(changes) = changes.filter(|_| kms.may(Activity::RunSchedules)) else {
+    let Some(changes) = changes.filter(|_| core.may(Activity::RunSchedules)) else {
         return Ok(());
     };
-    match kms.records.commit(changes).await {
+    match core.records.commit(changes).await {
         // The next pass examines them again.
         Ok(()) | Err(Failure::Conflict) => Ok(()),
         Err(failure) => Err(failure),

@@ -174,7 +174,7 @@ impl Operation for ListTags {
 fn find(call: &Call<'_>, arn: &Arn) -> Result<Authority, Failure> {
     let authority = authority::find(call, arn.as_str())?;
     (authority.record)
-        .require_status(call.kms, &[PendingCertificate, Active, Disabled, Expired])?;
+        .require_status(call.core, &[PendingCertificate, Active, Disabled, Expired])?;
     call.note_resource(authority.record.arn());
     Ok(authority)
 }

@@ -104,7 +104,7 @@ fn last_part(arn: &Value) -> &str {
 }
 
 async fn crl(bench: &Bench, root: &Value) -> crls::Crl {
-    let crl = crls::of_id(&bench.kms, last_part(root)).await;
+    let crl = crls::of_id(&bench.core, last_part(root)).await;
     crl.unwrap().unwrap()
 }
 
@@ -114,8 +114,8 @@ async fn dates_and_expiry_follow_the_system_clock_while_domain_time_lags() {
     let root = create(&bench, "root").await;
     certify(&bench, &root, 5).await;
     bench.clock.jump(DAY * 10);
-    let now = bench.kms.env.clock.now();
-    assert!(bench.kms.domain_time().plus(DAY * 9) < now);
+    let now = bench.core.env.clock.now();
+    assert!(bench.core.domain_time().plus(DAY * 9) < now);
     assert_eq!(describe(&bench, &root).await["Status"], "EXPIRED");
     certify(&bench, &root, 5).await;
     let (start, described) = (
@@ -140,7 +140,7 @@ async fn a_clock_that_was_ahead_revives_no_authority_and_hides_no_revocation() {
     assert_eq!(describe(&bench, &other).await["Status"], "EXPIRED");
     let issued = issue(&bench, &root, &other, 5).await;
     let serial = last_part(&issued["CertificateArn"]);
-    timers::tick(&bench.kms).await.unwrap();
+    timers::tick(&bench.core).await.unwrap();
     revoke(&bench, &root, serial).await;
     let (der, serial) = (crl(&bench, &root).await.der, Serial::parse(serial).unwrap());
     assert!(der.windows(16).any(|bytes| bytes == serial.0));
@@ -154,7 +154,7 @@ async fn an_unrecorded_revocation_outlasts_the_certificate_of_its_authority() {
     revoke(&bench, &root, &format!("unrecorded:{serial}")).await;
     certify(&bench, &root, 3650).await;
     bench.clock.run(DAY * 100);
-    timers::tick(&bench.kms).await.unwrap();
+    timers::tick(&bench.core).await.unwrap();
     let der = crl(&bench, &root).await.der;
     assert!(der.windows(16).any(|bytes| bytes == serial.0));
 }
@@ -222,7 +222,7 @@ async fn a_compromise_is_refused_whole_if_a_certificate_with_the_key_would_stay_
 #[tokio::test]
 async fn a_new_ca_key_and_a_crl_wait_neither_for_ordinary_calls_nor_in_the_share_of_operators() {
     let bench = Bench::new().await;
-    let queue = &bench.kms.queues.private_keys;
+    let queue = &bench.core.queues.private_keys;
     let block = || (fill(queue), occupy(queue, Party::Server).unwrap());
     let turns = block();
     let input = json!({
@@ -273,6 +273,6 @@ async fn a_compromised_key_is_never_certified_again() {
         }
         // The sweep deletes other certificates and revocations by then.
         bench.clock.run(DAY * 100);
-        timers::tick(&bench.kms).await.unwrap();
+        timers::tick(&bench.core).await.unwrap();
     }
 }

@@ -11,12 +11,12 @@ use strongroom_base::{Instant, UnixMillis};
 use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::held_work::HeldWork;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_store::{Cursor, StoreError, Table};
 
 use super::authority::Authority;
@@ -52,8 +52,8 @@ pub struct Expiries {
 struct LastRound(Mutex<Expiries>);
 
 /// Returns the expiry times as of the last round.
-pub fn expiries(kms: &Kms) -> Expiries {
-    let last = kms.extensions.get::<LastRound>();
+pub fn expiries(core: &Core) -> Expiries {
+    let last = core.extensions.get::<LastRound>();
     *locked(&last.0)
 }
 
@@ -63,49 +63,49 @@ pub fn expiries(kms: &Kms) -> Expiries {
 pub(crate) struct Upkeep;
 
 impl Routine for Upkeep {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        let Instant(start) = kms.env.clock.monotonic();
-        if kms.is_current() {
-            let result = round(&kms).await;
-            kms.record_job("the CRLs", result.as_ref().err());
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let Instant(start) = core.env.clock.monotonic();
+        if core.is_current() {
+            let result = round(&core).await;
+            core.record_job("the CRLs", result.as_ref().err());
             match result {
-                Ok(expiries) => *locked(&kms.extensions.get::<LastRound>().0) = expiries,
+                Ok(expiries) => *locked(&core.extensions.get::<LastRound>().0) = expiries,
                 Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
                 Err(failure) => tracing::warn!(%failure, "the refresh of CRLs is delayed"),
             }
         }
-        let Instant(end) = kms.env.clock.monotonic();
+        let Instant(end) = core.env.clock.monotonic();
         let pause = end.saturating_sub(start) * PAUSE_FACTOR;
         Next::After(pause.clamp(PAUSE_MIN, PAUSE_MAX))
     }
 }
 
 /// On the leader, deletes obsolete records.
-pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
-    let Some(_lead) = kms.lead() else {
+pub(crate) async fn tick(core: &Core) -> Result<(), Failure> {
+    let Some(_lead) = core.lead() else {
         return Ok(());
     };
-    sweep::step(kms, |_, it: &AuthorityRecord| Ok(Some(it.name.account))).await?;
-    sweep::step(kms, |kms, it: &CertificateRecord| {
+    sweep::step(core, |_, it: &AuthorityRecord| Ok(Some(it.name.account))).await?;
+    sweep::step(core, |core, it: &CertificateRecord| {
         let mut end = UnixMillis::from(it.expires).plus(RETENTION);
-        if end < retention_time(kms)
-            && let Some(revocation) = kms.records.keyed(&it.components())?
+        if end < retention_time(core)
+            && let Some(revocation) = core.records.keyed(&it.components())?
         {
             end = kept_until(&revocation.record);
         }
-        owner(kms, &it.authority, end)
+        owner(core, &it.authority, end)
     })
     .await?;
-    sweep::step(kms, |kms, it: &RevocationRecord| {
-        owner(kms, &it.authority, kept_until(it))
+    sweep::step(core, |core, it: &RevocationRecord| {
+        owner(core, &it.authority, kept_until(it))
     })
     .await?;
-    sweep::step(kms, |kms, it: &PermissionRecord| {
-        owner(kms, &it.authority, UnixMillis(i64::MAX))
+    sweep::step(core, |core, it: &PermissionRecord| {
+        owner(core, &it.authority, UnixMillis(i64::MAX))
     })
     .await?;
-    sweep::step(kms, |kms, it: &IssueRequestRecord| {
-        owner(kms, &it.authority, it.expires.into())
+    sweep::step(core, |core, it: &IssueRequestRecord| {
+        owner(core, &it.authority, it.expires.into())
     })
     .await
 }
@@ -119,14 +119,14 @@ fn kept_until(revocation: &RevocationRecord) -> UnixMillis {
 }
 
 /// Reports the deleted CAs, which a server on hold does not purge.
-pub(crate) async fn review_held_work(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure> {
-    for mut authority in readable_authorities(kms).await? {
+pub(crate) async fn review_held_work(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
+    for mut authority in readable_authorities(core).await? {
         let record = &mut authority.record;
         if let Some(end) = record.restorable_until
             && let Some(date) = work.add_deletion(record.arn(), end)
         {
             record.restorable_until = Some(date);
-            kms.records
+            core.records
                 .commit(Changes::default().update(&authority))
                 .await?;
         }
@@ -134,8 +134,8 @@ pub(crate) async fn review_held_work(kms: &Kms, work: &mut HeldWork) -> Result<(
     Ok(())
 }
 
-async fn readable_authorities(kms: &Kms) -> Result<Vec<Authority>, Failure> {
-    let (records, table) = (&kms.records, Table::CertificateAuthorities);
+async fn readable_authorities(core: &Core) -> Result<Vec<Authority>, Failure> {
+    let (records, table) = (&core.records, Table::CertificateAuthorities);
     let read = |after: Option<&Cursor>, limit| {
         Ok(records
             .list_readable(table, &[], after, limit)?
@@ -152,16 +152,16 @@ async fn readable_authorities(kms: &Kms) -> Result<Vec<Authority>, Failure> {
     Ok(authorities)
 }
 
-async fn round(kms: &Kms) -> Result<Expiries, Failure> {
+async fn round(core: &Core) -> Result<Expiries, Failure> {
     let earlier = |first: Option<i64>, second: Option<i64>| first.into_iter().chain(second).min();
     let (mut expiries, mut findings) = (Expiries::default(), Vec::new());
     let mut purge_failure = None;
-    for authority in readable_authorities(kms).await? {
+    for authority in readable_authorities(core).await? {
         let record = &authority.record;
-        let started = kms.env.clock.now();
-        let refreshed = crls::current(kms, &authority, crls::SameSecond::Keep).await;
-        findings.extend(health::of_authority(kms, record));
-        findings.extend(health::of_crl(kms, record, &refreshed, started));
+        let started = core.env.clock.now();
+        let refreshed = crls::current(core, &authority, crls::SameSecond::Keep).await;
+        findings.extend(health::of_authority(core, record));
+        findings.extend(health::of_crl(core, record, &refreshed, started));
         let crl = match refreshed {
             Ok(crl) => crl.map(|crl| crl.period.not_after),
             Err(_) => Some(0),
@@ -170,38 +170,38 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
         let is_in_use = !record.is_disabled && record.restorable_until.is_none();
         let end = record.expires.filter(|_| is_in_use).map(UnixMillis::from);
         expiries.authority = earlier(expiries.authority, end.map(UnixMillis::seconds));
-        match end_restoration_period(kms, &authority).await {
+        match end_restoration_period(core, &authority).await {
             // The next round tries again.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(failure) => {
-                if !kms.health.has_findings(PURGE_JOB) {
+                if !core.health.has_findings(PURGE_JOB) {
                     tracing::warn!(%failure, ca = record.arn(), "a CA was not purged");
                 }
                 purge_failure = Some(failure);
             }
         }
     }
-    kms.record_job(PURGE_JOB, purge_failure.as_ref());
-    kms.health.post("certificate authorities", findings);
+    core.record_job(PURGE_JOB, purge_failure.as_ref());
+    core.health.post("certificate authorities", findings);
     Ok(expiries)
 }
 
 /// On the leader, purges a CA whose restoration period is over, unless a full store has extended it.
-async fn end_restoration_period(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
+async fn end_restoration_period(core: &Core, authority: &Authority) -> Result<(), Failure> {
     let end = authority.record.restorable_until;
-    let Some(end) = end.filter(|end| UnixMillis::from(*end) <= kms.deletion_time()) else {
+    let Some(end) = end.filter(|end| UnixMillis::from(*end) <= core.deletion_time()) else {
         return Ok(());
     };
-    let Some(_lead) = kms.lead().filter(|_| kms.may(Activity::Destroy)) else {
+    let Some(_lead) = core.lead().filter(|_| core.may(Activity::Destroy)) else {
         return Ok(());
     };
-    let Some(deadline) = kms.extended_deadline(end) else {
-        return purge(kms, authority).await;
+    let Some(deadline) = core.extended_deadline(end) else {
+        return purge(core, authority).await;
     };
     let mut extended = authority.clone();
     extended.record.restorable_until = Some(deadline);
     let changes = Changes::default().update(&extended);
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     tracing::warn!(
         ca = extended.record.arn(),
         until = iso8601(deadline.into()),
@@ -211,32 +211,32 @@ async fn end_restoration_period(kms: &Kms, authority: &Authority) -> Result<(), 
 }
 
 /// Deletes a CA. The sweep deletes its certificates.
-async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
+async fn purge(core: &Core, authority: &Authority) -> Result<(), Failure> {
     let (name, arn) = (&authority.record.name, authority.record.arn());
-    let index = kms.records.keyed::<ResourceName>(&[name.id.as_bytes()])?;
+    let index = core.records.keyed::<ResourceName>(&[name.id.as_bytes()])?;
     let (operation, region) = ("DeleteCertificateAuthority", name.region.clone());
     let event = Record {
         resources: vec![Resource::new(&arn)],
-        ..server_events::event(&kms.env, SERVICE.name, operation, &name.account, region)
+        ..server_events::event(&core.env, SERVICE.name, operation, &name.account, region)
     };
-    let _making = kms.making_token();
-    let changes = keys::retire(kms, &authority.record).await?;
+    let _making = core.making_token();
+    let changes = keys::retire(core, &authority.record).await?;
     let index = index.ok_or(Cause::Inconsistent("a CA is missing from the index of ids"))?;
     let changes = changes.remove(authority).remove(&index);
-    kms.records
+    core.records
         .commit(changes.put_outbox(&event.event_id, &encoded(&event)?))
         .await?;
-    inventory::forget(kms, &name.id);
+    inventory::forget(core, &name.id);
     tracing::info!(ca = arn, "CA deleted");
     Ok(())
 }
 
 /// Returns the account of the CA with the id `authority`, unless it is purged or `end` has passed.
-fn owner(kms: &Kms, authority: &str, end: UnixMillis) -> Result<Option<AccountId>, Failure> {
-    if end < retention_time(kms) {
+fn owner(core: &Core, authority: &str, end: UnixMillis) -> Result<Option<AccountId>, Failure> {
+    if end < retention_time(core) {
         return Ok(None);
     }
-    Ok(kms.records.authority_name(authority)?.map(|it| it.account))
+    Ok(core.records.authority_name(authority)?.map(|it| it.account))
 }
 
 #[cfg(test)]
@@ -274,11 +274,11 @@ mod tests {
         bench.clock.run(DAY * 40);
         for full in [true, false] {
             is_full.store(full, Ordering::Relaxed);
-            round(&bench.kms).await.unwrap();
+            round(&bench.core).await.unwrap();
         }
         bench.restart().await;
         for expected in [None, Some("ResourceNotFoundException")] {
-            round(&bench.kms).await.unwrap();
+            round(&bench.core).await.unwrap();
             let described = call(&bench, "DescribeCertificateAuthority", ca.clone()).await;
             assert_eq!(described.err(), expected);
             bench.clock.run(DAY);

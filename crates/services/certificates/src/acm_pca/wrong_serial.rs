@@ -22,7 +22,7 @@ pub(super) async fn check(
     text: &str,
 ) -> Result<(), Failure> {
     let refuse = |message| Err(refuse_with(CertificateException::ResourceNotFound, message));
-    let (records, issuer) = (&call.kms.records, authority.issuer()?);
+    let (records, issuer) = (&call.core.records, authority.issuer()?);
     let serial = crl::serial_number(text).unwrap_or_default();
     // Only a CA that adopted its key can have issued certificates with a counter.
     let has_own_key = authority.key.as_str() == authority.name.id;
@@ -67,7 +67,7 @@ async fn true_issuer(
     let Ok(serial) = serial.try_into().map(Serial) else {
         return Ok(None);
     };
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let account = [authority.name.account.as_str().as_bytes()];
     let read = |after: Option<&Cursor>, limit| {
         let mut page = records.list_keyed::<AuthorityRecord>(&account, after, limit)?;
@@ -97,7 +97,7 @@ async fn is_in_other_chain(
     authority: &AuthorityRecord,
     serial: &[u8],
 ) -> Result<bool, Failure> {
-    let (records, issuer) = (&call.kms.records, authority.issuer()?);
+    let (records, issuer) = (&call.core.records, authority.issuer()?);
     let account = [authority.name.account.as_str().as_bytes()];
     let read = |after: Option<&Cursor>, limit| {
         records.list_keyed::<AuthorityRecord>(&account, after, limit)

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_base::Secret;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, MemberState, Message, NodeId, Nodes};
 use strongroom_core::storage::records::SecretBytes;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::application::is_retryable;
 use tokio::time::Instant;
@@ -62,16 +62,16 @@ struct RemoteSessions(Mutex<BTreeMap<[u8; 32], RemoteSession>>);
 type RemoteSession = (Arc<Session>, Instant);
 
 /// Executes the commands of other nodes.
-pub(crate) fn serve(kms: &Arc<Kms>) {
-    kms.handle(|kms, message: Execute| async move {
-        let result = execute_here(&kms, message).await.transpose()?;
+pub(crate) fn serve(core: &Arc<Core>) {
+    core.handle(|core, message: Execute| async move {
+        let result = execute_here(&core, message).await.transpose()?;
         Some(result.map(|bodies| bodies.into_iter().map(SecretBytes).collect()))
     });
 }
 
 /// Logs out the sessions that other nodes no longer use.
-pub(crate) fn close_idle_sessions(kms: &Kms) {
-    let sessions = kms.extensions.get::<RemoteSessions>();
+pub(crate) fn close_idle_sessions(core: &Core) {
+    let sessions = core.extensions.get::<RemoteSessions>();
     locked(&sessions.0).retain(|_, (_, used)| used.elapsed() < SESSION_IDLE_TIME);
 }
 
@@ -79,11 +79,11 @@ impl Forwarder {
     /// Executes a request on one HSM of another node.
     pub(super) async fn execute(
         &self,
-        kms: &Kms,
+        core: &Core,
         session: &Session,
         request: &Request,
     ) -> Result<Secret<Vec<u8>>, UserError> {
-        let nodes = kms.nodes().ok_or(UserError::Unavailable)?;
+        let nodes = core.nodes().ok_or(UserError::Unavailable)?;
         let message = Execute::new(session, request);
         let current = *locked(&self.current);
         if let Some(node) = current
@@ -93,7 +93,7 @@ impl Forwarder {
         }
         for _ in 0..ROUNDS_MAX {
             let start = Instant::now();
-            for node in hosts(kms, nodes, session)? {
+            for node in hosts(core, nodes, session)? {
                 if let Some(body) = self.try_node(nodes, node, session, &message).await? {
                     return Ok(body);
                 }
@@ -125,27 +125,27 @@ impl Forwarder {
 
 /// Executes a request on each HSM of the other nodes.
 pub(super) async fn execute_on_each(
-    kms: &Kms,
+    core: &Core,
     session: &Session,
     request: &Request,
 ) -> Result<Vec<Secret<Vec<u8>>>, UserError> {
     let mut bodies = Vec::new();
-    let Some(nodes) = kms.nodes() else {
+    let Some(nodes) = core.nodes() else {
         return Ok(bodies);
     };
     let message = Execute {
         is_for_each: true,
         ..Execute::new(session, request)
     };
-    for node in hosts(kms, nodes, session)? {
+    for node in hosts(core, nodes, session)? {
         bodies.extend(ask(nodes, node, session, &message).await?);
     }
     Ok(bodies)
 }
 
 /// Returns the other present nodes that have an HSM of the cluster.
-fn hosts(kms: &Kms, nodes: &Nodes, session: &Session) -> Result<BTreeSet<NodeId>, UserError> {
-    let hsms = session.cluster(kms)?.hsms;
+fn hosts(core: &Core, nodes: &Nodes, session: &Session) -> Result<BTreeSet<NodeId>, UserError> {
+    let hsms = session.cluster(core)?.hsms;
     let members = hsms.iter().filter_map(|hsm| placement::node_of(nodes, hsm));
     let present = members.filter(|member| member.state == MemberState::Present);
     Ok(present
@@ -171,27 +171,30 @@ async fn ask(
 }
 
 async fn execute_here(
-    kms: &Kms,
+    core: &Core,
     message: Execute,
 ) -> Result<Option<Vec<Secret<Vec<u8>>>>, UserError> {
-    if !kms.is_current() {
+    if !core.is_current() {
         return Ok(None);
     }
-    let session = remote_session(kms, message.credentials);
+    let session = remote_session(core, message.credentials);
     let request = Request {
         command: message.command,
         body: message.body.0,
     };
     match message.is_for_each {
-        true => session.execute_on_each(kms, &request).await.map(Some),
-        false => Ok(session.execute(kms, &request).await?.map(|body| vec![body])),
+        true => session.execute_on_each(core, &request).await.map(Some),
+        false => Ok(session
+            .execute(core, &request)
+            .await?
+            .map(|body| vec![body])),
     }
 }
 
-fn remote_session(kms: &Kms, credentials: Credentials) -> Arc<Session> {
+fn remote_session(core: &Core, credentials: Credentials) -> Arc<Session> {
     let encoded = Secret::new(minicbor::to_vec(&credentials).unwrap_or_default());
     let hash = sha256(&[encoded.expose()]);
-    let sessions = kms.extensions.get::<RemoteSessions>();
+    let sessions = core.extensions.get::<RemoteSessions>();
     let mut sessions = locked(&sessions.0);
     if sessions.len() >= SESSIONS_MAX && !sessions.contains_key(&hash) {
         let oldest = sessions.iter().min_by_key(|(_, (_, used))| *used);

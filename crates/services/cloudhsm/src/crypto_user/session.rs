@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use strongroom_base::Secret;
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::application::is_retryable;
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_workers::{PerWorker, number};
@@ -71,11 +71,11 @@ impl Session {
     /// Returns the body of the reply, or `None` if another node may try the request.
     pub(super) async fn execute(
         self: &Arc<Self>,
-        kms: &Kms,
+        core: &Core,
         request: &Request,
     ) -> Result<Option<Secret<Vec<u8>>>, UserError> {
         for _ in 0..CONNECTIONS_PER_REQUEST_MAX {
-            let link = match self.link(kms).await {
+            let link = match self.link(core).await {
                 Err(UserError::Unavailable) => break,
                 link => link?,
             };
@@ -97,10 +97,10 @@ impl Session {
     /// Executes a request on each HSM of this node.
     pub(super) async fn execute_on_each(
         self: &Arc<Self>,
-        kms: &Kms,
+        core: &Core,
         request: &Request,
     ) -> Result<Vec<Secret<Vec<u8>>>, UserError> {
-        let LocalHsms { sockets, key } = self.local_hsms(kms)?;
+        let LocalHsms { sockets, key } = self.local_hsms(core)?;
         let mut bodies = Vec::new();
         for socket in sockets {
             let mut login = self.login.lock().await;
@@ -120,9 +120,9 @@ impl Session {
     }
 
     /// Reads the cluster, unless the password was rejected.
-    pub(super) fn cluster(&self, kms: &Kms) -> Result<HsmClusterRecord, UserError> {
+    pub(super) fn cluster(&self, core: &Core) -> Result<HsmClusterRecord, UserError> {
         self.check_password()?;
-        let stored = kms.records.hsm_cluster(&self.credentials.cluster);
+        let stored = core.records.hsm_cluster(&self.credentials.cluster);
         let stored = stored.map_err(|_| UserError::Unavailable)?;
         let cluster = stored.map(|stored| stored.record);
         let cluster = cluster.filter(|cluster| cluster.stage != ClusterStage::Deleting);
@@ -136,24 +136,24 @@ impl Session {
         }
     }
 
-    fn local_hsms(&self, kms: &Kms) -> Result<LocalHsms, UserError> {
-        let cluster = self.cluster(kms)?;
+    fn local_hsms(&self, core: &Core) -> Result<LocalHsms, UserError> {
+        let cluster = self.cluster(core)?;
         Ok(LocalHsms {
-            sockets: HsmRegistry::of(kms).sockets(&cluster.id),
+            sockets: HsmRegistry::of(core).sockets(&cluster.id),
             key: cluster.identity.map(|identity| identity.public_key),
         })
     }
 
-    async fn link(self: &Arc<Self>, kms: &Kms) -> Result<Arc<Link>, UserError> {
+    async fn link(self: &Arc<Self>, core: &Core) -> Result<Arc<Link>, UserError> {
         if let Some(link) = self.open_link() {
             return Ok(link);
         }
         let id = &self.credentials.cluster.id;
-        if kms.nodes().is_some() && HsmRegistry::of(kms).sockets(id).is_empty() {
+        if core.nodes().is_some() && HsmRegistry::of(core).sockets(id).is_empty() {
             return Err(UserError::Unavailable);
         }
-        let hsms = self.local_hsms(kms)?;
-        if kms.nodes().is_some() && self.is_hanging.load(Ordering::Relaxed) {
+        let hsms = self.local_hsms(core)?;
+        if core.nodes().is_some() && self.is_hanging.load(Ordering::Relaxed) {
             if !self.is_reconnecting.swap(true, Ordering::Relaxed) {
                 strongroom_workers::spawn(Arc::clone(self).reconnect(hsms));
             }

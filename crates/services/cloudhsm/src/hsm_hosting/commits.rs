@@ -4,11 +4,11 @@ use std::collections::HashMap;
 
 use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage_priority::Overdraft;
 use strongroom_core::threads::queue::Party;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::control::{Changes as HsmChanges, creates_object};
 use strongroom_store::{Expect, StoreError};
 
@@ -54,17 +54,17 @@ impl RecordVersions {
     /// Builds the commit for `changes`, which an HSM of `cluster` proposed.
     pub(super) fn to_commit(
         &self,
-        kms: &Kms,
+        core: &Core,
         origin: (&HsmClusterRecord, &str),
         changes: &HsmChanges,
     ) -> Result<Changes, Failure> {
-        self.to_commit_with_journal(kms, origin, changes, None)
+        self.to_commit_with_journal(core, origin, changes, None)
     }
 
     /// Like [`Self::to_commit`], with the journal that HSMs on other nodes follow.
     pub(super) fn to_commit_with_journal(
         &self,
-        kms: &Kms,
+        core: &Core,
         (cluster, hsm): (&HsmClusterRecord, &str),
         changes: &HsmChanges,
         journal: Option<HsmJournalRecord>,
@@ -100,10 +100,10 @@ impl RecordVersions {
                     overdraft = Overdraft::Refused;
                 }
             }
-            let record = events::of_hsm(&kms.env, (cluster, hsm), event)?;
+            let record = events::of_hsm(&core.env, (cluster, hsm), event)?;
             commit = commit.put_outbox(&record.event_id, &encoded(&record)?);
         }
-        kms.records.charge(cluster.account, commit, overdraft)
+        core.records.charge(cluster.account, commit, overdraft)
     }
 
     /// Advances the versions after `changes` were committed.

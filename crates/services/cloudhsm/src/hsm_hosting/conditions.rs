@@ -5,7 +5,7 @@ use std::time::Duration;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::certificate::Certificate;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding};
 
@@ -19,10 +19,10 @@ use crate::registry::{HsmEntry, HsmRegistry};
 const BACKUP_DELAY_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// Returns the conditions of all clusters.
-pub(crate) fn findings(kms: &Kms) -> Result<Vec<Finding>, Failure> {
-    let (hsms, now) = (HsmRegistry::of(kms).all(), kms.env.clock.now());
+pub(crate) fn findings(core: &Core) -> Result<Vec<Finding>, Failure> {
+    let (hsms, now) = (HsmRegistry::of(core).all(), core.env.clock.now());
     let mut findings = Vec::new();
-    for stored in kms.records.all_hsm_clusters()?.records {
+    for stored in core.records.all_hsm_clusters()?.records {
         let cluster = &stored.record;
         if cluster.stage != ClusterStage::Available {
             continue;
@@ -30,7 +30,7 @@ pub(crate) fn findings(kms: &Kms) -> Result<Vec<Finding>, Failure> {
         let found = [
             cluster_certificate(cluster, now),
             trust_anchors(cluster, &hsms, now),
-            skip_damage(backup(kms, cluster, now))?.flatten(),
+            skip_damage(backup(core, cluster, now))?.flatten(),
         ];
         let found = found.into_iter().flatten();
         findings.extend(found.map(|finding| finding.in_account(cluster.account)));
@@ -79,7 +79,7 @@ fn trust_anchors(
 }
 
 fn backup(
-    kms: &Kms,
+    core: &Core,
     cluster: &HsmClusterRecord,
     now: UnixMillis,
 ) -> Result<Option<Finding>, Failure> {
@@ -89,7 +89,7 @@ fn backup(
     // The built-in cluster and empty clusters are not backed up.
     if !is_overdue
         || cluster.id == DEVELOPMENT
-        || kms.records.hsm_head(&cluster.storage_id)?.is_none()
+        || core.records.hsm_head(&cluster.storage_id)?.is_none()
     {
         return Ok(None);
     }

@@ -13,7 +13,7 @@ mod upkeep;
 
 use std::sync::Arc;
 
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 
 use super::process::Task;
 use crate::{crypto_user, health};
@@ -23,13 +23,13 @@ pub(super) use upkeep::{announce_start, forward_backup_requests};
 
 /// Handles the messages of other nodes, and returns the task that maintains the clusters while this
 /// node leads. Does nothing on a single machine.
-pub(super) fn start(kms: &Arc<Kms>) -> Option<Task> {
-    let nodes = kms.nodes()?;
-    health::serve(kms);
-    crypto_user::serve(kms);
-    ordering::serve(kms, nodes);
-    progress::serve(kms, nodes);
-    upkeep::serve(kms);
-    let maintaining = upkeep::run(Arc::downgrade(kms), Arc::clone(nodes));
+pub(super) fn start(core: &Arc<Core>) -> Option<Task> {
+    let nodes = core.nodes()?;
+    health::serve(core);
+    crypto_user::serve(core);
+    ordering::serve(core, nodes);
+    progress::serve(core, nodes);
+    upkeep::serve(core);
+    let maintaining = upkeep::run(Arc::downgrade(core), Arc::clone(nodes));
     Some(Task::spawn(maintaining))
 }

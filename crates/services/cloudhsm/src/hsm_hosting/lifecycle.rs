@@ -2,9 +2,9 @@
 //! so each transition is retried on conflict.
 
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Expect;
 
 use super::{DEVELOPMENT, HsmError};
@@ -21,22 +21,22 @@ const ATTEMPTS_MAX: usize = 16;
 
 /// Reads a cluster.
 pub(super) fn cluster(
-    kms: &Kms,
+    core: &Core,
     name: &ResourceName,
 ) -> Result<Option<Stored<HsmClusterRecord>>, Failure> {
-    kms.records.hsm_cluster(name)
+    core.records.hsm_cluster(name)
 }
 
 /// Commits the changes that `prepare` returns, if any, and calls it again after a conflict.
 pub(super) async fn commit(
-    kms: &Kms,
+    core: &Core,
     prepare: impl Fn() -> Result<Option<Changes>, Failure>,
 ) -> Result<(), Failure> {
     for _ in 0..ATTEMPTS_MAX {
         let Some(changes) = prepare()? else {
             return Ok(());
         };
-        match kms.records.commit(changes).await {
+        match core.records.commit(changes).await {
             Err(Failure::Conflict) => {}
             result => return result,
         }
@@ -46,12 +46,12 @@ pub(super) async fn commit(
 
 /// Applies `edit` to a stored cluster. Does nothing if the cluster does not exist.
 pub(super) async fn update_cluster(
-    kms: &Kms,
+    core: &Core,
     name: &ResourceName,
     edit: impl Fn(&mut HsmClusterRecord),
 ) -> Result<(), Failure> {
-    commit(kms, || {
-        let Some(mut stored) = cluster(kms, name)? else {
+    commit(core, || {
+        let Some(mut stored) = cluster(core, name)? else {
             return Ok(None);
         };
         let had_seal = stored.record.identity.is_some();
@@ -84,13 +84,13 @@ pub(super) fn may_run(cluster: &HsmClusterRecord, hsm: &str) -> bool {
 
 /// Reads the cluster of a local HSM. Fails with [`HsmError::Retired`] if the HSM must not run here.
 pub(super) fn own_cluster(
-    kms: &Kms,
+    core: &Core,
     name: &ResourceName,
     hsm: &str,
 ) -> Result<HsmClusterRecord, HsmError> {
-    let record = cluster(kms, name)?.ok_or(HsmError::Retired)?.record;
+    let record = cluster(core, name)?.ok_or(HsmError::Retired)?.record;
     let is_elsewhere =
-        |entry: &HostedHsmRecord| entry.id == hsm && !placement::is_local(kms, entry);
+        |entry: &HostedHsmRecord| entry.id == hsm && !placement::is_local(core, entry);
     match may_run(&record, hsm) && !record.hsms.iter().any(is_elsewhere) {
         true => Ok(record),
         false => Err(HsmError::Retired),
@@ -100,12 +100,12 @@ pub(super) fn own_cluster(
 /// Records the first start of an HSM, and `identity` if the cluster has none yet. Changes nothing
 /// if the HSM must not run.
 pub(super) async fn mark_started(
-    kms: &Kms,
+    core: &Core,
     name: &ResourceName,
     hsm: &str,
     identity: &HsmIdentityRecord,
 ) -> Result<(), Failure> {
-    update_cluster(kms, name, |record| {
+    update_cluster(core, name, |record| {
         if !may_run(record, hsm) {
             return;
         }
@@ -142,8 +142,8 @@ pub(super) fn mark_zeroized(
 }
 
 /// Removes a deleted HSM from its cluster, once the cluster is backed up.
-pub(super) async fn remove_hsm(kms: &Kms, name: &ResourceName, hsm: &str) -> Result<(), Failure> {
-    update_cluster(kms, name, |record| {
+pub(super) async fn remove_hsm(core: &Core, name: &ResourceName, hsm: &str) -> Result<(), Failure> {
+    update_cluster(core, name, |record| {
         record.hsms.retain(|entry| entry.id != hsm);
         discard_seal_if_zeroized(record);
     })

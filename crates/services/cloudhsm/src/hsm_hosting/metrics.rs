@@ -1,9 +1,9 @@
 //! The CloudWatch metrics of an HSM (AWS CloudHSM User Guide, "CloudWatch metrics").
 
 use strongroom_base::UnixMillis;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{MetricDimension, MetricKind};
 use strongroom_core::storage::repository::Series;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::{dimension, note_sample};
 use strongroom_key_protocol::control::Usage;
 
@@ -11,8 +11,8 @@ use crate::queries::ResourceName;
 use crate::registry::HsmRegistry;
 
 /// Records one sample of each metric. An HSM without `usage` is reported only as unhealthy.
-pub(super) fn record_usage(kms: &Kms, cluster: &ResourceName, hsm: &str, usage: Option<&Usage>) {
-    let now = kms.env.clock.now();
+pub(super) fn record_usage(core: &Core, cluster: &ResourceName, hsm: &str, usage: Option<&Usage>) {
+    let now = core.env.clock.now();
     let record = |metric, value: u32| {
         let dimensions = vec![
             dimension(MetricDimension::ClusterId, cluster.id.as_str()),
@@ -20,7 +20,7 @@ pub(super) fn record_usage(kms: &Kms, cluster: &ResourceName, hsm: &str, usage: 
             dimension(MetricDimension::Region, cluster.region.as_str()),
         ];
         let series = Series::in_region(cluster.account, &cluster.region, metric, dimensions);
-        note_sample(&kms.measurements, series, now, value.into());
+        note_sample(&core.measurements, series, now, value.into());
     };
     record(MetricKind::HsmUnhealthy, usage.is_none().into());
     let Some(usage) = usage else {
@@ -35,5 +35,5 @@ pub(super) fn record_usage(kms: &Kms, cluster: &ResourceName, hsm: &str, usage: 
     record(MetricKind::HsmUsersMax, usage.users_max);
     let expiries = usage.trust_anchor_expiries.0.iter();
     let expiries = expiries.map(|millis| UnixMillis(i64::try_from(*millis).unwrap_or(i64::MAX)));
-    HsmRegistry::of(kms).set_trust_anchor_expiries(hsm, expiries.collect());
+    HsmRegistry::of(core).set_trust_anchor_expiries(hsm, expiries.collect());
 }

@@ -8,11 +8,11 @@ use std::time::Duration;
 use strongroom_base::Secret;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::Readable;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Expect;
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -52,7 +52,7 @@ struct RunningCluster {
 
 /// The state of the reconciliation loop.
 struct Reconciler {
-    kms_handle: Weak<Kms>,
+    core_handle: Weak<Core>,
     context: Weak<dyn HostContext>,
     hosting: Arc<Hosting>,
     running: RunningClusters,
@@ -68,30 +68,30 @@ struct Reconciler {
 ///
 /// The socket of a development server's built-in HSM exists when this returns.
 pub fn start(
-    kms: &Arc<Kms>,
+    core: &Arc<Core>,
     context: Weak<dyn HostContext>,
     hosting: &Arc<Hosting>,
     standby: Standby,
 ) {
     let locations = Arc::clone(hosting);
-    HsmRegistry::of(kms).set_socket_path(Box::new(move |cluster, hsm| {
+    HsmRegistry::of(core).set_socket_path(Box::new(move |cluster, hsm| {
         match &locations.development {
             Some(development) if cluster == DEVELOPMENT => development.socket.clone(),
             _ => sockets::path(&locations.folder, cluster, hsm),
         }
     }));
     let development = hosting.development.as_ref().map(|development| {
-        HsmRegistry::of(kms).register(DEVELOPMENT, DEVELOPMENT, RunState::Idle);
+        HsmRegistry::of(core).register(DEVELOPMENT, DEVELOPMENT, RunState::Idle);
         let mut socket = Socket::private(development.socket.clone())?;
         socket.publish().map(|()| socket)
     });
     // Status requests must list every HSM, even before the first pass.
-    if let Err(failure) = register_stored_hsms(kms) {
+    if let Err(failure) = register_stored_hsms(core) {
         tracing::warn!(%failure, "cannot read the HSM clusters");
     }
-    let upkeep = distributed::start(kms);
+    let upkeep = distributed::start(core);
     let reconciler = Reconciler {
-        kms_handle: Arc::downgrade(kms),
+        core_handle: Arc::downgrade(core),
         context,
         hosting: Arc::clone(hosting),
         running: RunningClusters::new(),
@@ -102,15 +102,15 @@ pub fn start(
     strongroom_workers::spawn(reconciler.run(development));
 }
 
-fn register_stored_hsms(kms: &Kms) -> Result<(), Failure> {
-    for Stored { record, .. } in local_clusters(kms)?.records {
+fn register_stored_hsms(core: &Core) -> Result<(), Failure> {
+    for Stored { record, .. } in local_clusters(core)?.records {
         for hsm in &record.hsms {
             let state = match hsm.stage {
                 HsmStage::New | HsmStage::Started => RunState::Starting,
                 HsmStage::Zeroized => RunState::Zeroized,
                 HsmStage::Deleting => continue,
             };
-            HsmRegistry::of(kms).register(&hsm.id, &record.id, state);
+            HsmRegistry::of(core).register(&hsm.id, &record.id, state);
         }
     }
     Ok(())
@@ -118,24 +118,24 @@ fn register_stored_hsms(kms: &Kms) -> Result<(), Failure> {
 
 impl Reconciler {
     async fn run(mut self, development: Option<io::Result<Socket>>) {
-        let (kms_handle, config) = (self.kms_handle.clone(), Arc::clone(&self.hosting));
+        let (core_handle, config) = (self.core_handle.clone(), Arc::clone(&self.hosting));
         let reconciling = async {
             if let Some(socket) = development
                 && let Err(error) = self.start_development_hsm(socket).await
             {
                 tracing::error!(%error, "cannot start the development HSM");
-                if let Some(kms) = self.kms_handle.upgrade() {
-                    record_failure(&kms, DEVELOPMENT, &error);
+                if let Some(core) = self.core_handle.upgrade() {
+                    record_failure(&core, DEVELOPMENT, &error);
                 }
             }
-            while let Some(kms) = self.kms_handle.upgrade() {
-                match kms.nodes() {
-                    Some(_) => self.reconcile_node(&kms),
-                    None => self.reconcile(&kms).await,
+            while let Some(core) = self.core_handle.upgrade() {
+                match core.nodes() {
+                    Some(_) => self.reconcile_node(&core),
+                    None => self.reconcile(&core).await,
                 }
                 drop(self.standby.take_all());
-                let registry = HsmRegistry::of(&kms);
-                drop(kms);
+                let registry = HsmRegistry::of(&core);
+                drop(core);
                 let delay = match std::mem::take(&mut self.has_conflict) {
                     true => CONFLICT_RETRY_DELAY,
                     false => POLL_INTERVAL,
@@ -143,11 +143,11 @@ impl Reconciler {
                 let _ = timeout(delay, registry.reconcile_requested()).await;
             }
         };
-        let relaying = run_relay(kms_handle.clone(), &config);
+        let relaying = run_relay(core_handle.clone(), &config);
         // Returning drops the reconciler and kills all HSMs: a sealed server holds no keys.
         tokio::select! {
             biased;
-            () = wait_until_retired(&kms_handle) => {}
+            () = wait_until_retired(&core_handle) => {}
             () = reconciling => {}
             () = relaying => {}
         }
@@ -155,8 +155,8 @@ impl Reconciler {
 
     /// Arranges for the built-in HSM to start on the first connection.
     async fn start_development_hsm(&mut self, socket: io::Result<Socket>) -> Result<(), HsmError> {
-        let (socket, kms) = (socket?, self.kms_handle.upgrade().ok_or(HsmError::Sealed)?);
-        let name = development_cluster(&kms).await?;
+        let (socket, core) = (socket?, self.core_handle.upgrade().ok_or(HsmError::Sealed)?);
+        let name = development_cluster(&core).await?;
         let pin = (self.hosting.development.as_ref()).map(|development| &development.pin);
         let pin = pin.map(|pin| Arc::new(Secret::new(pin.expose().clone())));
         let cluster = RunningCluster::new(name);
@@ -172,7 +172,7 @@ impl Reconciler {
         development_pin: Option<Arc<Secret<String>>>,
     ) -> Supervisor {
         Supervisor {
-            kms_handle: self.kms_handle.clone(),
+            core_handle: self.core_handle.clone(),
             context: self.context.clone(),
             replicator: Arc::clone(&cluster.replicator),
             changed: Arc::clone(&cluster.changed),
@@ -197,17 +197,17 @@ impl Reconciler {
     }
 
     /// Runs one pass over all clusters and backups. The next pass retries any step that fails.
-    async fn reconcile(&mut self, kms: &Arc<Kms>) {
-        let mut backup_requests = HsmRegistry::of(kms).take_backup_requests();
-        let clusters = match kms.records.all_hsm_clusters() {
+    async fn reconcile(&mut self, core: &Arc<Core>) {
+        let mut backup_requests = HsmRegistry::of(core).take_backup_requests();
+        let clusters = match core.records.all_hsm_clusters() {
             Ok(clusters) => clusters,
             Err(failure) => {
                 tracing::warn!(%failure, "cannot read the HSM clusters");
-                kms.record_job("the HSM clusters", Some(&failure));
+                core.record_job("the HSM clusters", Some(&failure));
                 return reply_to_all(backup_requests, &Err(failure.to_string()));
             }
         };
-        self.write_roster(kms, &clusters.records);
+        self.write_roster(core, &clusters.records);
         let mut last_failure = None;
         let completeness = clusters.require_complete();
         for stored in clusters.records {
@@ -218,7 +218,7 @@ impl Reconciler {
             if id == DEVELOPMENT && backup_requests.is_empty() {
                 continue;
             }
-            match self.reconcile_cluster(kms, stored, backup_requests).await {
+            match self.reconcile_cluster(core, stored, backup_requests).await {
                 Ok(()) => {}
                 Err(HsmError::Storage(Failure::Conflict)) => self.has_conflict = true,
                 Err(error) => {
@@ -232,7 +232,7 @@ impl Reconciler {
         if let Err(failure) = completeness {
             reply_to_all(backup_requests, &Err(failure.to_string()));
         }
-        match retention::enforce(kms).await {
+        match retention::enforce(core).await {
             Ok(()) => {}
             Err(Failure::Conflict) => self.has_conflict = true,
             Err(failure) => {
@@ -240,27 +240,27 @@ impl Reconciler {
                 last_failure = Some(failure);
             }
         }
-        kms.record_job("the HSM clusters", last_failure.as_ref());
+        core.record_job("the HSM clusters", last_failure.as_ref());
     }
 
-    fn write_roster(&self, kms: &Kms, clusters: &[Stored<HsmClusterRecord>]) {
+    fn write_roster(&self, core: &Core, clusters: &[Stored<HsmClusterRecord>]) {
         let context = self.context.upgrade();
         let error = context.and_then(|it| it.write_roster(&roster::encode(clusters)).err());
-        kms.health.record_job("the HSM roster", error.as_ref());
+        core.health.record_job("the HSM roster", error.as_ref());
         if let Some(error) = error {
             tracing::warn!(%error, file = roster::FILE, "cannot write the HSM roster");
         }
     }
 
     /// Starts and stops the HSMs of this node. It stores nothing, so it needs no leader.
-    fn reconcile_node(&mut self, kms: &Arc<Kms>) {
-        distributed::forward_backup_requests(kms);
-        let clusters = match local_clusters(kms) {
+    fn reconcile_node(&mut self, core: &Arc<Core>) {
+        distributed::forward_backup_requests(core);
+        let clusters = match local_clusters(core) {
             Ok(clusters) => clusters,
             Err(failure) => return tracing::warn!(%failure, "cannot read the HSM clusters"),
         };
-        self.write_roster(kms, &clusters.records);
-        self.stop_departed_hsms(kms, &clusters);
+        self.write_roster(core, &clusters.records);
+        self.stop_departed_hsms(core, &clusters);
         for Stored { record, .. } in &clusters.records {
             let name = ResourceName::of_cluster(record);
             if let Some(running) = self.running.get(&name) {
@@ -268,13 +268,13 @@ impl Reconciler {
             }
             let hsms = record.hsms.iter();
             let hsms = hsms.filter(|hsm| !is_live(hsm) || may_run(record, &hsm.id));
-            self.start_missing_hsms(kms, &name, hsms);
+            self.start_missing_hsms(core, &name, hsms);
         }
     }
 
     /// Stops the HSMs that were deleted, and removes the folders of deleted clusters. A zeroized HSM
     /// exits by itself, after it has replied.
-    fn stop_departed_hsms(&mut self, kms: &Kms, found: &Readable<HsmClusterRecord>) {
+    fn stop_departed_hsms(&mut self, core: &Core, found: &Readable<HsmClusterRecord>) {
         let clusters = &found.records;
         let hsms = clusters.iter().flat_map(|cluster| &cluster.record.hsms);
         let hsms = hsms.filter(|hsm| hsm.stage != HsmStage::Deleting);
@@ -282,12 +282,14 @@ impl Reconciler {
         // A damaged cluster is not a deleted one.
         for (name, running) in &self.running {
             let is_listed = clusters.iter().any(|cluster| cluster.record.id == name.id);
-            if found.skipped > 0 && !is_listed && !matches!(kms.records.hsm_cluster(name), Ok(None))
+            if found.skipped > 0
+                && !is_listed
+                && !matches!(core.records.hsm_cluster(name), Ok(None))
             {
                 kept.extend(running.hsms.keys().cloned());
             }
         }
-        let registry = HsmRegistry::of(kms);
+        let registry = HsmRegistry::of(core);
         for (id, _) in registry.all().iter().filter(|(id, _)| !kept.contains(id)) {
             registry.remove(id);
         }
@@ -308,19 +310,19 @@ impl Reconciler {
 
     fn start_missing_hsms<'h>(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         name: &ResourceName,
         hsms: impl Iterator<Item = &'h HostedHsmRecord>,
     ) {
         for hsm in hsms {
             if hsm.stage == HsmStage::Zeroized {
-                HsmRegistry::of(kms).set_state(&hsm.id, RunState::Zeroized);
+                HsmRegistry::of(core).set_state(&hsm.id, RunState::Zeroized);
             } else if is_live(hsm)
                 && !self.is_running(name, &hsm.id)
-                && let Err(error) = self.start_hsm(kms, name, hsm)
+                && let Err(error) = self.start_hsm(core, name, hsm)
             {
                 tracing::error!(hsm = hsm.id, %error, "an HSM cannot start");
-                record_failure(kms, &hsm.id, &error.into());
+                record_failure(core, &hsm.id, &error.into());
             }
         }
     }
@@ -329,7 +331,7 @@ impl Reconciler {
     /// before it starts its HSM.
     async fn reconcile_cluster(
         &mut self,
-        kms: &Arc<Kms>,
+        core: &Arc<Core>,
         stored: Stored<HsmClusterRecord>,
         backup_requests: Vec<BackupRequest>,
     ) -> Result<(), HsmError> {
@@ -343,28 +345,28 @@ impl Reconciler {
         match stored.record.stage {
             // Backups contain the cluster's seal, which would also open newer records.
             ClusterStage::Zeroized if stored.record.identity.is_none() => {
-                backups::erase_cluster(kms, &stored.record).await?;
+                backups::erase_cluster(core, &stored.record).await?;
             }
             ClusterStage::Available | ClusterStage::Zeroized => {}
-            ClusterStage::Restoring => backups::restore(kms, &stored.record).await?,
+            ClusterStage::Restoring => backups::restore(core, &stored.record).await?,
             ClusterStage::Deleting => {
                 self.running.remove(&name);
                 sockets::remove_cluster_folder(&self.hosting.folder, &name.id)?;
-                return Ok(retention::delete_cluster(kms, &stored).await?);
+                return Ok(retention::delete_cluster(core, &stored).await?);
             }
         }
         // Deleted HSMs stop before the backup, so that it contains every key they acknowledged.
         for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
-            self.stop_hsm(kms, &name, &hsm.id).await;
+            self.stop_hsm(core, &name, &hsm.id).await;
         }
         // A failed backup, as on a full disk, must not keep the other HSMs from starting.
-        let backed_up = self.back_up(kms, &stored.record, backup_requests).await;
-        self.start_missing_hsms(kms, &name, hsms.iter());
+        let backed_up = self.back_up(core, &stored.record, backup_requests).await;
+        self.start_missing_hsms(core, &name, hsms.iter());
         backed_up?;
         for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
-            remove_hsm(kms, &name, &hsm.id).await?;
+            remove_hsm(core, &name, &hsm.id).await?;
             // A zeroized cluster can be erased now.
-            HsmRegistry::of(kms).request_reconcile();
+            HsmRegistry::of(core).request_reconcile();
             tracing::info!(hsm = hsm.id, cluster = name.id, "an HSM was deleted");
         }
         Ok(())
@@ -373,7 +375,7 @@ impl Reconciler {
     /// Backs up a cluster if a backup is requested or due, or if an HSM is being added or deleted.
     async fn back_up(
         &self,
-        kms: &Kms,
+        core: &Core,
         cluster: &HsmClusterRecord,
         backup_requests: Vec<BackupRequest>,
     ) -> Result<(), Failure> {
@@ -387,13 +389,13 @@ impl Reconciler {
             HsmStage::Deleting => true,
             HsmStage::Started | HsmStage::Zeroized => false,
         };
-        if !backup_requests.is_empty() || backups::is_due(kms, cluster) {
-            let result = replicator.exclusively(backups::create(kms, &name)).await;
+        if !backup_requests.is_empty() || backups::is_due(core, cluster) {
+            let result = replicator.exclusively(backups::create(core, &name)).await;
             reply_to_all(backup_requests, &backups::outcome(cluster, &result));
             result?;
         } else if cluster.hsms.iter().any(is_changing) {
             replicator
-                .exclusively(backups::create_if_changed(kms, &name))
+                .exclusively(backups::create_if_changed(core, &name))
                 .await?;
         }
         Ok(())
@@ -407,11 +409,11 @@ impl Reconciler {
 
     fn start_hsm(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         name: &ResourceName,
         hsm: &HostedHsmRecord,
     ) -> io::Result<()> {
-        HsmRegistry::of(kms).register(&hsm.id, &name.id, RunState::Starting);
+        HsmRegistry::of(core).register(&hsm.id, &name.id, RunState::Starting);
         let (socket, standby) = match self.standby.take(&hsm.id) {
             Some((socket, process)) => (socket, Some(process)),
             None => (
@@ -432,13 +434,13 @@ impl Reconciler {
         Ok(())
     }
 
-    async fn stop_hsm(&mut self, kms: &Kms, name: &ResourceName, hsm: &str) {
+    async fn stop_hsm(&mut self, core: &Core, name: &ResourceName, hsm: &str) {
         if let Some(running) = self.running.get_mut(name) {
             // This waits for the HSM's commit in progress, and refuses any later one.
             running.replicator.leave(hsm).await;
             running.hsms.remove(hsm);
         }
-        HsmRegistry::of(kms).remove(hsm);
+        HsmRegistry::of(core).remove(hsm);
     }
 }
 
@@ -461,7 +463,7 @@ impl RunningCluster {
 
 /// Returns the name of the built-in cluster, which no account owns. Creates the cluster if it is
 /// missing or was zeroized.
-async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
+async fn development_cluster(core: &Core) -> Result<ResourceName, Failure> {
     let invalid = |_| Cause::Invariant("the built-in cluster's name is invalid");
     let account: AccountId = "000000000000".parse().map_err(invalid)?;
     let region: Region = "us-east-1".parse().map_err(invalid)?;
@@ -470,7 +472,7 @@ async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
         region,
         id: DEVELOPMENT.to_owned(),
     };
-    let existing = kms.records.hsm_cluster(&name)?;
+    let existing = core.records.hsm_cluster(&name)?;
     if (existing.as_ref()).is_some_and(|existing| existing.record.stage == ClusterStage::Available)
     {
         return Ok(name);
@@ -479,8 +481,8 @@ async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
         account,
         region: name.region.clone(),
         id: name.id.clone(),
-        created: kms.env.clock.now().into(),
-        storage_id: kms.env.random_bytes(),
+        created: core.env.clock.now().into(),
+        storage_id: core.env.random_bytes(),
         stage: ClusterStage::Available,
         identity: None,
         hsms: Vec::new(),
@@ -497,20 +499,20 @@ async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
     };
     let expect = existing.map_or(Expect::Absent, |existing| Expect::At(existing.version));
     let changes = Changes::default().put_hsm_cluster(expect, &record);
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     Ok(name)
 }
 
 /// Relays the connections of remote clients, if a listener is configured. Never completes.
-async fn run_relay(kms_handle: Weak<Kms>, hosting: &Hosting) {
+async fn run_relay(core_handle: Weak<Core>, hosting: &Hosting) {
     while let Some(listener) = &hosting.listener {
         let result = match listener.try_clone() {
-            Ok(listener) => relay::run(kms_handle.clone(), hosting.folder.clone(), listener).await,
+            Ok(listener) => relay::run(core_handle.clone(), hosting.folder.clone(), listener).await,
             Err(error) => Err(error),
         };
         if let Err(error) = result {
             tracing::error!(%error, "cannot accept remote HSM clients; retrying");
-            relay::record_outcome(&kms_handle, Some(&error));
+            relay::record_outcome(&core_handle, Some(&error));
         }
         tokio::time::sleep(LISTEN_RETRY_DELAY).await;
     }
@@ -518,9 +520,9 @@ async fn run_relay(kms_handle: Weak<Kms>, hosting: &Hosting) {
 }
 
 /// Completes when the last reference to the open service is dropped, or a standby has replaced it.
-async fn wait_until_retired(kms_handle: &Weak<Kms>) {
-    let is_in_service = |kms: Arc<Kms>| !kms.records.is(Restriction::Superseded);
-    while kms_handle.upgrade().is_some_and(is_in_service) {
+async fn wait_until_retired(core_handle: &Weak<Core>) {
+    let is_in_service = |core: Arc<Core>| !core.records.is(Restriction::Superseded);
+    while core_handle.upgrade().is_some_and(is_in_service) {
         tokio::time::sleep(SEAL_POLL_INTERVAL).await;
     }
 }

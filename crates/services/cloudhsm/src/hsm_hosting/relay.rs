@@ -11,7 +11,7 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_workers::connections::{Connections, Slot, SlotHandle};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::tcp::OwnedReadHalf;
@@ -49,13 +49,13 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Relays connections until the future is dropped.
 pub(super) async fn run(
-    kms_handle: Weak<Kms>,
+    core_handle: Weak<Core>,
     folder: PathBuf,
     listener: StdTcpListener,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
-    record_outcome(&kms_handle, None);
+    record_outcome(&core_handle, None);
     let slots = Connections::new(CONNECTIONS_MAX);
     let mut connections = JoinSet::new();
     loop {
@@ -63,39 +63,39 @@ pub(super) async fn run(
             accepted = listener.accept() => accepted,
             Some(_) = connections.join_next() => continue,
         };
-        record_outcome(&kms_handle, accepted.as_ref().err());
+        record_outcome(&core_handle, accepted.as_ref().err());
         let Ok((stream, peer)) = accepted else {
             tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
         let slot = slots.admit(peer.ip());
         if slot.as_ref().is_none_or(Slot::has_evicted)
-            && let Some(kms) = kms_handle.upgrade()
+            && let Some(core) = core_handle.upgrade()
         {
-            kms.metrics.note_refused_connection();
+            core.metrics.note_refused_connection();
         }
         let Some(slot) = slot else {
             continue;
         };
-        let (kms_handle, folder) = (kms_handle.clone(), folder.clone());
+        let (core_handle, folder) = (core_handle.clone(), folder.clone());
         connections.spawn(async move {
             // Closing the connection is the only way to report an error outside of TLS.
-            let serving = serve(&kms_handle, &folder, stream, peer.ip(), slot.handle());
+            let serving = serve(&core_handle, &folder, stream, peer.ip(), slot.handle());
             let _ = slot.hold(serving).await;
         });
     }
 }
 
 /// Records whether the listener works, for the condition `job_failing`.
-pub(super) fn record_outcome(kms_handle: &Weak<Kms>, error: Option<&io::Error>) {
-    if let Some(kms) = kms_handle.upgrade() {
-        kms.health
+pub(super) fn record_outcome(core_handle: &Weak<Core>, error: Option<&io::Error>) {
+    if let Some(core) = core_handle.upgrade() {
+        core.health
             .record_job("the listener for remote HSM clients", error);
     }
 }
 
 async fn serve(
-    kms_handle: &Weak<Kms>,
+    core_handle: &Weak<Core>,
     folder: &Path,
     stream: TcpStream,
     peer: IpAddr,
@@ -106,7 +106,7 @@ async fn serve(
     set_tcp_keepidle(&stream, KEEPALIVE_IDLE)?;
     let (mut incoming, outgoing) = stream.into_split();
     let preamble = timeout(PREAMBLE_TIMEOUT, read_preamble(&mut incoming)).await??;
-    let hsm = connect_to_hsm(kms_handle, folder, preamble.cluster.as_deref(), peer)?;
+    let hsm = connect_to_hsm(core_handle, folder, preamble.cluster.as_deref(), peer)?;
     hsm.send(&preamble.data).await?;
     let establish = async {
         tokio::time::sleep(ESTABLISHED_AGE).await;
@@ -163,17 +163,17 @@ async fn read_preamble(incoming: &mut OwnedReadHalf) -> io::Result<Preamble> {
 /// All connections from one address go to the same HSM while it serves, because session objects are
 /// not replicated.
 fn connect_to_hsm(
-    kms_handle: &Weak<Kms>,
+    core_handle: &Weak<Core>,
     folder: &Path,
     cluster: Option<&str>,
     peer: IpAddr,
 ) -> io::Result<UnixDatagram> {
-    let kms = kms_handle.upgrade().ok_or(ErrorKind::NotConnected)?;
-    let clusters = candidates(&kms, cluster)?;
+    let core = core_handle.upgrade().ok_or(ErrorKind::NotConnected)?;
+    let clusters = candidates(&core, cluster)?;
     let [cluster] = clusters.as_slice() else {
         return Err(ErrorKind::NotFound.into());
     };
-    let is_serving = |id: &str| matches!(HsmRegistry::of(&kms).state(id), Some(RunState::Serving));
+    let is_serving = |id: &str| matches!(HsmRegistry::of(&core).state(id), Some(RunState::Serving));
     let hsms = cluster.hsms.iter().filter(|hsm| is_serving(&hsm.id));
     let mut ids: Vec<_> = hsms.map(|hsm| hsm.id.as_str()).collect();
     ids.sort_by_key(|id| rank(peer, id));
@@ -196,8 +196,8 @@ fn rank(peer: IpAddr, hsm: &str) -> u64 {
 ///
 /// Without a name, only the account that owns the oldest cluster is considered, so that a new
 /// cluster of another account does not lock its clients out.
-fn candidates(kms: &Kms, named: Option<&str>) -> io::Result<Vec<HsmClusterRecord>> {
-    let stored = kms
+fn candidates(core: &Core, named: Option<&str>) -> io::Result<Vec<HsmClusterRecord>> {
+    let stored = core
         .records
         .all_hsm_clusters()
         .map_err(|_| ErrorKind::Other)?;

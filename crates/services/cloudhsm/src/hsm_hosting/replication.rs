@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::Client;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::threads::{scope, uncopied};
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::control::{
     Abandon, Apply, Changes as HsmChanges, Confirm, LoadRecords, NoteUncopied, RECORDS_LENGTH_MAX,
     Serve, StoredRecord,
@@ -88,23 +88,23 @@ impl Replicator {
     /// `evicted` is notified if the HSM must restart.
     pub(super) async fn join(
         &self,
-        kms_handle: &Weak<Kms>,
+        core_handle: &Weak<Core>,
         hsm: &str,
         control: &Client,
         evicted: &Arc<Notify>,
     ) -> Result<(), HsmError> {
         let mut state = self.state.lock().await;
-        let kms = kms_handle.upgrade().ok_or(HsmError::Sealed)?;
-        let found = cluster(&kms, &self.name)?.ok_or(HsmError::Retired)?.record;
+        let core = core_handle.upgrade().ok_or(HsmError::Sealed)?;
+        let found = cluster(&core, &self.name)?.ok_or(HsmError::Retired)?.record;
         if !may_run(&found, hsm) {
             return Err(HsmError::Retired);
         }
-        let head = kms.records.hsm_head(&found.storage_id)?;
+        let head = core.records.hsm_head(&found.storage_id)?;
         let mut versions = RecordVersions::with_head(head.as_ref());
         let mut after = None;
         loop {
             let page =
-                (kms.records).list_hsm_records(&found.storage_id, after.as_ref(), PAGE_SIZE)?;
+                (core.records).list_hsm_records(&found.storage_id, after.as_ref(), PAGE_SIZE)?;
             for batch in batches(&page.records) {
                 let records = List(batch.iter().map(|stored| to_wire(&stored.record)).collect());
                 control.call(&LoadRecords { records }).await?;
@@ -143,16 +143,16 @@ impl Replicator {
     /// that the other HSMs never received would leave them stale and unable to write.
     pub(super) async fn commit(
         self: &Arc<Self>,
-        kms_handle: &Weak<Kms>,
+        core_handle: &Weak<Core>,
         hsm: &str,
         change_feed: &Client,
         changes: HsmChanges,
     ) -> Result<CommitOutcome, HsmError> {
-        let (replicator, kms_handle) = (Arc::clone(self), kms_handle.clone());
+        let (replicator, core_handle) = (Arc::clone(self), core_handle.clone());
         let (hsm, change_feed) = (hsm.to_owned(), change_feed.clone());
         let task = async move {
             replicator
-                .replicate(&kms_handle, &hsm, &change_feed, changes)
+                .replicate(&core_handle, &hsm, &change_feed, changes)
                 .await
         };
         strongroom_workers::spawn(task)
@@ -162,13 +162,13 @@ impl Replicator {
 
     async fn replicate(
         &self,
-        kms_handle: &Weak<Kms>,
+        core_handle: &Weak<Core>,
         hsm: &str,
         change_feed: &Client,
         changes: HsmChanges,
     ) -> Result<CommitOutcome, HsmError> {
         let mut state = self.state.lock().await;
-        let kms = kms_handle.upgrade().ok_or(HsmError::Sealed)?;
+        let core = core_handle.upgrade().ok_or(HsmError::Sealed)?;
         if !state.members.contains_key(hsm) {
             return Err(HsmError::Lagging);
         }
@@ -179,7 +179,7 @@ impl Replicator {
         let sequence = changes.sequence;
         let party = party(&self.name, &changes);
         let storing = async {
-            self.store(&kms, &state, hsm, &changes).await?;
+            self.store(&core, &state, hsm, &changes).await?;
             Ok(scope::take_revocation())
         };
         let stored: Result<bool, Failure> = scope::run(party, pin!(storing)).await;
@@ -188,7 +188,7 @@ impl Replicator {
             Err(failure) if is_known_uncommitted(&failure) => {
                 log_unstored(&failure, hsm);
                 change_feed.call(&Abandon { sequence }).await?;
-                drop((state, kms));
+                drop((state, core));
                 if changes.is_zeroized {
                     tokio::time::sleep(ZEROIZE_RETRY_DELAY).await;
                 }
@@ -203,7 +203,7 @@ impl Replicator {
             }
         };
         state.versions.apply(&changes);
-        drop(kms);
+        drop(core);
         let outcome = match changes.is_zeroized {
             true => CommitOutcome::Zeroized,
             false => CommitOutcome::Running,
@@ -212,8 +212,8 @@ impl Replicator {
         if outcome == CommitOutcome::Zeroized {
             state.members.remove(hsm);
         }
-        let (copied, is_uncopied) = match kms_handle.upgrade().filter(|_| has_revoked) {
-            Some(kms) => uncopied::watch(pin!(kms.records.copy_revocation())).await,
+        let (copied, is_uncopied) = match core_handle.upgrade().filter(|_| has_revoked) {
+            Some(core) => uncopied::watch(pin!(core.records.copy_revocation())).await,
             None => (Ok(()), false),
         };
         copied?;
@@ -233,23 +233,23 @@ impl Replicator {
 
     async fn store(
         &self,
-        kms: &Kms,
+        core: &Core,
         state: &State,
         hsm: &str,
         changes: &HsmChanges,
     ) -> Result<(), Failure> {
         let record = state.cluster.as_ref().ok_or(Failure::Conflict)?;
         if !changes.is_zeroized {
-            kms.check_room()?;
-            let commit = state.versions.to_commit(kms, (record, hsm), changes)?;
-            return kms.records.commit(commit).await;
+            core.check_room()?;
+            let commit = state.versions.to_commit(core, (record, hsm), changes)?;
+            return core.records.commit(commit).await;
         }
         // Retry on conflict, because an API call may be changing the cluster too.
-        commit(kms, || {
-            let found = cluster(kms, &self.name)?.ok_or(Failure::Conflict)?;
+        commit(core, || {
+            let found = cluster(core, &self.name)?.ok_or(Failure::Conflict)?;
             let commit = state
                 .versions
-                .to_commit(kms, (&found.record, hsm), changes)?;
+                .to_commit(core, (&found.record, hsm), changes)?;
             Ok(Some(mark_zeroized(found, hsm, commit)))
         })
         .await

@@ -9,10 +9,10 @@ use strongroom_base::UnixMillis;
 use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::held_work::HeldWork;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::{Millis, Stored};
 use strongroom_core::storage::repository::{Changes, Readable};
+use strongroom_core::unsealed::Core;
 use strongroom_store::Expect;
 
 use super::backups;
@@ -28,14 +28,16 @@ type Backup = Stored<HsmBackupRecord>;
 
 /// Deletes a cluster. Its backups keep the retention period that it has now.
 pub(super) async fn delete_cluster(
-    kms: &Kms,
+    core: &Core,
     found: &Stored<HsmClusterRecord>,
 ) -> Result<(), Failure> {
     let cluster = &found.record;
     for Stored {
         version,
         mut record,
-    } in kms.records.hsm_backups(&cluster.account, &cluster.region)?
+    } in core
+        .records
+        .hsm_backups(&cluster.account, &cluster.region)?
     {
         let is_outdated = record
             .retention_days
@@ -43,27 +45,27 @@ pub(super) async fn delete_cluster(
         if record.cluster == cluster.id && is_outdated {
             record.retention_days = Some(cluster.retention_days);
             let changes = Changes::default().put_hsm_backup(Expect::At(version), &record);
-            kms.records.commit(changes).await?;
+            core.records.commit(changes).await?;
         }
     }
-    backups::erase_cluster(kms, cluster).await?;
+    backups::erase_cluster(core, cluster).await?;
     let changes = Changes::default().delete_hsm_cluster(found);
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }
 
 /// Schedules expired backups for deletion, and purges those whose recovery window has passed.
-pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
-    if !kms.may(Activity::Destroy) {
+pub(super) async fn enforce(core: &Core) -> Result<(), Failure> {
+    if !core.may(Activity::Destroy) {
         return Ok(());
     }
     let (all, clusters) = (
-        kms.records.all_hsm_backups()?,
-        kms.records.all_hsm_clusters()?,
+        core.records.all_hsm_backups()?,
+        core.records.all_hsm_clusters()?,
     );
     // A damaged backup may share any content, and a damaged cluster may be restoring from it.
     let may_purge = all.skipped + clusters.skipped == 0;
-    let (all, now) = (all.records, kms.deletion_time());
-    let expired = expired_by(kms, now, &all, &clusters);
+    let (all, now) = (all.records, core.deletion_time());
+    let expired = expired_by(core, now, &all, &clusters);
     let clusters = clusters.records.iter().map(|found| &found.record);
     // Copies share their content with the original, and so does a cluster that is being restored.
     let restoring = clusters.filter_map(|cluster| cluster.restoring.as_ref());
@@ -78,31 +80,31 @@ pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
             if UnixMillis::from(deleted) > now || restoring.contains(&record.content.id) {
                 continue;
             }
-            if let Some(deadline) = kms.extended_deadline(deleted) {
-                kms.records.commit(set_deadline(backup, deadline)).await?;
+            if let Some(deadline) = core.extended_deadline(deleted) {
+                core.records.commit(set_deadline(backup, deadline)).await?;
                 tracing::warn!(
                     backup = record.id,
                     until = iso8601(deadline.into()),
                     "deletion postponed because the store was full"
                 );
-            } else if may_purge && kms.may(Activity::Destroy) {
+            } else if may_purge && core.may(Activity::Destroy) {
                 let remaining = references.entry(record.content.id).or_default();
                 *remaining = remaining.saturating_sub(1);
-                skip_damage(purge(kms, backup, *remaining).await)?;
+                skip_damage(purge(core, backup, *remaining).await)?;
             }
             continue;
         }
         if expired.contains(&record.id) {
-            schedule_deletion(kms, backup).await?;
+            schedule_deletion(core, backup).await?;
         }
     }
     Ok(())
 }
 
 /// Reports the deleted and the expired backups, which a server on hold keeps.
-pub(crate) async fn review_held_work(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure> {
-    let (all, now) = (kms.records.all_hsm_backups()?.records, kms.later_time());
-    let expired = expired_by(kms, now, &all, &kms.records.all_hsm_clusters()?);
+pub(crate) async fn review_held_work(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
+    let (all, now) = (core.records.all_hsm_backups()?.records, core.later_time());
+    let expired = expired_by(core, now, &all, &core.records.all_hsm_clusters()?);
     for backup in &all {
         let record = &backup.record;
         let due = record
@@ -114,8 +116,8 @@ pub(crate) async fn review_held_work(kms: &Kms, work: &mut HeldWork) -> Result<(
         };
         let changes = set_deadline(backup, date);
         match record.purge_at {
-            Some(_) => kms.records.commit(changes).await?,
-            None => commit_audited(kms, changes, "ExpireBackup", backup).await?,
+            Some(_) => core.records.commit(changes).await?,
+            None => commit_audited(core, changes, "ExpireBackup", backup).await?,
         }
     }
     Ok(())
@@ -123,7 +125,7 @@ pub(crate) async fn review_held_work(kms: &Kms, work: &mut HeldWork) -> Result<(
 
 /// Returns the ids of the backups whose retention period has ended at `now`.
 fn expired_by<'b>(
-    kms: &Kms,
+    core: &Core,
     now: UnixMillis,
     all: &'b [Backup],
     clusters: &Readable<HsmClusterRecord>,
@@ -142,7 +144,7 @@ fn expired_by<'b>(
         };
         clusters.skipped == 0
             || periods.contains_key(&record.cluster)
-            || record.source.is_none() && matches!(kms.records.hsm_cluster(&cluster), Ok(None))
+            || record.source.is_none() && matches!(core.records.hsm_cluster(&cluster), Ok(None))
     };
     let is_expired = |record: &&HsmBackupRecord| {
         let expiry = expiry(record, periods.get(&record.cluster).copied());
@@ -178,26 +180,26 @@ fn expiry(backup: &HsmBackupRecord, cluster_days: Option<u16>) -> Option<UnixMil
     Some(UnixMillis::from(backup.created).plus(period)).max(backup.restored_at.map(grace))
 }
 
-async fn schedule_deletion(kms: &Kms, backup: &Backup) -> Result<(), Failure> {
-    let deadline = kms.later_time().plus(HsmBackupRecord::RECOVERY_WINDOW);
+async fn schedule_deletion(core: &Core, backup: &Backup) -> Result<(), Failure> {
+    let deadline = core.later_time().plus(HsmBackupRecord::RECOVERY_WINDOW);
     let changes = set_deadline(backup, deadline.into());
-    commit_audited(kms, changes, "ExpireBackup", backup).await
+    commit_audited(core, changes, "ExpireBackup", backup).await
 }
 
 /// Deletes a backup, and its content unless `copies` other backups still refer to it.
-async fn purge(kms: &Kms, backup: &Backup, copies: usize) -> Result<(), Failure> {
+async fn purge(core: &Core, backup: &Backup, copies: usize) -> Result<(), Failure> {
     // INVARIANT: a backup that may lack parts cannot be restored, whatever the clock does. This
     // commit also fails if RestoreBackup came first.
     let begun = set_deadline(backup, Millis::DELETION_BEGUN);
-    kms.records.commit(begun).await?;
+    core.records.commit(begun).await?;
     if copies == 0 {
-        backups::delete_parts(kms, &backup.record.content.id).await?;
+        backups::delete_parts(core, &backup.record.content.id).await?;
     }
-    let current = kms
+    let current = core
         .records
         .hsm_backup(&ResourceName::of_backup(&backup.record))?;
     let changes = Changes::default().delete_hsm_backup(&current.ok_or(Failure::Conflict)?);
-    commit_audited(kms, changes, "DeleteBackup", backup).await
+    commit_audited(core, changes, "DeleteBackup", backup).await
 }
 
 fn set_deadline(backup: &Backup, deadline: Millis) -> Changes {
@@ -207,14 +209,14 @@ fn set_deadline(backup: &Backup, deadline: Millis) -> Changes {
 }
 
 async fn commit_audited(
-    kms: &Kms,
+    core: &Core,
     changes: Changes,
     operation: &str,
     backup: &Backup,
 ) -> Result<(), Failure> {
-    let event = events::of_backup(&kms.env, operation, &backup.record);
+    let event = events::of_backup(&core.env, operation, &backup.record);
     let changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }
 
 #[cfg(test)]

@@ -10,9 +10,9 @@ use std::time::Duration;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use strongroom_base::Secret;
 use strongroom_core::key_process::{Client, warn_without_secret_memory};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::runner::Backoff;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::control::{
     ClusterSeal, CreateInitialUsers, EnablePasswordHistory, GetUsage, OpenCluster, TakeChanges,
@@ -56,7 +56,7 @@ const NO_WAIT: Timespec = Timespec {
 
 /// The supervisor of one HSM.
 pub(super) struct Supervisor {
-    pub(super) kms_handle: Weak<Kms>,
+    pub(super) core_handle: Weak<Core>,
     pub(super) context: Weak<dyn HostContext>,
     pub(super) replicator: Arc<Replicator>,
     /// Notified when the cluster's record may have changed.
@@ -71,9 +71,9 @@ pub(super) struct Supervisor {
 }
 
 /// Records the failure of an HSM for `strongroom status` and the metrics.
-pub(super) fn record_failure(kms: &Kms, id: &str, error: &HsmError) {
-    kms.metrics.note_hsm_failure();
-    HsmRegistry::of(kms).set_state(id, RunState::Failing(error.to_string()));
+pub(super) fn record_failure(core: &Core, id: &str, error: &HsmError) {
+    core.metrics.note_hsm_failure();
+    HsmRegistry::of(core).set_state(id, RunState::Failing(error.to_string()));
 }
 
 impl Supervisor {
@@ -100,15 +100,15 @@ impl Supervisor {
                 Ok(CommitOutcome::Running) => {}
                 Err(_)
                     if self
-                        .kms()
-                        .map_or(true, |kms| kms.records.is(Restriction::Sealed)) =>
+                        .core()
+                        .map_or(true, |core| core.records.is(Restriction::Sealed)) =>
                 {
                     return;
                 }
                 Err(error) => {
                     tracing::error!(hsm = self.id, %error, "an HSM stopped; restarting it");
-                    if let Some(kms) = self.kms_handle.upgrade() {
-                        record_failure(&kms, &self.id, &error);
+                    if let Some(core) = self.core_handle.upgrade() {
+                        record_failure(&core, &self.id, &error);
                     }
                     self.record_usage(None);
                 }
@@ -123,39 +123,39 @@ impl Supervisor {
     }
 
     fn set_state(&self, state: RunState) {
-        if let Some(kms) = self.kms_handle.upgrade() {
-            HsmRegistry::of(&kms).set_state(&self.id, state);
+        if let Some(core) = self.core_handle.upgrade() {
+            HsmRegistry::of(&core).set_state(&self.id, state);
         }
     }
 
     fn is_serving(&self) -> bool {
         let state = self
-            .kms_handle
+            .core_handle
             .upgrade()
-            .and_then(|kms| HsmRegistry::of(&kms).state(&self.id));
+            .and_then(|core| HsmRegistry::of(&core).state(&self.id));
         matches!(state, Some(RunState::Serving))
     }
 
     fn request_reconcile(&self) {
-        if let Some(kms) = self.kms_handle.upgrade() {
-            HsmRegistry::of(&kms).request_reconcile();
+        if let Some(core) = self.core_handle.upgrade() {
+            HsmRegistry::of(&core).request_reconcile();
         }
     }
 
     fn record_usage(&self, usage: Option<&Usage>) {
-        if let Some(kms) = self.kms_handle.upgrade() {
+        if let Some(core) = self.core_handle.upgrade() {
             let cluster = &self.replicator.name;
-            metrics::record_usage(&kms, cluster, &self.id, usage);
+            metrics::record_usage(&core, cluster, &self.id, usage);
         }
     }
 
-    fn kms(&self) -> Result<Arc<Kms>, HsmError> {
-        self.kms_handle.upgrade().ok_or(HsmError::Sealed)
+    fn core(&self) -> Result<Arc<Core>, HsmError> {
+        self.core_handle.upgrade().ok_or(HsmError::Sealed)
     }
 
     /// Reads the cluster. Fails with [`HsmError::Retired`] if this HSM was zeroized or deleted.
     fn own_cluster(&self) -> Result<HsmClusterRecord, HsmError> {
-        own_cluster(&*self.kms()?, &self.replicator.name, &self.id)
+        own_cluster(&*self.core()?, &self.replicator.name, &self.id)
     }
 
     async fn run(
@@ -170,7 +170,7 @@ impl Supervisor {
             Some(process) => process,
             None => self.start(socket).await?,
         };
-        HsmRegistry::of(&*self.kms()?).set_client(&self.id, process.control.clone());
+        HsmRegistry::of(&*self.core()?).set_client(&self.id, process.control.clone());
         self.unseal(&process, socket).await?;
         self.open_cluster(&process.control).await?;
         self.create_initial_users(&process.control).await?;
@@ -205,18 +205,18 @@ impl Supervisor {
         process: &'s Process,
         evicted: &Arc<Notify>,
     ) -> Result<Option<Replica<'s>>, HsmError> {
-        if self.kms()?.nodes().is_some() {
+        if self.core()?.nodes().is_some() {
             let hsm = (&self.replicator.name, self.id.as_str());
-            return Ok(Some(Replica::join(&self.kms_handle, hsm, process).await?));
+            return Ok(Some(Replica::join(&self.core_handle, hsm, process).await?));
         }
         (self.replicator)
-            .join(&self.kms_handle, &self.id, &process.control, evicted)
+            .join(&self.core_handle, &self.id, &process.control, evicted)
             .await?;
         Ok(None)
     }
 
     async fn start(&self, socket: &Socket) -> Result<Process, HsmError> {
-        let registry = HsmRegistry::of(&*self.kms()?);
+        let registry = HsmRegistry::of(&*self.core()?);
         let _guard = registry.start_lock.lock().await;
         let context = self.context.upgrade().ok_or(HsmError::Sealed)?;
         Process::start(&*context, &socket.listener).await
@@ -224,7 +224,7 @@ impl Supervisor {
 
     async fn unseal(&self, process: &Process, socket: &mut Socket) -> Result<(), HsmError> {
         let status = process.control.call(&GetStatus {}).await?;
-        if self.kms()?.settings.development.is_none() {
+        if self.core()?.settings.development.is_none() {
             warn_without_secret_memory(&self.id, &status);
         }
         let sealed = SealedHsm {
@@ -232,7 +232,7 @@ impl Supervisor {
             process,
             status,
             context: &self.context,
-            registry: HsmRegistry::of(&*self.kms()?),
+            registry: HsmRegistry::of(&*self.core()?),
         };
         sealed.unseal(socket).await
     }
@@ -245,7 +245,7 @@ impl Supervisor {
         let opening = async {
             let stored = self.own_cluster()?;
             let identity = stored.identity.as_ref();
-            let token_label = crate::labels::of(&self.kms()?.records, &stored.id)?;
+            let token_label = crate::labels::of(&self.core()?.records, &stored.id)?;
             let opened = control
                 .call(&OpenCluster {
                     seal: identity.map_or(&[][..], |identity| &identity.seal),
@@ -270,9 +270,9 @@ impl Supervisor {
             let identity = identity.unwrap_or_else(|| new_identity(opened));
             drop(context);
             let name = &self.replicator.name;
-            if self.kms()?.nodes().is_some() {
+            if self.core()?.nodes().is_some() {
                 let hsm = (name, self.id.as_str());
-                distributed::announce_start(&self.kms_handle, hsm, identity).await?;
+                distributed::announce_start(&self.core_handle, hsm, identity).await?;
                 return Ok(None);
             }
             self.record_start(identity).await
@@ -298,10 +298,10 @@ impl Supervisor {
         if stored.is_some_and(|stored| stored.seal != identity.seal) {
             return Err(HsmError::Superseded);
         }
-        let (kms, name, id) = (self.kms()?, self.replicator.name.clone(), self.id.clone());
+        let (core, name, id) = (self.core()?, self.replicator.name.clone(), self.id.clone());
         // The commit must complete even if the supervisor is cancelled.
         let task = strongroom_workers::spawn(async move {
-            match mark_started(&kms, &name, &id, &identity).await {
+            match mark_started(&core, &name, &id, &identity).await {
                 Ok(()) => Ok(None),
                 Err(failure) if failure.is_journal_refusal() => Ok(Some(identity)),
                 Err(failure) => Err(HsmError::from(failure)),
@@ -315,16 +315,16 @@ impl Supervisor {
         let Some(pin) = &self.development_pin else {
             return Ok(());
         };
-        let kms = self.kms()?;
-        let stored = cluster(&kms, &self.replicator.name)?.ok_or(HsmError::Retired)?;
-        if kms.records.hsm_head(&stored.record.storage_id)?.is_some() {
+        let core = self.core()?;
+        let stored = cluster(&core, &self.replicator.name)?.ok_or(HsmError::Retired)?;
+        if core.records.hsm_head(&stored.record.storage_id)?.is_some() {
             return Ok(());
         }
         let password = pin.expose().as_bytes();
         let changes = control.call(&CreateInitialUsers { password }).await?;
         let commit =
-            RecordVersions::default().to_commit(&kms, (&stored.record, &self.id), &changes)?;
-        Ok(kms.records.commit(commit).await?)
+            RecordVersions::default().to_commit(&core, (&stored.record, &self.id), &changes)?;
+        Ok(core.records.commit(commit).await?)
     }
 
     /// Waits for InitializeCluster, and returns the trust anchor. The built-in HSM needs none.
@@ -334,13 +334,13 @@ impl Supervisor {
         }
         loop {
             let changed = self.changed.notified();
-            let kms = self.kms()?;
+            let core = self.core()?;
             let identity = self.own_cluster()?.identity.ok_or(HsmError::Retired)?;
             if !identity.certificate.is_empty() {
                 return Ok(Some(identity.trust_anchor));
             }
-            HsmRegistry::of(&kms).set_state(&self.id, RunState::Uninitialized);
-            drop(kms);
+            HsmRegistry::of(&core).set_state(&self.id, RunState::Uninitialized);
+            drop(core);
             // The timeout covers a change whose notification was missed.
             let _ = timeout(CERTIFICATE_POLL_INTERVAL, changed).await;
         }
@@ -355,7 +355,7 @@ impl Supervisor {
                 .await??;
             let outcome = self
                 .replicator
-                .commit(&self.kms_handle, &self.id, change_feed, changes)
+                .commit(&self.core_handle, &self.id, change_feed, changes)
                 .await?;
             if outcome == CommitOutcome::Zeroized {
                 return Ok(outcome);
@@ -365,7 +365,7 @@ impl Supervisor {
 
     /// Lets the HSM write its newest formats. Returns false if the stored version forbids them.
     async fn enable_formats(&self, control: &Client) -> Result<bool, HsmError> {
-        let version = self.kms()?.records.version();
+        let version = self.core()?.records.version();
         // A store that cannot be read now is asked again, and must not stop the HSM.
         let is_finalized = version.is_ok_and(|version| version >= StoreVersion::V2);
         if is_finalized {

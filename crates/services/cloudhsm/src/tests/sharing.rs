@@ -10,7 +10,7 @@ const OTHER: &str = "111122223333";
 #[tokio::test]
 async fn a_policy_stored_with_arns_is_bound_to_the_users_that_exist() {
     let bench = Bench::new().await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     bench.store_backup().await;
     let alice = bench.entity(OTHER, "/", "alice", "AIDA");
     bench
@@ -27,11 +27,11 @@ async fn a_policy_stored_with_arns_is_bound_to_the_users_that_exist() {
     records.commit(changes).await.unwrap();
     assert_eq!(stored().record.sharing_policy(), None);
 
-    cloudhsm::sharing::migrate(&bench.kms).await.unwrap();
+    cloudhsm::sharing::migrate(&bench.core).await.unwrap();
     let migrated = stored();
     let bound: Value = serde_json::from_str(migrated.record.sharing_policy().unwrap()).unwrap();
     let principals = &bound["Statement"][0]["Principal"]["AWS"];
     assert_eq!(*principals, json!([alice.id, "ABSENTPRINCIPAL000000"]));
-    cloudhsm::sharing::migrate(&bench.kms).await.unwrap();
+    cloudhsm::sharing::migrate(&bench.core).await.unwrap();
     assert_eq!(stored().version, migrated.version);
 }

@@ -9,8 +9,8 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::standbys::ServingStandby;
+use strongroom_core::unsealed::Core;
 use strongroom_store::{read_file, replace_file};
 
 use super::registry::{EXPIRED, Log, Registry};
@@ -86,20 +86,20 @@ pub fn lacks_standby(
 
 /// As [`lacks_standby`], for the standbys of a running server.
 pub(crate) fn server_lacks_standby(
-    kms: &Kms,
+    core: &Core,
     start: UnixMillis,
     end: UnixMillis,
 ) -> Result<bool, Failure> {
-    let Some(standbys) = skip_damage(kms.other_standbys())? else {
+    let Some(standbys) = skip_damage(core.other_standbys())? else {
         return Ok(true);
     };
-    let registry = Registry::read(kms).unwrap_or_default();
+    let registry = Registry::read(core).unwrap_or_default();
     Ok(lacks_standby(
-        kms.audit.folder(),
+        core.audit.folder(),
         &registry,
         &standbys,
         (start, end),
-        kms.env.clock.now(),
+        core.env.clock.now(),
     ))
 }
 

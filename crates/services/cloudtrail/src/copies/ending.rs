@@ -9,8 +9,8 @@ use minicbor::{Decode, Encode};
 use strongroom_audit::{Header, Record};
 use strongroom_core::audit::log::{Durability, content};
 use strongroom_core::audit::server_events::{encoded, of_server};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Millis;
+use strongroom_core::unsealed::Core;
 
 pub(super) const SIGN_ON: &str = "StartServing";
 pub(super) const SIGN_OFF: &str = "StopServing";
@@ -56,10 +56,10 @@ impl Ending {
 }
 
 /// Writes [`SIGN_ON`] or [`SIGN_OFF`] to this node's log.
-pub(super) async fn mark(kms: &Kms, operation: &str) {
-    if let Ok(record) = of_server(&kms.env, operation)
+pub(super) async fn mark(core: &Core, operation: &str) {
+    if let Ok(record) = of_server(&core.env, operation)
         && let Ok(payload) = encoded(&record)
-        && kms.audit.append(payload, Durability::Synced).await.is_ok()
+        && core.audit.append(payload, Durability::Synced).await.is_ok()
     {
         return;
     }

@@ -11,9 +11,9 @@ use strongroom_core::audit::copies::{Lag, copy_folder};
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::log::replacement::{Replaced, diverged_folder};
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 
 use super::files::{self, Tail};
 use super::registry::{Coverage, Log, Registry, SINGLE_NAME};
@@ -50,9 +50,9 @@ impl Message for Holds {
     type Reply = Option<Held>;
 }
 
-pub(super) fn register(kms: &Arc<Kms>) {
-    kms.handle(|kms, Holds { log, tail }| async move {
-        let folder = copy_folder(kms.audit.folder(), &log);
+pub(super) fn register(core: &Arc<Core>) {
+    core.handle(|core, Holds { log, tail }| async move {
+        let folder = copy_folder(core.audit.folder(), &log);
         blocking(move || files::holds(&folder, &tail))
             .await
             .ok()
@@ -60,76 +60,76 @@ pub(super) fn register(kms: &Arc<Kms>) {
     });
 }
 
-pub(crate) fn is_checked(kms: &Kms) -> bool {
-    kms.extensions.get::<Checked>().0.load(Ordering::SeqCst)
+pub(crate) fn is_checked(core: &Core) -> bool {
+    core.extensions.get::<Checked>().0.load(Ordering::SeqCst)
 }
 
 /// Returns the listed end of the log, if that is beyond its end at the unsealing. The present length
 /// proves nothing, because a reverted node writes the same positions again.
-pub(crate) fn unreached_end(kms: &Kms) -> Option<LogPosition> {
+pub(crate) fn unreached_end(core: &Core) -> Option<LogPosition> {
     let read = || {
-        let registry = Registry::read(kms).ok()?;
-        let log = registry.get(kms.audit.id())?;
+        let registry = Registry::read(core).ok()?;
+        let log = registry.get(core.audit.id())?;
         log.ended.is_none().then_some((log.id, log.end))
     };
-    let (id, end) = (*kms.extensions.get::<Listed>().0.get_or_init(read))?;
-    (id == kms.audit.id() && end > upkeep::start(kms)).then_some(end)
+    let (id, end) = (*core.extensions.get::<Listed>().0.get_or_init(read))?;
+    (id == core.audit.id() && end > upkeep::start(core)).then_some(end)
 }
 
 /// Has this server's `log` replaced, because the backup target has records up to `end` that it lacks.
-pub fn note_longer_copy(kms: &Kms, log: LogId, end: LogPosition) {
-    *locked(&kms.extensions.get::<LongerCopy>().0) = Some((log, end));
+pub fn note_longer_copy(core: &Core, log: LogId, end: LogPosition) {
+    *locked(&core.extensions.get::<LongerCopy>().0) = Some((log, end));
 }
 
 /// Returns the end of the copy in the backup target, if the present log does not continue it.
-pub(crate) fn longer_copy(kms: &Kms) -> Option<LogPosition> {
-    let (log, end) = (*locked(&kms.extensions.get::<LongerCopy>().0))?;
-    (log == kms.audit.id()).then_some(end)
+pub(crate) fn longer_copy(core: &Core) -> Option<LogPosition> {
+    let (log, end) = (*locked(&core.extensions.get::<LongerCopy>().0))?;
+    (log == core.audit.id()).then_some(end)
 }
 
 /// Returns whether a sender has met a copy that the log does not continue.
-pub(crate) fn is_suspected(kms: &Kms) -> bool {
-    let has_diverged = |node| matches!(kms.outbox.holders.get(node).lag, Some((Lag::Diverged, _)));
-    longer_copy(kms).is_some()
-        || kms
+pub(crate) fn is_suspected(core: &Core) -> bool {
+    let has_diverged = |node| matches!(core.outbox.holders.get(node).lag, Some((Lag::Diverged, _)));
+    longer_copy(core).is_some()
+        || core
             .nodes()
             .is_some_and(|nodes| nodes.present().into_iter().any(has_diverged))
 }
 
 /// Finds the longest copy that the log does not continue. Returns where they part, and its end.
-pub(crate) async fn find(kms: &Kms) -> io::Result<Option<(LogPosition, LogPosition)>> {
-    let Some(nodes) = kms.nodes() else {
+pub(crate) async fn find(core: &Core) -> io::Result<Option<(LogPosition, LogPosition)>> {
+    let Some(nodes) = core.nodes() else {
         return Ok(None);
     };
-    let mut tails = shipping::tails(nodes, kms.audit.id(), ASK_TIMEOUT).await;
+    let mut tails = shipping::tails(nodes, core.audit.id(), ASK_TIMEOUT).await;
     tails.sort_by_key(|(_, tail)| tail.end);
     while let Some((holder, tail)) = tails.pop() {
-        let (folder, end) = (kms.audit.folder().to_owned(), tail.end);
+        let (folder, end) = (core.audit.folder().to_owned(), tail.end);
         if blocking(move || files::holds(&folder, &tail)).await? == Some(false) {
-            return Ok(Some((shared_end(kms, nodes, holder).await?, end)));
+            return Ok(Some((shared_end(core, nodes, holder).await?, end)));
         }
     }
     Ok(None)
 }
 
 /// Lists the replaced log as ended, and this server's log as its successor.
-pub(crate) async fn list(kms: &Kms, replaced: Replaced) -> Result<(), Failure> {
+pub(crate) async fn list(core: &Core, replaced: Replaced) -> Result<(), Failure> {
     let fork = replaced.fork;
-    let copy = copy_folder(kms.audit.folder(), &fork.log);
-    let own = kms.audit.folder().to_owned();
+    let copy = copy_folder(core.audit.folder(), &fork.log);
+    let own = core.audit.folder().to_owned();
     let read = blocking(move || {
         let first = |folder| files::list(folder).map(|all| all.first().map(|(number, _)| *number));
         let stray = first_tail_after(&diverged_folder(&copy), fork.at)?;
         Ok(([first(&copy)?, first(&own)?], stray))
     });
     let (firsts, stray) = read.await.map_err(|error| Cause::Log(error.kind()))?;
-    let now = kms.env.clock.now();
+    let now = core.env.clock.now();
     let change = |registry: &mut Registry| {
-        for (id, first) in [fork.log, kms.audit.id()].into_iter().zip(firsts) {
+        for (id, first) in [fork.log, core.audit.id()].into_iter().zip(firsts) {
             if registry.get(id).is_none() {
                 registry.logs.push(Log {
                     id,
-                    name: kms
+                    name: core
                         .nodes()
                         .map_or(SINGLE_NAME, |nodes| nodes.name())
                         .to_owned(),
@@ -153,34 +153,34 @@ pub(crate) async fn list(kms: &Kms, replaced: Replaced) -> Result<(), Failure> {
                 (log.doubtful_from, log.accepted) = (Some(fork.at), None);
             }
         }
-        if let Some(nodes) = kms.nodes() {
-            upkeep::list_own(kms, nodes, registry, now);
+        if let Some(nodes) = core.nodes() {
+            upkeep::list_own(core, nodes, registry, now);
         }
     };
-    for member in kms.nodes().iter().flat_map(|nodes| nodes.members()) {
-        kms.outbox
+    for member in core.nodes().iter().flat_map(|nodes| nodes.members()) {
+        core.outbox
             .holders
-            .report(member.id, None, None, kms.env.clock.monotonic());
+            .report(member.id, None, None, core.env.clock.monotonic());
     }
-    Registry::update(kms, None, &change).await?;
-    mirror::update(kms).await
+    Registry::update(core, None, &change).await?;
+    mirror::update(core).await
 }
 
 /// Returns the position before which the copy on `holder` has all frames of the log.
-async fn shared_end(kms: &Kms, nodes: &Arc<Nodes>, holder: NodeId) -> io::Result<LogPosition> {
-    let folder = kms.audit.folder().to_owned();
-    let mut at = kms.audit.opened_at();
+async fn shared_end(core: &Core, nodes: &Arc<Nodes>, holder: NodeId) -> io::Result<LogPosition> {
+    let folder = core.audit.folder().to_owned();
+    let mut at = core.audit.opened_at();
     for (segment, _) in blocking(move || files::list(&folder))
         .await?
         .into_iter()
         .rev()
     {
-        let folder = kms.audit.folder().to_owned();
+        let folder = core.audit.folder().to_owned();
         let ends = blocking(move || files::frame_ends(&folder, segment)).await?;
         // A check value depends on all earlier frames, so the shared ones come first.
         let (mut unknown, mut shared) = (ends.as_slice(), None);
         while let (before, [middle, after @ ..]) = unknown.split_at(unknown.len() / 2) {
-            if is_shared(kms, nodes, holder, *middle).await? {
+            if is_shared(core, nodes, holder, *middle).await? {
                 (unknown, shared) = (after, Some(*middle));
             } else {
                 unknown = before;
@@ -195,17 +195,17 @@ async fn shared_end(kms: &Kms, nodes: &Arc<Nodes>, holder: NodeId) -> io::Result
 }
 
 async fn is_shared(
-    kms: &Kms,
+    core: &Core,
     nodes: &Arc<Nodes>,
     holder: NodeId,
     end: LogPosition,
 ) -> io::Result<bool> {
-    let (log, folder) = (kms.audit.id(), kms.audit.folder().to_owned());
+    let (log, folder) = (core.audit.id(), core.audit.folder().to_owned());
     let tail = blocking(move || files::tail_at(&folder, end)).await?;
     match nodes.ask(holder, &Holds { log, tail }, ASK_TIMEOUT).await {
         Ok(Some(Held(Some(is_held)))) => Ok(is_held),
         // The node has pruned that segment, or runs an older version.
-        Ok(Some(Held(None))) | Err(LinkError::NotSent(_)) => Ok(end < kms.audit.opened_at()),
+        Ok(Some(Held(None))) | Err(LinkError::NotSent(_)) => Ok(end < core.audit.opened_at()),
         Ok(None) | Err(LinkError::Lost) => Err(ErrorKind::TimedOut.into()),
     }
 }

@@ -7,9 +7,9 @@ use std::time::Duration;
 use strongroom_aws::time::iso8601;
 use strongroom_base::hex;
 use strongroom_core::audit::copies::Lag;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::NodeId;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 
 use super::LogId;
@@ -33,22 +33,22 @@ impl RelayLags {
 }
 
 /// Reports the present nodes that lack records. An absent node has a condition of its own.
-pub(super) fn lags(kms: &Kms) -> Vec<Finding> {
-    let Some(nodes) = kms.nodes() else {
+pub(super) fn lags(core: &Core) -> Vec<Finding> {
+    let Some(nodes) = core.nodes() else {
         return Vec::new();
     };
-    let (now, present) = (kms.env.clock.monotonic(), nodes.present());
-    let relay_lags = kms.extensions.get::<RelayLags>();
+    let (now, present) = (core.env.clock.monotonic(), nodes.present());
+    let relay_lags = core.extensions.get::<RelayLags>();
     let mut findings = Vec::new();
     for member in nodes
         .members()
         .iter()
         .filter(|member| present.contains(&member.id))
     {
-        if let Some((lag, since)) = kms.outbox.holders.get(member.id).lag
+        if let Some((lag, since)) = core.outbox.holders.get(member.id).lag
             && (matches!(lag, Lag::NoRoom | Lag::Diverged) || now.since(since) >= LAG_TIME_MAX)
         {
-            findings.push(lagging(&member.name, &kms.audit.id(), &lag));
+            findings.push(lagging(&member.name, &core.audit.id(), &lag));
         }
         let relayed = locked(&relay_lags.0);
         let relayed = relayed.get(&member.id).into_iter().flatten();
@@ -59,16 +59,16 @@ pub(super) fn lags(kms: &Kms) -> Vec<Finding> {
 }
 
 /// Reports a gap from the replacement of the log until the next inspection of the copies.
-pub(crate) fn announce_gap(kms: &Kms) {
+pub(crate) fn announce_gap(core: &Core) {
     let finding = Condition::AuditGap.found(
         "the audit log has lost records, and a new log is replacing it",
         "run `strongroom status` again in a few seconds",
     );
-    kms.health.post(GAPS, Some(finding));
+    core.health.post(GAPS, Some(finding));
 }
 
 /// Reports the gap in the log of a former node, if it has one.
-pub(super) fn gap(kms: &Kms, source: &Source) -> Option<Finding> {
+pub(super) fn gap(core: &Core, source: &Source) -> Option<Finding> {
     let (owner, cause) = (source.log.owner(), source.gap()?);
     let recovery = match source.log.coverage {
         _ if source.log.copied_until.is_some() || source.log.is_of_standby() => format!(
@@ -82,7 +82,7 @@ pub(super) fn gap(kms: &Kms, source: &Source) -> Option<Finding> {
         ),
         Coverage::Copied => format!(
             "{}put the log's segments into audit/copies/{}; if this lasts,",
-            start_absent_nodes(kms).unwrap_or_default(),
+            start_absent_nodes(core).unwrap_or_default(),
             hex::encode(&source.log.id)
         ),
         _ => "keep its data folder if you have it, and".to_owned(),
@@ -98,8 +98,8 @@ pub(super) fn gap(kms: &Kms, source: &Source) -> Option<Finding> {
 }
 
 /// An absent member may have a longer copy. Former nodes must stay off, so the advice has names.
-fn start_absent_nodes(kms: &Kms) -> Option<String> {
-    let nodes = kms.nodes()?;
+fn start_absent_nodes(core: &Core) -> Option<String> {
+    let nodes = core.nodes()?;
     let (members, present) = (nodes.members(), nodes.present());
     let absent = members.iter().filter(|it| !present.contains(&it.id));
     let names: Vec<_> = absent.map(|it| format!("node {}", it.name)).collect();

@@ -3,7 +3,7 @@
 
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use tokio::sync::Mutex;
 
 use super::blocking;
@@ -15,14 +15,14 @@ use super::registry::Registry;
 struct Updating(Mutex<()>);
 
 /// Lists the logs of other nodes beside their copies, and removes the pruned segments.
-pub async fn update(kms: &Kms) -> Result<(), Failure> {
-    let updating = kms.extensions.get::<Updating>();
+pub async fn update(core: &Core) -> Result<(), Failure> {
+    let updating = core.extensions.get::<Updating>();
     let _turn = updating.0.lock().await;
-    let mut registry = Registry::read(kms)?;
-    registry.logs.retain(|log| log.id != kms.audit.id());
+    let mut registry = Registry::read(core)?;
+    registry.logs.retain(|log| log.id != core.audit.id());
     let (copies, folder) = (
-        kms.extensions.get::<Copies>(),
-        kms.audit.folder().to_owned(),
+        core.extensions.get::<Copies>(),
+        core.audit.folder().to_owned(),
     );
     let updated = blocking(move || {
         // The list comes first, so that it explains the removals, but a full disk must not stop them.

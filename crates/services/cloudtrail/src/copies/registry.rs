@@ -12,10 +12,10 @@ use strongroom_core::audit::copies::COPIES_FOLDER;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{NodeId, Nodes};
 use strongroom_core::storage::records::{Millis, Record};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_store::{Expect, Name, StoreError, Table, make_folder, read_file, replace_file};
 
 use super::LogId;
@@ -176,18 +176,18 @@ impl Log {
     }
 
     /// Returns whether no present node writes it.
-    pub fn is_unattended(&self, kms: &Kms) -> bool {
-        let is_present = kms.nodes().is_some_and(|nodes| {
+    pub fn is_unattended(&self, core: &Core) -> bool {
+        let is_present = core.nodes().is_some_and(|nodes| {
             self.node_in(nodes)
                 .is_some_and(|node| nodes.present().contains(&node))
         });
-        self.id != kms.audit.id() && self.first != EXPIRED && (self.ended.is_some() || !is_present)
+        self.id != core.audit.id() && self.first != EXPIRED && (self.ended.is_some() || !is_present)
     }
 
     /// Returns whether its node may be delivering it.
-    pub(crate) fn has_running_node(&self, kms: &Kms) -> bool {
+    pub(crate) fn has_running_node(&self, core: &Core) -> bool {
         self.ended.is_none()
-            && kms.nodes().is_some_and(|nodes| {
+            && core.nodes().is_some_and(|nodes| {
                 self.node_in(nodes)
                     .is_some_and(|node| nodes.lease_holders().contains(&node))
             })
@@ -259,7 +259,12 @@ impl Log {
     }
 
     /// Returns the audit record of an `operation` on this log.
-    pub fn event(&self, kms: &Kms, operation: &str, reason: &str) -> Result<AuditRecord, Failure> {
+    pub fn event(
+        &self,
+        core: &Core,
+        operation: &str,
+        reason: &str,
+    ) -> Result<AuditRecord, Failure> {
         let first = match self.first {
             EXPIRED => "none".to_owned(),
             first => first.to_string(),
@@ -272,15 +277,15 @@ impl Log {
         ]);
         Ok(AuditRecord {
             details: Some(details),
-            ..of_server(&kms.env, operation)?
+            ..of_server(&core.env, operation)?
         })
     }
 }
 
 impl Registry {
     /// Reads it from the store. It is empty on a server that was never a node or reverted.
-    pub fn read(kms: &Kms) -> Result<Self, Failure> {
-        let stored = kms.records.read::<Self>(&name())?;
+    pub fn read(core: &Core) -> Result<Self, Failure> {
+        let stored = core.records.read::<Self>(&name())?;
         Ok(stored.map(|stored| stored.record).unwrap_or_default())
     }
 
@@ -359,14 +364,14 @@ impl Registry {
     }
 
     /// Returns the logs that no present node writes.
-    pub fn unattended(mut self, kms: &Kms) -> Vec<Log> {
-        self.logs.retain(|log| log.is_unattended(kms));
+    pub fn unattended(mut self, core: &Core) -> Vec<Log> {
+        self.logs.retain(|log| log.is_unattended(core));
         self.logs
     }
 
     /// Applies `change` to the log `id`, and commits `event` with it if that changes anything.
     pub async fn update_log(
-        kms: &Kms,
+        core: &Core,
         id: LogId,
         event: Option<AuditRecord>,
         change: &(dyn Fn(&mut Log) + Sync),
@@ -378,17 +383,17 @@ impl Registry {
                 .filter(|log| log.id == id)
                 .for_each(change);
         };
-        Self::update(kms, event, &change).await
+        Self::update(core, event, &change).await
     }
 
     /// Applies `change`, and commits `event` with it if that changes anything.
     pub async fn update(
-        kms: &Kms,
+        core: &Core,
         event: Option<AuditRecord>,
         change: &(dyn Fn(&mut Self) + Sync),
     ) -> Result<(), Failure> {
         for _ in 0..ATTEMPTS_MAX {
-            let (expect, old) = match kms.records.read::<Self>(&name())? {
+            let (expect, old) = match core.records.read::<Self>(&name())? {
                 Some(stored) => (Expect::At(stored.version), stored.record),
                 None => (Expect::Absent, Self::default()),
             };
@@ -405,7 +410,7 @@ impl Registry {
             if let Some(event) = &event {
                 changes = changes.put_outbox(&event.event_id, &encoded(event)?);
             }
-            let commit = kms.records.commit_from_any_node(changes);
+            let commit = core.records.commit_from_any_node(changes);
             match tokio::time::timeout(COMMIT_TIMEOUT, commit).await {
                 Ok(Err(Failure::Conflict)) => {}
                 Ok(result) => return result,
@@ -417,16 +422,16 @@ impl Registry {
 }
 
 /// Returns the time before which restores have lost events of this server.
-pub fn lost_in_restores(kms: &Kms) -> Option<UnixMillis> {
+pub fn lost_in_restores(core: &Core) -> Option<UnixMillis> {
     // The upkeep reports a list that cannot be read.
-    Registry::read(kms)
+    Registry::read(core)
         .unwrap_or_default()
-        .lost_before(kms.restore_time())
+        .lost_before(core.restore_time())
 }
 
 /// Returns whether this server can expect to change the list now.
-pub fn is_writable(kms: &Kms) -> bool {
-    kms.is_current() && kms.nodes().is_none_or(|nodes| !nodes.is_without_store())
+pub fn is_writable(core: &Core) -> bool {
+    core.is_current() && core.nodes().is_none_or(|nodes| !nodes.is_without_store())
 }
 
 fn name() -> Name {

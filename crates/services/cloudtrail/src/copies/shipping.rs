@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_core::audit::copies::{Lag, copy_folder};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
+use strongroom_core::unsealed::Core;
 use tokio::time::timeout;
 
 use super::files::{self, Chunk, Copies, Extent, Next, Tail};
@@ -59,28 +59,28 @@ struct Shipper {
     tails: HashMap<LogId, Tail>,
 }
 
-pub(super) fn register(kms: &Arc<Kms>) {
-    if kms.nodes().is_some_and(|nodes| nodes.copies_audit_log()) {
-        kms.handle(|kms, append: Append| async move { Some(receive(&kms, append).await) });
+pub(super) fn register(core: &Arc<Core>) {
+    if core.nodes().is_some_and(|nodes| nodes.copies_audit_log()) {
+        core.handle(|core, append: Append| async move { Some(receive(&core, append).await) });
     }
 }
 
-/// Keeps the copies on `peer` up to date until it is removed or `kms` is closed.
-pub(super) async fn run(kms: Weak<Kms>, peer: NodeId) -> Option<()> {
+/// Keeps the copies on `peer` up to date until it is removed or `core` is closed.
+pub(super) async fn run(core: Weak<Core>, peer: NodeId) -> Option<()> {
     let (mut shipper, outbox, relay_lags) = {
-        let kms = kms.upgrade()?;
+        let core = core.upgrade()?;
         let shipper = Shipper {
-            nodes: Arc::clone(kms.nodes()?),
+            nodes: Arc::clone(core.nodes()?),
             peer,
-            own: kms.audit.id(),
-            folder: kms.audit.folder().to_owned(),
-            copies: kms.extensions.get::<Copies>(),
+            own: core.audit.id(),
+            folder: core.audit.folder().to_owned(),
+            copies: core.extensions.get::<Copies>(),
             tails: HashMap::new(),
         };
         (
             shipper,
-            Arc::clone(&kms.outbox),
-            kms.extensions.get::<RelayLags>(),
+            Arc::clone(&core.outbox),
+            core.extensions.get::<RelayLags>(),
         )
     };
     let mut requests = outbox.holders.requests();
@@ -88,18 +88,18 @@ pub(super) async fn run(kms: Weak<Kms>, peer: NodeId) -> Option<()> {
     for round in (0..ROUNDS_PER_CHECK).cycle() {
         // The records are not held during a transfer, because sealing waits for them.
         let (own, relayed, now) = {
-            let kms = kms.upgrade()?;
+            let core = core.upgrade()?;
             // The upkeep reports a list that cannot be read.
-            let registry = Registry::read(&kms).unwrap_or_default();
+            let registry = Registry::read(&core).unwrap_or_default();
             // In this order, so that no segment of a new log is sent as part of the one it replaces.
-            let end = kms.audit.durable_end();
-            shipper.own = kms.audit.id();
+            let end = core.audit.durable_end();
+            shipper.own = core.audit.id();
             let own = Extent {
                 first: registry.get(shipper.own).map_or(0, |log| log.first),
                 end,
                 ..Extent::default()
             };
-            (own, registry.unattended(&kms), kms.env.clock.monotonic())
+            (own, registry.unattended(&core), core.env.clock.monotonic())
         };
         shipper
             .nodes
@@ -148,17 +148,17 @@ pub(super) async fn tails(nodes: &Arc<Nodes>, log: LogId, limit: Duration) -> Ve
         .collect()
 }
 
-async fn receive(kms: &Kms, append: Append) -> Result<Tail, Refusal> {
-    if append.log == kms.audit.id() {
+async fn receive(core: &Core, append: Append) -> Result<Tail, Refusal> {
+    if append.log == core.audit.id() {
         return Err(Refusal::Failed(
             "that node writes a log with the same ID".to_owned(),
         ));
     }
-    if append.chunk.is_some() && !kms.has_disk_room() {
+    if append.chunk.is_some() && !core.has_disk_room() {
         return Err(Refusal::NoRoom);
     }
-    let copies = kms.extensions.get::<Copies>();
-    let folder = copy_folder(kms.audit.folder(), &append.log);
+    let copies = core.extensions.get::<Copies>();
+    let folder = copy_folder(core.audit.folder(), &append.log);
     let stored = blocking(move || match &append.chunk {
         Some(chunk) => copies.append(&folder, chunk),
         None => copies.tail(&folder),

@@ -128,12 +128,12 @@ async fn a_sign_off_lasts_until_the_next_sign_on_or_segment() {
     let (bench, copies) = (Bench::new().await, Copies::default());
     let read = || {
         copies
-            .extent(bench.kms.audit.folder())
+            .extent(bench.core.audit.folder())
             .unwrap()
             .unwrap()
             .ending
     };
-    let time = Some(bench.kms.env.clock.now().into());
+    let time = Some(bench.core.env.clock.now().into());
     for (operation, is_signed_off) in [
         ("RemoveNode", false),
         (SIGN_OFF, true),
@@ -141,7 +141,7 @@ async fn a_sign_off_lasts_until_the_next_sign_on_or_segment() {
         (SIGN_ON, false),
         (SIGN_OFF, true),
     ] {
-        ending::mark(&bench.kms, operation).await;
+        ending::mark(&bench.core, operation).await;
         assert_eq!(
             read(),
             Ending {
@@ -151,7 +151,7 @@ async fn a_sign_off_lasts_until_the_next_sign_on_or_segment() {
             "{operation}"
         );
     }
-    bench.kms.audit.begin_segment();
+    bench.core.audit.begin_segment();
     assert!(!read().is_signed_off);
 }
 

@@ -9,9 +9,9 @@ use strongroom_base::UnixMillis;
 use strongroom_core::audit::copies::Lag;
 use strongroom_core::audit::log::{LogPosition, segments};
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Member, Nodes};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_store::{StoreError, Table};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -40,76 +40,76 @@ struct Gate(Mutex<Option<Box<dyn Send>>>);
 #[derive(Default)]
 struct Start(OnceLock<LogPosition>);
 
-/// Runs until `kms` is closed. `check` replaces the log if it was reverted; a single server with one
+/// Runs until `core` is closed. `check` replaces the log if it was reverted; a single server with one
 /// log has nothing else to do.
-pub(crate) async fn run<F>(weak: Weak<Kms>, check: impl Fn(Arc<Kms>) -> F)
+pub(crate) async fn run<F>(weak: Weak<Core>, check: impl Fn(Arc<Core>) -> F)
 where
     F: Future<Output = Result<(), Failure>>,
 {
     let (mut senders, mut peers) = (JoinSet::new(), BTreeSet::new());
     let mut inspected = None;
     let mut gate = None;
-    if let Some(kms) = weak.upgrade() {
-        start(&kms);
-        gate = sign_on(&kms).await;
+    if let Some(core) = weak.upgrade() {
+        start(&core);
+        gate = sign_on(&core).await;
     }
-    while let Some(kms) = weak.upgrade() {
-        let is_current = kms.is_current();
-        if is_writable(&kms) {
-            let failure = check(Arc::clone(&kms)).await.err();
-            kms.record_job(
+    while let Some(core) = weak.upgrade() {
+        let is_current = core.is_current();
+        if is_writable(&core) {
+            let failure = check(Arc::clone(&core)).await.err();
+            core.record_job(
                 "the check for a reverted audit log",
                 failure.as_ref().filter(|failure| is_lasting(failure)),
             );
         }
-        if kms.nodes().is_none()
-            && forks::is_checked(&kms)
-            && Registry::read(&kms).is_ok_and(|list| list == Registry::default())
+        if core.nodes().is_none()
+            && forks::is_checked(&core)
+            && Registry::read(&core).is_ok_and(|list| list == Registry::default())
         {
-            drop(kms);
+            drop(core);
             sleep(INTERVAL).await;
             continue;
         }
-        let changes = kms
+        let changes = core
             .nodes()
             .map(|nodes| [Table::Nodes, Table::AuditLogs].map(|table| nodes.changes(table)));
         while senders.try_join_next().is_some() {}
-        if let Some(nodes) = kms.nodes().filter(|nodes| nodes.copies_audit_log()) {
+        if let Some(nodes) = core.nodes().filter(|nodes| nodes.copies_audit_log()) {
             for member in others(nodes).filter(|member| peers.insert(member.id)) {
-                senders.spawn(shipping::run(Arc::downgrade(&kms), member.id));
+                senders.spawn(shipping::run(Arc::downgrade(&core), member.id));
             }
         }
-        if gate.is_some() && is_start_copied(&kms) {
+        if gate.is_some() && is_start_copied(&core) {
             gate = None;
         } else if gate.is_some() && is_current {
-            publish_end(&kms).await;
+            publish_end(&core).await;
             gate = None;
         }
-        kms.health.post("audit copies", health::lags(&kms));
-        let failure = reconcile(&kms, SILENCE_MAX).await.err();
-        kms.record_job(
+        core.health.post("audit copies", health::lags(&core));
+        let failure = reconcile(&core, SILENCE_MAX).await.err();
+        core.record_job(
             "the list of audit logs",
             failure.as_ref().filter(|failure| is_lasting(failure)),
         );
 
-        let (registry, now) = (Registry::read(&kms).ok(), kms.env.clock.monotonic());
+        let (registry, now) = (Registry::read(&core).ok(), core.env.clock.monotonic());
         if inspected
             .as_ref()
             .is_none_or(|(seen, time)| *seen != registry || now.since(*time) >= INSPECTION_INTERVAL)
         {
             inspected = Some((registry, now));
-            let failure = inspect(&kms).await.err();
-            kms.record_job(
+            let failure = inspect(&core).await.err();
+            core.record_job(
                 "the copies of audit logs",
                 failure.as_ref().filter(|failure| is_lasting(failure)),
             );
         }
-        let pause = if kms.is_current() && gate.is_none() {
+        let pause = if core.is_current() && gate.is_none() {
             INTERVAL
         } else {
             STARTING_INTERVAL
         };
-        drop(kms);
+        drop(core);
         match changes {
             Some([mut roster, mut logs]) => tokio::select! {
                 _ = roster.changed() => {}
@@ -123,60 +123,60 @@ where
 
 /// Accepts all gaps, including that of a node that was removed just now. Returns each node's name
 /// with the cause.
-pub async fn accept_gaps(kms: &Kms) -> Result<Vec<(String, String)>, Failure> {
-    reconcile(kms, SILENCE_MAX).await?;
-    sources::accept_gaps(kms).await
+pub async fn accept_gaps(core: &Core) -> Result<Vec<(String, String)>, Failure> {
+    reconcile(core, SILENCE_MAX).await?;
+    sources::accept_gaps(core).await
 }
 
 /// Refuses calls until the node has signed on.
-pub(super) fn refuse_calls(kms: &Kms) {
-    if let Some(nodes) = kms.nodes().filter(|nodes| nodes.copies_audit_log()) {
-        *locked(&kms.extensions.get::<Gate>().0) = Some(Box::new(nodes.refuse_calls()));
+pub(super) fn refuse_calls(core: &Core) {
+    if let Some(nodes) = core.nodes().filter(|nodes| nodes.copies_audit_log()) {
+        *locked(&core.extensions.get::<Gate>().0) = Some(Box::new(nodes.refuse_calls()));
     }
 }
 
 /// Stops serving, signs off and sends the rest of the log, before this node stops or is removed.
-pub async fn hand_over(kms: &Kms) {
-    let Some(nodes) = kms.nodes() else {
+pub async fn hand_over(core: &Core) {
+    let Some(nodes) = core.nodes() else {
         return;
     };
-    refuse_calls(kms);
+    refuse_calls(core);
     if nodes.copies_audit_log() && nodes.wait_until_idle(LAST_CALLS_TIMEOUT).await {
-        ending::mark(kms, SIGN_OFF).await;
+        ending::mark(core, SIGN_OFF).await;
     }
-    kms.outbox.holders.retry();
-    publish_end(kms).await;
+    core.outbox.holders.retry();
+    publish_end(core).await;
 }
 
 /// Reverses [`hand_over`], for a node that was not removed after all.
-pub async fn serve_again(kms: &Kms) {
-    if kms
+pub async fn serve_again(core: &Core) {
+    if core
         .nodes()
         .is_some_and(|nodes| nodes.members().iter().any(|member| member.id == nodes.id()))
     {
-        let _gate = sign_on(kms).await;
-        publish_end(kms).await;
+        let _gate = sign_on(core).await;
+        publish_end(core).await;
     }
 }
 
 /// Returns the guard that refuses calls. Keep it until the sign-on would outlive this node.
-async fn sign_on(kms: &Kms) -> Option<Box<dyn Send>> {
-    let gate = locked(&kms.extensions.get::<Gate>().0).take()?;
-    ending::mark(kms, SIGN_ON).await;
+async fn sign_on(core: &Core) -> Option<Box<dyn Send>> {
+    let gate = locked(&core.extensions.get::<Gate>().0).take()?;
+    ending::mark(core, SIGN_ON).await;
     Some(gate)
 }
 
 /// Returns whether another node has a record from after the unsealing.
-fn is_start_copied(kms: &Kms) -> bool {
-    kms.nodes().is_some_and(|nodes| {
-        others(nodes).any(|member| kms.outbox.holders.get(member.id).end > Some(start(kms)))
+fn is_start_copied(core: &Core) -> bool {
+    core.nodes().is_some_and(|nodes| {
+        others(nodes).any(|member| core.outbox.holders.get(member.id).end > Some(start(core)))
     })
 }
 
 /// Sends the rest of the log, and records where it ends if a node lacks some of it.
-async fn publish_end(kms: &Kms) {
-    flush(kms).await;
-    let noted = timeout(LAST_COMMIT_TIMEOUT, reconcile(kms, Duration::ZERO)).await;
+async fn publish_end(core: &Core) {
+    flush(core).await;
+    let noted = timeout(LAST_COMMIT_TIMEOUT, reconcile(core, Duration::ZERO)).await;
     if let Err(failure) = noted.unwrap_or(Err(StoreError::Uncertain.into())) {
         tracing::warn!(%failure, "cannot record where this node's audit log ends");
     }
@@ -191,11 +191,12 @@ fn is_lasting(failure: &Failure) -> bool {
     )
 }
 
-pub(super) fn start(kms: &Kms) -> LogPosition {
-    *kms.extensions
+pub(super) fn start(core: &Core) -> LogPosition {
+    *core
+        .extensions
         .get::<Start>()
         .0
-        .get_or_init(|| kms.audit.durable_end())
+        .get_or_init(|| core.audit.durable_end())
 }
 
 fn others(nodes: &Nodes) -> impl Iterator<Item = Member> {
@@ -206,26 +207,26 @@ fn others(nodes: &Nodes) -> impl Iterator<Item = Member> {
 }
 
 /// Prunes the copies, reports gaps, and records how much of each former node's log exists.
-async fn inspect(kms: &Kms) -> Result<(), Failure> {
-    let mirrored = mirror::update(kms).await;
-    if !kms.is_current() {
+async fn inspect(core: &Core) -> Result<(), Failure> {
+    let mirrored = mirror::update(core).await;
+    if !core.is_current() {
         return mirrored;
     }
-    let mut logs = Registry::read(kms)?.unattended(kms);
+    let mut logs = Registry::read(core)?.unattended(core);
     logs.retain(Log::is_detached);
-    let sources = sources::locate(kms, logs).await;
-    kms.health.post(
+    let sources = sources::locate(core, logs).await;
+    core.health.post(
         health::GAPS,
         sources
             .iter()
-            .filter_map(|source| health::gap(kms, source).or_else(|| health::flaw(source))),
+            .filter_map(|source| health::gap(core, source).or_else(|| health::flaw(source))),
     );
     // The log of a standby grows all the time.
     let former = sources.iter().filter(|source| source.log.ended.is_some());
-    for source in former.filter(|_| is_writable(kms)) {
+    for source in former.filter(|_| is_writable(core)) {
         let held = source.extent.filter(|_| source.holder.is_none());
         if let Some(end) = held.map(|extent| extent.end) {
-            Registry::update_log(kms, source.log.id, None, &|log| log.end = log.end.max(end))
+            Registry::update_log(core, source.log.id, None, &|log| log.end = log.end.max(end))
                 .await?;
         }
     }
@@ -233,20 +234,20 @@ async fn inspect(kms: &Kms) -> Result<(), Failure> {
 }
 
 /// Commits what this server knows of the logs. A copy counts as behind after `silence`.
-async fn reconcile(kms: &Kms, silence: Duration) -> Result<(), Failure> {
-    if !is_writable(kms) {
+async fn reconcile(core: &Core, silence: Duration) -> Result<(), Failure> {
+    if !is_writable(core) {
         return Ok(());
     }
-    let now = kms.env.clock.now();
+    let now = core.env.clock.now();
     let change = |registry: &mut Registry| {
         // The entry of a reverted log must not get positions of its new branch.
-        if let Some(nodes) = kms.nodes().filter(|_| forks::is_checked(kms)) {
-            list_own(kms, nodes, registry, now);
-            note_lags(kms, nodes, registry, silence);
+        if let Some(nodes) = core.nodes().filter(|_| forks::is_checked(core)) {
+            list_own(core, nodes, registry, now);
+            note_lags(core, nodes, registry, silence);
         }
-        if kms.lead().is_some() {
+        if core.lead().is_some() {
             let is_former = |log: &&mut Log| {
-                log.id != kms.audit.id() && !is_of_member(kms, log) && !log.is_of_standby()
+                log.id != core.audit.id() && !is_of_member(core, log) && !log.is_of_standby()
             };
             registry
                 .logs
@@ -255,11 +256,11 @@ async fn reconcile(kms: &Kms, silence: Duration) -> Result<(), Failure> {
                 .for_each(|log| end(log, now));
         }
     };
-    Registry::update(kms, None, &change).await
+    Registry::update(core, None, &change).await
 }
 
-fn is_of_member(kms: &Kms, log: &Log) -> bool {
-    kms.nodes().is_some_and(|nodes| {
+fn is_of_member(core: &Core, log: &Log) -> bool {
+    core.nodes().is_some_and(|nodes| {
         nodes
             .members()
             .iter()
@@ -275,8 +276,8 @@ fn end(log: &mut Log, now: UnixMillis) {
 }
 
 /// Lists this node's log, in place of any other under its number.
-pub(super) fn list_own(kms: &Kms, nodes: &Nodes, registry: &mut Registry, now: UnixMillis) {
-    let id = kms.audit.id();
+pub(super) fn list_own(core: &Core, nodes: &Nodes, registry: &mut Registry, now: UnixMillis) {
+    let id = core.audit.id();
     let has_own_number = |log: &Log| log.node_in(nodes) == Some(nodes.id());
     if !registry
         .get(id)
@@ -290,7 +291,7 @@ pub(super) fn list_own(kms: &Kms, nodes: &Nodes, registry: &mut Registry, now: U
         for log in registry.logs.iter_mut().filter(|log| has_own_number(log)) {
             end(log, now);
         }
-        let listed = segments(kms.audit.folder()).unwrap_or_default();
+        let listed = segments(core.audit.folder()).unwrap_or_default();
         registry.logs.push(Log {
             id,
             history: nodes.history(),
@@ -302,7 +303,7 @@ pub(super) fn list_own(kms: &Kms, nodes: &Nodes, registry: &mut Registry, now: U
     }
     let has_diverged = |member: Member| {
         matches!(
-            kms.outbox.holders.get(member.id).lag,
+            core.outbox.holders.get(member.id).lag,
             Some((Lag::Diverged, _))
         )
     };
@@ -314,16 +315,16 @@ pub(super) fn list_own(kms: &Kms, nodes: &Nodes, registry: &mut Registry, now: U
     if let Some(own) = registry.logs.iter_mut().find(|log| log.id == id) {
         nodes.name().clone_into(&mut own.name);
         if own.coverage != coverage {
-            (own.coverage, own.end) = (coverage, kms.audit.durable_end());
+            (own.coverage, own.end) = (coverage, core.audit.durable_end());
         }
     }
 }
 
 /// Makes the list reveal each copy of this log that is behind, and each node that sends none.
-fn note_lags(kms: &Kms, nodes: &Nodes, registry: &mut Registry, silence: Duration) {
-    let (now, durable) = (kms.env.clock.monotonic(), kms.audit.durable_end());
+fn note_lags(core: &Core, nodes: &Nodes, registry: &mut Registry, silence: Duration) {
+    let (now, durable) = (core.env.clock.monotonic(), core.audit.durable_end());
     for member in others(nodes).filter(|_| nodes.copies_audit_log()) {
-        let holder = kms.outbox.holders.get(member.id);
+        let holder = core.outbox.holders.get(member.id);
         let lag = holder
             .lag
             .filter(|(lag, since)| *lag != Lag::Silent || now.since(*since) >= silence);
@@ -331,11 +332,11 @@ fn note_lags(kms: &Kms, nodes: &Nodes, registry: &mut Registry, silence: Duratio
             continue;
         }
         // A node that has not answered since the unsealing has nothing that was written since.
-        let copied = holder.end.unwrap_or_else(|| start(kms));
+        let copied = holder.end.unwrap_or_else(|| start(core));
         if let Some(own) = registry
             .logs
             .iter_mut()
-            .find(|log| log.id == kms.audit.id())
+            .find(|log| log.id == core.audit.id())
             && (own.end..durable).contains(&copied)
         {
             own.end = durable;
@@ -346,7 +347,7 @@ fn note_lags(kms: &Kms, nodes: &Nodes, registry: &mut Registry, silence: Duratio
                 log.coverage = Coverage::Uncopied;
             }
             (None, Some((Lag::Unsupported | Lag::Silent, _))) => registry.logs.push(Log {
-                id: kms.env.random_bytes(),
+                id: core.env.random_bytes(),
                 name: member.name,
                 history: nodes.history(),
                 node: member.id,

@@ -14,9 +14,9 @@ use strongroom_audit::Record;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::TrailRecord;
 use strongroom_core::storage::repository::TrailName;
+use strongroom_core::unsealed::Core;
 
 use super::progress::{blocking, is_over};
 use super::reader::{self, Unread};
@@ -68,29 +68,29 @@ impl Backlog {
     ///
     /// # Errors
     /// If the store or the folder of the log cannot be read.
-    pub async fn read(kms: &Kms, delivery: Option<&Delivery>) -> Result<Self, Failure> {
+    pub async fn read(core: &Core, delivery: Option<&Delivery>) -> Result<Self, Failure> {
         let sink = delivery.and_then(|delivery| delivery.sink.as_deref());
         let mut backlog = Self {
-            log: kms.audit.folder().to_owned(),
+            log: core.audit.folder().to_owned(),
             sink_access_key: sink.and_then(|it| it.access_key_id()).map(str::to_owned),
             syslog: None,
             trails: Vec::new(),
             started: None,
         };
         if delivery.is_some_and(|delivery| delivery.syslog.is_some()) {
-            let stream = stream_records(kms).stream()?;
+            let stream = stream_records(core).stream()?;
             backlog.syslog = Some(stream.map_or(start_of(0), |stored| stored.record.position));
         }
-        let mut names: Vec<_> = rounds::trails(kms)?.into_keys().collect();
+        let mut names: Vec<_> = rounds::trails(core)?.into_keys().collect();
         names.sort_by_cached_key(TrailName::arn);
         for name in names {
-            let Some(trail) = kms.records.trail(&name)?.map(|stored| stored.record) else {
+            let Some(trail) = core.records.trail(&name)?.map(|stored| stored.record) else {
                 continue;
             };
             if trail.started.is_some() && sink.is_some() {
                 backlog.started = Some(name);
             }
-            let begun = backlog.add_begun_regions(kms, &trail).await?;
+            let begun = backlog.add_begun_regions(core, &trail).await?;
             if let Some(started) = trail.started.filter(|_| begun == 0 && sink.is_some()) {
                 backlog.add_new_trail(trail, started.into()).await?;
             }
@@ -136,11 +136,11 @@ impl Backlog {
     /// Adds the Regions whose delivery has begun and is not over. Returns how many have begun.
     async fn add_begun_regions(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         trail: &TrailRecord,
     ) -> Result<usize, Failure> {
         let name = TrailName::of(trail);
-        let listed = kms
+        let listed = core
             .records
             .list_trail_deliveries(&name, None, REGIONS_MAX)?;
         let begun: BTreeSet<Region> = listed
@@ -150,7 +150,7 @@ impl Backlog {
             .collect();
         for stored in listed.records {
             let mut delivery = stored.record;
-            logs::select(kms, kms.audit.id(), &self.log, trail, &mut delivery).await?;
+            logs::select(core, core.audit.id(), &self.log, trail, &mut delivery).await?;
             let is_home = delivery.region == trail.home;
             if (is_home || trail.is_multi_region) && !is_over(trail, &delivery) {
                 self.trails.push(TrailBacklog {

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::TrailName;
+use strongroom_core::unsealed::Core;
 
 use super::Delivery;
 use super::progress::DeliveryContext;
@@ -18,15 +18,15 @@ const TURNS_MAX: usize = 64;
 
 /// Delivers what the trails select from the folder `log`, without waiting for their intervals.
 /// Returns whether every trail received it.
-pub async fn drain(kms: &Arc<Kms>, delivery: &Delivery, log: &Path) -> Result<bool, Failure> {
+pub async fn drain(core: &Arc<Core>, delivery: &Delivery, log: &Path) -> Result<bool, Failure> {
     let Some(sink) = delivery.sink.as_deref() else {
         return Ok(true);
     };
-    if !kms.is_current() {
+    if !core.is_current() {
         return Ok(false);
     }
-    if !kms.may(Activity::RunSchedules) {
-        return Ok(rounds::trails(kms)?.is_empty());
+    if !core.may(Activity::RunSchedules) {
+        return Ok(rounds::trails(core)?.is_empty());
     }
     let context = DeliveryContext {
         log,
@@ -35,25 +35,25 @@ pub async fn drain(kms: &Arc<Kms>, delivery: &Delivery, log: &Path) -> Result<bo
         sink_access_key: sink.access_key_id(),
     };
     let mut is_delivered = true;
-    for name in rounds::trails(kms)?.keys() {
-        is_delivered &= drain_trail(kms, &context, sink, name).await;
+    for name in rounds::trails(core)?.keys() {
+        is_delivered &= drain_trail(core, &context, sink, name).await;
     }
     Ok(is_delivered)
 }
 
 async fn drain_trail(
-    kms: &Arc<Kms>,
+    core: &Arc<Core>,
     context: &DeliveryContext<'_>,
     sink: &dyn Sink,
     name: &TrailName,
 ) -> bool {
     for _ in 0..TURNS_MAX {
-        match rounds::deliver(&Arc::downgrade(kms), context, sink, name).await {
+        match rounds::deliver(&Arc::downgrade(core), context, sink, name).await {
             Ok(Delivered::All) => return true,
             // A stopped trail has delivered its events, and only waits to finish. A logging trail
             // waits for a digest, which must precede its remaining events.
             Ok(Delivered::NotYet) => {
-                let trail = kms.records.trail(name);
+                let trail = core.records.trail(name);
                 return trail.is_ok_and(|it| it.is_none_or(|it| !it.record.is_logging));
             }
             // All nodes record their progress in the trail's record, so conflicts are normal.

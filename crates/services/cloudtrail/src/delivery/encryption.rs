@@ -2,9 +2,9 @@
 //! retried; it never falls back to plaintext.
 
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::TrailRecord;
 use strongroom_core::storage::repository::TrailName;
+use strongroom_core::unsealed::Core;
 use strongroom_envelope::{Draft, EncryptedDataKey, Suite};
 
 use super::progress::blocking;
@@ -18,7 +18,7 @@ const PROVIDER: &str = "aws-kms";
 /// Returns `object` as `sink` must receive it: marked for SSE-KMS, or, for a sink that cannot
 /// encrypt, as a message of the AWS Encryption SDK.
 pub(super) async fn apply(
-    kms: &Kms,
+    core: &Core,
     trail: &TrailRecord,
     sink: &dyn Sink,
     mut object: Object,
@@ -29,9 +29,9 @@ pub(super) async fn apply(
     let context = context(trail, &object.key);
     // SSE-KMS needs this call too: all accounts share the sink's credentials, so the key policy
     // must also allow this particular trail.
-    let generated = generate_data_key(kms, trail, key_arn, &context).await;
+    let generated = generate_data_key(core, trail, key_arn, &context).await;
     let key = generated.map_err(|failure| kms_error(&failure))?;
-    used_key(trail, &key.key_arn).remember(kms).await;
+    used_key(trail, &key.key_arn).remember(core).await;
     if sink.supports_sse_kms() {
         object.sse_kms = Some(SseKms {
             key_arn: key.key_arn,
@@ -39,7 +39,7 @@ pub(super) async fn apply(
         });
         return Ok(object);
     }
-    let env = kms.env.clone();
+    let env = core.env.clone();
     let sealed = blocking(move || {
         let keys = vec![EncryptedDataKey {
             provider_id: PROVIDER.to_owned(),

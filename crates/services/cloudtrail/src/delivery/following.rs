@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 
 use crate::copies::registry::{Log, Registry, is_writable};
 use crate::copies::{LogId, sources};
@@ -28,23 +28,23 @@ impl Followed {
     /// Returns the grown copies of the logs that have a `position`.
     pub(super) async fn grown(
         &self,
-        kms: &Kms,
+        core: &Core,
         position: fn(&Registry, &Log) -> Option<LogPosition>,
     ) -> Result<Vec<Grown>, Failure> {
-        if kms.lead().is_none() || !is_writable(kms) {
+        if core.lead().is_none() || !is_writable(core) {
             return Ok(Vec::new());
         }
-        let (registry, mut grown) = (Registry::read(kms)?, Vec::new());
-        for log in registry.logs.iter().filter(|log| log.is_unattended(kms)) {
+        let (registry, mut grown) = (Registry::read(core)?, Vec::new());
+        for log in registry.logs.iter().filter(|log| log.is_unattended(core)) {
             if let Some(from) = position(&registry, log)
-                && let Some(extent) = sources::local_extent(kms, log.id).await
+                && let Some(extent) = sources::local_extent(core, log.id).await
                 // Delivery would permanently skip the segments that such a copy lacks.
                 && !log.rejects(extent)
                 && self.0.get(&log.id) != Some(&extent.end)
             {
                 grown.push(Grown {
                     log: log.id,
-                    folder: copy_folder(kms.audit.folder(), &log.id),
+                    folder: copy_folder(core.audit.folder(), &log.id),
                     from,
                     end: extent.end,
                 });

@@ -2,9 +2,9 @@
 
 use strongroom_core::failure::Failure;
 use strongroom_core::held_work::{HeldWork, Kind};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::unsealed::Core;
 use strongroom_store::Expect;
 
 use super::rounds;
@@ -12,13 +12,13 @@ use super::steps::REGIONS_MAX;
 use crate::queries::{DeliveryQueries, DeliveryWrites};
 use crate::reverts;
 
-pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure> {
+pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
     // A replacement of the log writes the same records. Delivery reports it if that fails.
-    let _unchanging = reverts::check(kms).await;
-    let mut names: Vec<_> = rounds::readable_trails(kms)?.into_keys().collect();
+    let _unchanging = reverts::check(core).await;
+    let mut names: Vec<_> = rounds::readable_trails(core)?.into_keys().collect();
     names.sort_by_cached_key(TrailName::arn);
     for name in names {
-        if kms
+        if core
             .records
             .trail(&name)?
             .is_some_and(|trail| trail.record.started.is_some())
@@ -26,7 +26,7 @@ pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure
             work.add(Kind::Delivery, name.arn(), None);
         }
         if work.is_resuming() {
-            work.skip_damage(&name.arn(), detach(kms, &name).await)?;
+            work.skip_damage(&name.arn(), detach(core, &name).await)?;
         }
     }
     Ok(())
@@ -34,8 +34,10 @@ pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure
 
 /// Forgets the planned files and the open digest, which the original may have delivered since. The
 /// positions stay, so the events are delivered under new names.
-async fn detach(kms: &Kms, name: &TrailName) -> Result<(), Failure> {
-    let listed = kms.records.list_trail_deliveries(name, None, REGIONS_MAX)?;
+async fn detach(core: &Core, name: &TrailName) -> Result<(), Failure> {
+    let listed = core
+        .records
+        .list_trail_deliveries(name, None, REGIONS_MAX)?;
     for Stored {
         version,
         mut record,
@@ -47,7 +49,7 @@ async fn detach(kms: &Kms, name: &TrailName) -> Result<(), Failure> {
             (other.planned, other.attempted) = (None, None);
         }
         let changes = Changes::default().put_trail_delivery(Expect::At(version), &record);
-        kms.records.commit(changes).await?;
+        core.records.commit(changes).await?;
     }
     Ok(())
 }

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::TrailRecord;
+use strongroom_core::unsealed::Core;
 
 use super::reader;
 use crate::copies::LogId;
@@ -32,13 +32,13 @@ pub(super) fn has_unnamed(delivery: &TrailDeliveryRecord) -> bool {
 
 /// Makes the position of `delivery` refer to the log `id`, in the folder `log`.
 pub(super) async fn select(
-    kms: &Kms,
+    core: &Core,
     id: LogId,
     log: &Path,
     trail: &TrailRecord,
     delivery: &mut TrailDeliveryRecord,
 ) -> Result<(), Failure> {
-    let is_first = id == kms.audit.id() && kms.nodes().is_none_or(|nodes| nodes.is_first());
+    let is_first = id == core.audit.id() && core.nodes().is_none_or(|nodes| nodes.is_first());
     let (current, mut others) = match delivery.logs.clone() {
         Some(logs) if logs.current == id => return Ok(()),
         Some(logs) => (Some(logs.current), logs.others),

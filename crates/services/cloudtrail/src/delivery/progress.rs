@@ -12,9 +12,9 @@ use strongroom_base::id::Region;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::outbox;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{Stored, TrailRecord};
 use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::unsealed::Core;
 use strongroom_store::Expect;
 
 use super::digests::{self, Signed};
@@ -88,14 +88,14 @@ pub(super) struct DeliveryContext<'a> {
 }
 
 impl DeliveryContext<'_> {
-    fn log_id(&self, kms: &Kms) -> LogId {
-        self.copy.map_or(kms.audit.id(), |copy| copy.log.id)
+    fn log_id(&self, core: &Core) -> LogId {
+        self.copy.map_or(core.audit.id(), |copy| copy.log.id)
     }
 }
 
 /// One Region of a trail, with its stored progress at the time `now`.
 struct RegionDelivery<'a> {
-    kms: &'a Kms,
+    core: &'a Core,
     context: &'a DeliveryContext<'a>,
     trail: Stored<TrailRecord>,
     delivery: Stored<TrailDeliveryRecord>,
@@ -107,17 +107,17 @@ struct RegionDelivery<'a> {
 /// # Errors
 /// Those of the store; [`Failure::Conflict`] if the trail was changed concurrently.
 pub(super) async fn next(
-    kms: &Kms,
+    core: &Core,
     context: &DeliveryContext<'_>,
     name: &TrailName,
     region: &Region,
 ) -> Result<Next, Failure> {
-    let _unreplaced = reverts::check(kms).await?;
-    let Some(trail) = kms.records.trail(name)? else {
+    let _unreplaced = reverts::check(core).await?;
+    let Some(trail) = core.records.trail(name)? else {
         return Ok(Next::Nothing);
     };
     if let Some(Source { log, .. }) = context.copy {
-        if log.has_running_node(kms) {
+        if log.has_running_node(core) {
             return Ok(Next::Soon);
         }
         // A node that can return may have more events for a stopped trail, and finishes it itself.
@@ -125,24 +125,24 @@ pub(super) async fn next(
             return Ok(Next::Nothing);
         }
     }
-    let Some(mut delivery) = kms.records.trail_delivery(name, region)? else {
-        return begin(kms, context, &trail, region).await;
+    let Some(mut delivery) = core.records.trail_delivery(name, region)? else {
+        return begin(core, context, &trail, region).await;
     };
     let had_unnamed = logs::has_unnamed(&delivery.record);
     logs::select(
-        kms,
-        context.log_id(kms),
+        core,
+        context.log_id(core),
         context.log,
         &trail.record,
         &mut delivery.record,
     )
     .await?;
     let state = RegionDelivery {
-        kms,
+        core,
         context,
         trail,
         delivery,
-        now: kms.env.clock.now(),
+        now: core.env.clock.now(),
     };
     // The first node names its log at once, even for a stopped trail. Otherwise another node would
     // take the position for its own when it becomes a single server, by a restore or a move.
@@ -158,7 +158,7 @@ pub(super) async fn next(
 /// Creates the progress record of a trail's home Region. Other Regions get theirs when an event is
 /// found in them.
 async fn begin(
-    kms: &Kms,
+    core: &Core,
     context: &DeliveryContext<'_>,
     trail: &Stored<TrailRecord>,
     region: &Region,
@@ -171,15 +171,15 @@ async fn begin(
     let (log, started) = (context.log.to_owned(), started.into());
     let position = blocking(move || reader::place_of(&log, started)).await?;
     let position = position.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
-    let delivery = beginning(kms, context, record, region, position);
+    let delivery = beginning(core, context, record, region, position);
     let changes = Changes::default().relying_on_trail(trail);
     let changes = changes.put_trail_delivery(Expect::Absent, &delivery);
-    kms.records.commit_from_any_node(changes).await?;
+    core.records.commit_from_any_node(changes).await?;
     Ok(Next::Again)
 }
 
 fn beginning(
-    kms: &Kms,
+    core: &Core,
     context: &DeliveryContext<'_>,
     trail: &TrailRecord,
     region: &Region,
@@ -198,7 +198,7 @@ fn beginning(
         error: None,
         digest_delivered: None,
         digest_error: None,
-        logs: logs::only(context.log_id(kms)),
+        logs: logs::only(context.log_id(core)),
     }
 }
 
@@ -260,7 +260,7 @@ impl RegionDelivery<'_> {
     }
 
     fn is_leading(&self) -> bool {
-        self.kms.lead().is_some()
+        self.core.lead().is_some()
     }
 
     fn is_digest_full(&self) -> bool {
@@ -318,7 +318,7 @@ impl RegionDelivery<'_> {
         if !self.trail.record.is_logging {
             // Committed events that are still in the outbox also belong to the trail, such as the
             // event of its stop.
-            outbox::empty(self.kms, &self.kms.audit, &self.kms.outbox).await?;
+            outbox::empty(self.core, &self.core.audit, &self.core.outbox).await?;
         }
         let batch = match self.collect(None).await? {
             Ok(batch) => batch,
@@ -337,19 +337,19 @@ impl RegionDelivery<'_> {
         self.plan(&batch).await?;
         if self.context.copy.is_none() {
             // Another node can then write the same file if this one is lost.
-            copies::flush(self.kms).await;
+            copies::flush(self.core).await;
         }
         // Storing the plan changed the record's version, so read it again.
         let name = TrailName::of(&self.trail.record);
         let region = self.delivery.record.region.clone();
-        match self.kms.records.trail_delivery(&name, &region)? {
+        match self.core.records.trail_delivery(&name, &region)? {
             Some(delivery) => self.delivery = delivery,
             None => return Ok(Next::Nothing),
         }
         let (trail, delivery) = (&self.trail.record, &mut self.delivery.record);
         logs::select(
-            self.kms,
-            self.context.log_id(self.kms),
+            self.core,
+            self.context.log_id(self.core),
             self.context.log,
             trail,
             delivery,
@@ -380,7 +380,7 @@ impl RegionDelivery<'_> {
         delivery.planned = Some(DeliveryStepRecord {
             to: batch.to,
             time: self.now.into(),
-            suffix: steps::suffix(self.kms.env.random_bytes()),
+            suffix: steps::suffix(self.core.env.random_bytes()),
         });
         self.write(Changes::default(), &delivery).await
     }
@@ -445,8 +445,8 @@ impl RegionDelivery<'_> {
         }
         let (trail, delivery) = (&self.trail.record, &self.delivery.record);
         match digests::sign(
-            &self.kms.audit_keys,
-            self.kms.history()?,
+            &self.core.audit_keys,
+            self.core.history()?,
             trail,
             delivery,
             end,
@@ -499,7 +499,7 @@ impl RegionDelivery<'_> {
         })
         .await?;
         if let (Ok(batch), None) = (&batch, self.context.copy) {
-            reverts::make_durable(self.kms, batch.to.into()).await?;
+            reverts::make_durable(self.core, batch.to.into()).await?;
         }
         Ok(batch)
     }
@@ -517,7 +517,7 @@ impl RegionDelivery<'_> {
 
     fn known_regions(&self) -> Result<BTreeSet<Region>, Failure> {
         let name = TrailName::of(&self.trail.record);
-        let records = &self.kms.records;
+        let records = &self.core.records;
         let known = records.list_trail_deliveries(&name, None, REGIONS_MAX)?;
         let known = known.records.into_iter();
         Ok(known.map(|one| one.record.region).collect())
@@ -551,7 +551,7 @@ impl RegionDelivery<'_> {
         }
         let new = regions
             .iter()
-            .map(|region| beginning(self.kms, self.context, trail, region, from));
+            .map(|region| beginning(self.core, self.context, trail, region, from));
         Ok(
             new.fold(changes.relying_on_trail(&self.trail), |changes, record| {
                 changes.put_trail_delivery(Expect::Absent, &record)
@@ -576,7 +576,7 @@ impl RegionDelivery<'_> {
     async fn write(&self, changes: Changes, delivery: &TrailDeliveryRecord) -> Result<(), Failure> {
         let expect = Expect::At(self.delivery.version);
         let changes = changes.put_trail_delivery(expect, delivery);
-        self.kms.records.commit_from_any_node(changes).await
+        self.core.records.commit_from_any_node(changes).await
     }
 }
 
@@ -585,11 +585,11 @@ impl RegionDelivery<'_> {
 /// # Errors
 /// Those of the store; [`Failure::Conflict`] if the trail was deleted meanwhile.
 pub(super) async fn finish(
-    kms: &Kms,
+    core: &Core,
     put: Put,
     outcome: Result<(), SinkError>,
 ) -> Result<(), Failure> {
-    let now = kms.env.clock.now();
+    let now = core.env.clock.now();
     let Stored { version, record } = put.delivery;
     let record = match (put.after_put, outcome) {
         (AfterPut::Log { to, file }, Ok(())) => with_file(record, to, file, now),
@@ -621,7 +621,7 @@ pub(super) async fn finish(
         },
     };
     let changes = Changes::default().put_trail_delivery(Expect::At(version), &record);
-    kms.records.commit_from_any_node(changes).await
+    core.records.commit_from_any_node(changes).await
 }
 
 fn with_file(

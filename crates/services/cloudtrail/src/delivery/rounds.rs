@@ -9,8 +9,8 @@ use std::time::Duration;
 use strongroom_base::Instant;
 use strongroom_base::id::Region;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::TrailName;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::Table;
 use tokio::sync::Mutex;
@@ -28,18 +28,18 @@ const TICK: Duration = Duration::from_secs(1);
 const PUTS_MAX: usize = 64;
 const PAGE: usize = 500;
 
-/// Delivers the files of all trails until `kms` is closed.
-pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
+/// Delivers the files of all trails until `core` is closed.
+pub(super) async fn run(core: Weak<Core>, delivery: Arc<Delivery>, log: PathBuf) {
     let Some(sink) = delivery.sink.as_deref() else {
         return;
     };
     let mut rounds = Rounds::default();
-    while kms.strong_count() > 0 {
-        let mut result = rounds.round(&kms, &delivery, sink, &log).await;
-        if let Some(kms) = kms.upgrade() {
-            result = result.and(identify_damage(&kms).await);
-            kms.record_job("the trails", result.as_ref().err());
-            kms.health.post("trails", rounds.findings(&kms));
+    while core.strong_count() > 0 {
+        let mut result = rounds.round(&core, &delivery, sink, &log).await;
+        if let Some(core) = core.upgrade() {
+            result = result.and(identify_damage(&core).await);
+            core.record_job("the trails", result.as_ref().err());
+            core.health.post("trails", rounds.findings(&core));
         }
         if let Err(failure) = result {
             tracing::warn!(%failure, "cannot check the trails for pending deliveries; retrying");
@@ -91,7 +91,7 @@ impl Rounds {
     /// If the trails cannot be listed.
     pub(super) async fn round(
         &mut self,
-        kms: &Weak<Kms>,
+        core: &Weak<Core>,
         delivery: &Delivery,
         sink: &dyn Sink,
         log: &Path,
@@ -103,9 +103,9 @@ impl Rounds {
             digest_interval,
             sink_access_key: sink.access_key_id(),
         };
-        for (name, version) in self.due_trails(kms)? {
-            let delivered = deliver(kms, &context, sink, &name).await;
-            let Some(now) = kms.upgrade().map(|kms| kms.env.clock.monotonic()) else {
+        for (name, version) in self.due_trails(core)? {
+            let delivered = deliver(core, &context, sink, &name).await;
+            let Some(now) = core.upgrade().map(|core| core.env.clock.monotonic()) else {
                 return Ok(());
             };
             self.note(name, version, delivered, delivery.interval, now);
@@ -114,23 +114,23 @@ impl Rounds {
     }
 
     /// Reports the trails whose delivery keeps failing.
-    fn findings(&self, kms: &Kms) -> Vec<Finding> {
+    fn findings(&self, core: &Core) -> Vec<Finding> {
         let turns = self.turns.iter();
         let failing = turns.filter(|(_, turn)| turn.is_blocked || turn.pause.is_prolonged());
-        failing.map(|(name, _)| finding(kms, name)).collect()
+        failing.map(|(name, _)| finding(core, name)).collect()
     }
 
-    fn due_trails(&mut self, kms: &Weak<Kms>) -> Result<Vec<(TrailName, u64)>, Failure> {
+    fn due_trails(&mut self, core: &Weak<Core>) -> Result<Vec<(TrailName, u64)>, Failure> {
         // Progress cannot be recorded without etcd, so delivery waits for it.
-        let has_store = |kms: &Kms| kms.nodes().is_none_or(|nodes| !nodes.is_without_store());
-        let Some(kms) = kms
+        let has_store = |core: &Core| core.nodes().is_none_or(|nodes| !nodes.is_without_store());
+        let Some(core) = core
             .upgrade()
-            .filter(|kms| kms.is_current() && has_store(kms))
+            .filter(|core| core.is_current() && has_store(core))
         else {
             return Ok(Vec::new());
         };
-        let now = kms.env.clock.monotonic();
-        let trails = readable_trails(&kms)?;
+        let now = core.env.clock.monotonic();
+        let trails = readable_trails(&core)?;
         self.turns.retain(|name, _| trails.contains_key(name));
         let is_due = |name: &TrailName, version: u64| {
             self.turns
@@ -174,8 +174,8 @@ impl Rounds {
     }
 }
 
-fn finding(kms: &Kms, name: &TrailName) -> Finding {
-    let deliveries = kms.records.list_trail_deliveries(name, None, REGIONS_MAX);
+fn finding(core: &Core, name: &TrailName) -> Finding {
+    let deliveries = core.records.list_trail_deliveries(name, None, REGIONS_MAX);
     let mut deliveries = deliveries.into_iter().flat_map(|listed| listed.records);
     let error = deliveries.find_map(|stored| stored.record.error.or(stored.record.digest_error));
     let error = error.as_deref().unwrap_or("an internal error");
@@ -189,16 +189,20 @@ fn finding(kms: &Kms, name: &TrailName) -> Finding {
 
 /// As [`trails`], but skips damaged records. Do not use it to conclude that nothing awaits
 /// delivery.
-pub(super) fn readable_trails(kms: &Kms) -> Result<HashMap<TrailName, u64>, Failure> {
-    let found = kms.records.all_readable(Table::Trails)?.records.into_iter();
+pub(super) fn readable_trails(core: &Core) -> Result<HashMap<TrailName, u64>, Failure> {
+    let found = core
+        .records
+        .all_readable(Table::Trails)?
+        .records
+        .into_iter();
     Ok(found
         .map(|stored| (TrailName::of(&stored.record), stored.version))
         .collect())
 }
 
 /// Finds the names of damaged trails in the records of their deliveries.
-async fn identify_damage(kms: &Kms) -> Result<(), Failure> {
-    kms.records
+async fn identify_damage(core: &Core) -> Result<(), Failure> {
+    core.records
         .identify_damage(
             Some(Table::Trails),
             Table::TrailDeliveries,
@@ -209,10 +213,10 @@ async fn identify_damage(kms: &Kms) -> Result<(), Failure> {
         .await
 }
 
-pub(super) fn trails(kms: &Kms) -> Result<HashMap<TrailName, u64>, Failure> {
+pub(super) fn trails(core: &Core) -> Result<HashMap<TrailName, u64>, Failure> {
     let (mut trails, mut after) = (HashMap::new(), None);
     loop {
-        let page = kms.records.list_all_trails(after.as_ref(), PAGE)?;
+        let page = core.records.list_all_trails(after.as_ref(), PAGE)?;
         let found = page.records.iter();
         trails.extend(found.map(|stored| (TrailName::of(&stored.record), stored.version)));
         after = page.next;
@@ -224,36 +228,41 @@ pub(super) fn trails(kms: &Kms) -> Result<HashMap<TrailName, u64>, Failure> {
 
 /// Delivers the available events of a trail, one Region after another.
 pub(super) async fn deliver(
-    kms: &Weak<Kms>,
+    core: &Weak<Core>,
     context: &DeliveryContext<'_>,
     sink: &dyn Sink,
     name: &TrailName,
 ) -> Result<Delivered, Failure> {
-    let Some(delivering) = kms.upgrade().map(|kms| kms.extensions.get::<Delivering>()) else {
+    let Some(delivering) = core
+        .upgrade()
+        .map(|core| core.extensions.get::<Delivering>())
+    else {
         return Ok(Delivered::All);
     };
     let _turn = delivering.0.lock().await;
-    let mut delivered = deliver_region(kms, context, sink, name, &name.home).await?;
+    let mut delivered = deliver_region(core, context, sink, name, &name.home).await?;
     // List the Regions only now, because delivering the home Region may have added some.
-    for region in other_regions(kms, name)? {
+    for region in other_regions(core, name)? {
         if delivered == Delivered::Failed {
             break;
         }
-        let one = deliver_region(kms, context, sink, name, &region).await?;
+        let one = deliver_region(core, context, sink, name, &region).await?;
         delivered = delivered.max(one);
     }
     Ok(delivered)
 }
 
-fn other_regions(kms: &Weak<Kms>, name: &TrailName) -> Result<Vec<Region>, Failure> {
-    let Some(kms) = kms.upgrade() else {
+fn other_regions(core: &Weak<Core>, name: &TrailName) -> Result<Vec<Region>, Failure> {
+    let Some(core) = core.upgrade() else {
         return Ok(Vec::new());
     };
-    let trail = kms.records.trail(name)?;
+    let trail = core.records.trail(name)?;
     if !trail.is_some_and(|trail| trail.record.is_multi_region) {
         return Ok(Vec::new());
     }
-    let listed = kms.records.list_trail_deliveries(name, None, REGIONS_MAX)?;
+    let listed = core
+        .records
+        .list_trail_deliveries(name, None, REGIONS_MAX)?;
     let regions = listed
         .records
         .into_iter()
@@ -262,15 +271,15 @@ fn other_regions(kms: &Weak<Kms>, name: &TrailName) -> Result<Vec<Region>, Failu
 }
 
 async fn deliver_region(
-    kms: &Weak<Kms>,
+    core: &Weak<Core>,
     context: &DeliveryContext<'_>,
     sink: &dyn Sink,
     name: &TrailName,
     region: &Region,
 ) -> Result<Delivered, Failure> {
     for _ in 0..PUTS_MAX {
-        let next = match kms.upgrade() {
-            Some(kms) => progress::next(&kms, context, name, region).await?,
+        let next = match core.upgrade() {
+            Some(core) => progress::next(&core, context, name, region).await?,
             None => return Ok(Delivered::All),
         };
         let put = match next {
@@ -280,8 +289,8 @@ async fn deliver_region(
             Next::Again => continue,
             Next::Put(put) => put,
         };
-        let object = match kms.upgrade() {
-            Some(kms) => encryption::apply(&kms, &put.trail, sink, put.object.clone()).await,
+        let object = match core.upgrade() {
+            Some(core) => encryption::apply(&core, &put.trail, sink, put.object.clone()).await,
             None => return Ok(Delivered::All),
         };
         let outcome = match object {
@@ -289,8 +298,8 @@ async fn deliver_region(
             Err(error) => Err(error),
         };
         let (failed, ends_turn) = (outcome.clone().err(), put.ends_turn);
-        if let Some(kms) = kms.upgrade() {
-            progress::finish(&kms, *put, outcome).await?;
+        if let Some(core) = core.upgrade() {
+            progress::finish(&core, *put, outcome).await?;
         }
         if let Some(error) = failed {
             tracing::warn!(trail = name.arn(), %region, %error, "audit log delivery failed; retrying");

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use strongroom_core::audit::log::Arrival;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::{AuditWatcher, Flush, Kms};
 use strongroom_core::runner::{Next, Routine};
+use strongroom_core::unsealed::{AuditWatcher, Core, Flush};
 
 use super::following::{Followed, Grown};
 use super::progress::blocking;
@@ -24,12 +24,12 @@ const RECORDS_MAX: usize = 65_536;
 pub(crate) struct Notifier(Followed);
 
 impl Routine for Notifier {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        let Some(watcher) = kms.settings.audit_watcher.clone() else {
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let Some(watcher) = core.settings.audit_watcher.clone() else {
             return Next::Stop;
         };
-        let result = self.notify_all(&kms, &watcher).await;
-        kms.record_job("the events of standbys", result.as_ref().err());
+        let result = self.notify_all(&core, &watcher).await;
+        core.record_job("the events of standbys", result.as_ref().err());
         Next::After(match result {
             Ok(true) => Duration::ZERO,
             Ok(false) | Err(_) => INTERVAL,
@@ -41,14 +41,14 @@ impl Notifier {
     /// Returns whether more records are waiting.
     async fn notify_all(
         &mut self,
-        kms: &Kms,
+        core: &Core,
         watcher: &Arc<dyn AuditWatcher>,
     ) -> Result<bool, Failure> {
         let mut has_more = false;
         // A promoted standby notifies by itself.
         let position = |_: &Registry, log: &Log| log.notified.filter(|_| log.ended.is_none());
-        for copy in self.0.grown(kms, position).await? {
-            match notify(kms, watcher, &copy).await? {
+        for copy in self.0.grown(core, position).await? {
+            match notify(core, watcher, &copy).await? {
                 RECORDS_MAX => has_more = true,
                 _ => self.0.finish(&copy),
             }
@@ -59,7 +59,7 @@ impl Notifier {
 
 /// Passes the next records of `copy` to `watcher`, and returns their number.
 async fn notify(
-    kms: &Kms,
+    core: &Core,
     watcher: &Arc<dyn AuditWatcher>,
     copy: &Grown,
 ) -> Result<usize, Failure> {
@@ -84,8 +84,8 @@ async fn notify(
     })?;
     if count > 0 {
         // In this order, so that a crash repeats notifications instead of losing them.
-        watcher.flush(kms, Flush::Due).await?;
-        Registry::update_log(kms, copy.log, None, &|log| {
+        watcher.flush(core, Flush::Due).await?;
+        Registry::update_log(core, copy.log, None, &|log| {
             log.notified = Some(stop.at.into())
         })
         .await?;

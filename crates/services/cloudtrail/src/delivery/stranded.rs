@@ -4,39 +4,39 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::runner::{self, Next, Routine};
 use strongroom_core::storage::repository::TrailName;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 
 use super::rounds;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// Keeps the findings up to date until `kms` is closed.
-pub async fn watch(kms: Weak<Kms>) {
-    runner::repeat(kms, Watch).await;
+/// Keeps the findings up to date until `core` is closed.
+pub async fn watch(core: Weak<Core>) {
+    runner::repeat(core, Watch).await;
 }
 
 struct Watch;
 
 impl Routine for Watch {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        if kms.is_current() {
-            let result = findings(&kms);
-            kms.record_job("the trails", result.as_ref().err());
-            kms.health.post("trails", result.unwrap_or_default());
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        if core.is_current() {
+            let result = findings(&core);
+            core.record_job("the trails", result.as_ref().err());
+            core.health.post("trails", result.unwrap_or_default());
         }
         Next::After(INTERVAL)
     }
 }
 
-fn findings(kms: &Kms) -> Result<Vec<Finding>, Failure> {
-    let mut names: Vec<_> = rounds::readable_trails(kms)?.into_keys().collect();
+fn findings(core: &Core) -> Result<Vec<Finding>, Failure> {
+    let mut names: Vec<_> = rounds::readable_trails(core)?.into_keys().collect();
     names.sort_by_cached_key(TrailName::arn);
     let mut findings = Vec::new();
     for name in names {
-        let trail = kms.records.trail(&name)?.map(|stored| stored.record);
+        let trail = core.records.trail(&name)?.map(|stored| stored.record);
         // A trail that selects data events adds them to the audit log, which needs no destination.
         if trail.is_some_and(|trail| trail.is_logging && !trail.logs_data_events()) {
             let finding = Condition::TrailDeliveryFailing.found(

@@ -13,9 +13,9 @@ use strongroom_base::UnixMillis;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::audit::log::{LogPosition, replacement};
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::{Expect, StoreVersion};
 
@@ -90,20 +90,20 @@ impl From<Failure> for Stopped {
     }
 }
 
-/// Sends events until `kms` is closed.
-pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
+/// Sends events until `core` is closed.
+pub(super) async fn run(core: Weak<Core>, delivery: Arc<Delivery>, log: PathBuf) {
     let Some(sink) = &delivery.syslog else {
         return;
     };
     let (mut stream, mut pause) = (Stream::new(sink), Pause::default());
-    while kms.strong_count() > 0 {
-        let mut result = stream.send_new(&kms, &log).await;
+    while core.strong_count() > 0 {
+        let mut result = stream.send_new(&core, &log).await;
         if result.is_ok() {
-            result = stream.send_copies(&kms).await;
+            result = stream.send_copies(&core).await;
         }
-        if let Some(kms) = kms.upgrade() {
+        if let Some(core) = core.upgrade() {
             let finding = result.as_ref().err().map(Stopped::finding);
-            kms.health.record_attempt("syslog", finding);
+            core.health.record_attempt("syslog", finding);
         }
         let wait = match result {
             Ok(()) => {
@@ -155,13 +155,13 @@ impl<'a> Stream<'a> {
     ///
     /// # Errors
     /// [`Stopped`]. The progress of earlier batches is kept.
-    pub(super) async fn send_new(&mut self, kms: &Weak<Kms>, log: &Path) -> Result<(), Stopped> {
+    pub(super) async fn send_new(&mut self, core: &Weak<Core>, log: &Path) -> Result<(), Stopped> {
         loop {
             let Some(Progress {
                 version,
                 log: id,
                 from,
-            }) = position(kms, log).await?
+            }) = position(core, log).await?
             else {
                 return Ok(());
             };
@@ -172,24 +172,24 @@ impl<'a> Stream<'a> {
                 return Ok(());
             }
             self.send(&batch.events).await?;
-            let Some(kms) = kms.upgrade() else {
+            let Some(core) = core.upgrade() else {
                 return Ok(());
             };
-            reverts::make_durable(&kms, batch.to.into()).await?;
+            reverts::make_durable(&core, batch.to.into()).await?;
             let record = StreamRecord {
                 position: batch.to,
                 log: Some(id),
             };
             let expect = version.map_or(Expect::Absent, Expect::At);
             let changes = Changes::default().put_stream(expect, &record);
-            stream_records(&kms).commit(changes).await?;
+            stream_records(&core).commit(changes).await?;
         }
     }
 
     /// Sends the new events in the logs of standbys, and those that a lost server had not sent.
-    async fn send_copies(&mut self, kms: &Weak<Kms>) -> Result<(), Stopped> {
-        let grown = match kms.upgrade() {
-            Some(kms) => self.followed.grown(&kms, position_of_copy).await?,
+    async fn send_copies(&mut self, core: &Weak<Core>) -> Result<(), Stopped> {
+        let grown = match core.upgrade() {
+            Some(core) => self.followed.grown(&core, position_of_copy).await?,
             None => return Ok(()),
         };
         for copy in grown {
@@ -201,11 +201,11 @@ impl<'a> Stream<'a> {
                     break;
                 }
                 self.send(&batch.events).await?;
-                let Some(kms) = kms.upgrade() else {
+                let Some(core) = core.upgrade() else {
                     return Ok(());
                 };
                 from = batch.to;
-                Registry::update_log(&kms, copy.log, None, &|log| {
+                Registry::update_log(&core, copy.log, None, &|log| {
                     log.streamed = Some(from.into())
                 })
                 .await?;
@@ -232,23 +232,25 @@ impl<'a> Stream<'a> {
 
 /// Returns the stream's position and the version of its record, or `None` if the service is closed.
 /// A new stream begins at the start of the log.
-async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<Progress>, Stopped> {
-    let Some(kms) = kms.upgrade() else {
+async fn position(core: &Weak<Core>, log: &Path) -> Result<Option<Progress>, Stopped> {
+    let Some(core) = core.upgrade() else {
         return Ok(None);
     };
     // A node keeps this position in its own folder, and must not wait for etcd.
-    if kms.nodes().is_none() {
-        drop(reverts::check(&kms).await?);
+    if core.nodes().is_none() {
+        drop(reverts::check(&core).await?);
     }
-    let stored = match stream_records(&kms).stream()? {
+    let stored = match stream_records(&core).stream()? {
         Some(Stored { version, record }) => Some((version, record)),
-        None => take_earlier_position(&kms).await?.map(|record| (1, record)),
+        None => take_earlier_position(&core)
+            .await?
+            .map(|record| (1, record)),
     };
     let (version, mut record) = stored.unzip();
-    if record.is_none_or(|record| record.log.is_some_and(|log| log != kms.audit.id())) {
-        record = change_log(&kms, record).await?;
+    if record.is_none_or(|record| record.log.is_some_and(|log| log != core.audit.id())) {
+        record = change_log(&core, record).await?;
     }
-    let (folder, log) = (log.to_owned(), kms.audit.id());
+    let (folder, log) = (log.to_owned(), core.audit.id());
     let from = blocking(move || position_in(&folder, log, record)).await?;
     let from = from.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
     Ok(Some(Progress { version, log, from }))
@@ -257,21 +259,21 @@ async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<Progress>, Stopp
 /// Keeps the `former` position of a log that a restore has left behind, for its copy. Returns the
 /// position from which this server continues: a promoted standby's log is partly sent already.
 async fn change_log(
-    kms: &Kms,
+    core: &Core,
     former: Option<StreamRecord>,
 ) -> Result<Option<StreamRecord>, Failure> {
-    let (own, folder) = (kms.audit.id(), kms.audit.folder().to_owned());
+    let (own, folder) = (core.audit.id(), core.audit.folder().to_owned());
     let replaced = blocking(move || replacement::history(&folder)).await?;
     let replaced = replaced.map_err(|error| Cause::Log(error.kind()))?;
     if let Some(StreamRecord { position, log: Some(log) }) = former
         // The stream itself reads a replaced log up to its fork.
         && replaced.iter().all(|replaced| replaced.fork.log != log)
-        && kms.records.version()? >= StoreVersion::V5
+        && core.records.version()? >= StoreVersion::V5
     {
         let keep = |registry: &mut Registry| registry.former_stream = Some((log, position.into()));
-        Registry::update(kms, None, &keep).await?;
+        Registry::update(core, None, &keep).await?;
     }
-    let registry = Registry::read(kms).unwrap_or_default();
+    let registry = Registry::read(core).unwrap_or_default();
     let sent = registry.get(own).and_then(|log| log.streamed);
     let sent = sent.map(|position| StreamRecord {
         position: position.into(),
@@ -309,9 +311,9 @@ fn position_in(folder: &Path, id: LogId, record: Option<StreamRecord>) -> io::Re
 
 /// Moves the position that this server had before it became a node to its local records. Left in
 /// the shared ones, it would be applied to another log after a restore or a move.
-async fn take_earlier_position(kms: &Kms) -> Result<Option<StreamRecord>, Failure> {
-    let is_first = kms.nodes().is_none_or(|nodes| nodes.is_first());
-    let Some(records) = kms.earlier_records().filter(|_| is_first) else {
+async fn take_earlier_position(core: &Core) -> Result<Option<StreamRecord>, Failure> {
+    let is_first = core.nodes().is_none_or(|nodes| nodes.is_first());
+    let Some(records) = core.earlier_records().filter(|_| is_first) else {
         return Ok(None);
     };
     let Some(Stored { version, record }) = records.stream()? else {
@@ -321,7 +323,7 @@ async fn take_earlier_position(kms: &Kms) -> Result<Option<StreamRecord>, Failur
     let deletion = Changes::default().delete_stream(version);
     records.commit_from_any_node(deletion).await?;
     let copy = Changes::default().put_stream(Expect::Absent, &record);
-    kms.local_records().commit(copy).await?;
+    core.local_records().commit(copy).await?;
     Ok(Some(record))
 }
 

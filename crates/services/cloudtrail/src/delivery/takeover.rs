@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use tokio::time::Instant;
 
 use super::progress::DeliveryContext;
@@ -19,19 +19,19 @@ use crate::copies::sources::{self, Source};
 
 const TICK: Duration = Duration::from_secs(2);
 
-/// Runs until `kms` is closed.
-pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>) {
+/// Runs until `core` is closed.
+pub(super) async fn run(core: Weak<Core>, delivery: Arc<Delivery>) {
     let Some(sink) = delivery.sink.as_deref() else {
         return;
     };
     let (mut pause, mut standbys_due) = (Pause::default(), Instant::now());
-    while kms.strong_count() > 0 {
+    while core.strong_count() > 0 {
         let mut has_failed = false;
-        let mut sources = undelivered(&kms).await;
+        let mut sources = undelivered(&core).await;
         // The log of a standby keeps growing, so it is delivered at the usual interval.
         sources.retain(|source| !is_growing(&source.log) || standbys_due <= Instant::now());
         for source in sources {
-            has_failed |= match deliver(&kms, &delivery, sink, &source).await {
+            has_failed |= match deliver(&core, &delivery, sink, &source).await {
                 Ok(Delivered::All) if is_growing(&source.log) => {
                     standbys_due = Instant::now() + delivery.interval;
                     false
@@ -59,20 +59,20 @@ fn is_growing(log: &Log) -> bool {
 }
 
 /// Returns the logs that this server must deliver.
-pub(super) async fn undelivered(kms: &Weak<Kms>) -> Vec<Source> {
-    let Some(kms) = kms.upgrade().filter(|kms| is_writable(kms)) else {
+pub(super) async fn undelivered(core: &Weak<Core>) -> Vec<Source> {
+    let Some(core) = core.upgrade().filter(|core| is_writable(core)) else {
         return Vec::new();
     };
     // The upkeep of the copies reports a list that cannot be read.
-    let mut logs = Registry::read(&kms).unwrap_or_default().unattended(&kms);
+    let mut logs = Registry::read(&core).unwrap_or_default().unattended(&core);
     logs.retain(|log| {
-        !log.has_running_node(&kms) && (log.ended.is_none() || log.delivered < Some(log.end))
+        !log.has_running_node(&core) && (log.ended.is_none() || log.delivered < Some(log.end))
     });
     // Until then, this server's copy may end in the branch of a reverted node.
-    if logs.iter().any(|log| log.stray.is_some()) && mirror::update(&kms).await.is_err() {
+    if logs.iter().any(|log| log.stray.is_some()) && mirror::update(&core).await.is_err() {
         logs.retain(|log| log.stray.is_none());
     }
-    let mut sources = sources::locate(&kms, logs).await;
+    let mut sources = sources::locate(&core, logs).await;
     sources.retain(|source| {
         // Delivery would permanently skip the segments that a rejected copy lacks.
         let extent = source.extent.filter(|extent| !source.log.rejects(*extent));
@@ -82,24 +82,24 @@ pub(super) async fn undelivered(kms: &Weak<Kms>) -> Vec<Source> {
 }
 
 pub(super) async fn deliver(
-    weak: &Weak<Kms>,
+    weak: &Weak<Core>,
     delivery: &Delivery,
     sink: &dyn Sink,
     source: &Source,
 ) -> Result<Delivered, Failure> {
-    let Some(kms) = weak.upgrade() else {
+    let Some(core) = weak.upgrade() else {
         return Ok(Delivered::NotYet);
     };
-    let trails = rounds::readable_trails(&kms)?;
+    let trails = rounds::readable_trails(&core)?;
     // A damaged trail does not hold up the others, but the log stays undelivered.
-    let mut failure = rounds::trails(&kms).err();
+    let mut failure = rounds::trails(&core).err();
     let context = DeliveryContext {
-        log: &copy_folder(kms.audit.folder(), &source.log.id),
+        log: &copy_folder(core.audit.folder(), &source.log.id),
         copy: Some(source),
         digest_interval: delivery.digest_interval,
         sink_access_key: sink.access_key_id(),
     };
-    drop(kms);
+    drop(core);
     let mut worst = Delivered::All;
     for name in trails.keys() {
         match rounds::deliver(weak, &context, sink, name).await {
@@ -118,10 +118,10 @@ pub(super) async fn deliver(
         }
     };
     match (weak.upgrade(), worst) {
-        (Some(kms), Delivered::All) => {
-            Registry::update_log(&kms, source.log.id, None, &note).await?
+        (Some(core), Delivered::All) => {
+            Registry::update_log(&core, source.log.id, None, &note).await?
         }
-        (Some(kms), Delivered::Unreadable) => sources::note_damage(&kms, source.log.id).await,
+        (Some(core), Delivered::Unreadable) => sources::note_damage(&core, source.log.id).await,
         _ => {}
     }
     Ok(worst)

@@ -109,8 +109,8 @@ impl Bucket {
 
     fn verified(&self, bench: &Bench) -> Report {
         let mut keys = PublicKeys::default();
-        let end = bench.kms.env.clock.now().plus(HOUR);
-        for key in bench.kms.audit_keys.public_keys(UnixMillis(0), end) {
+        let end = bench.core.env.clock.now().plus(HOUR);
+        for key in bench.core.audit_keys.public_keys(UnixMillis(0), end) {
             keys.trust(&key.value);
         }
         exported::verify(self, &keys, &Scope::default()).unwrap()
@@ -118,7 +118,7 @@ impl Bucket {
 }
 
 fn trail(bench: &Bench) -> TrailRecord {
-    let now = bench.kms.env.clock.now().into();
+    let now = bench.core.env.clock.now().into();
     TrailRecord {
         account: "000000000000".parse().unwrap(),
         home: "us-east-1".parse().unwrap(),
@@ -141,21 +141,21 @@ fn trail(bench: &Bench) -> TrailRecord {
 }
 
 async fn put(bench: &Bench, record: &TrailRecord) {
-    let old = bench.kms.records.trail(&TrailName::of(record)).unwrap();
+    let old = bench.core.records.trail(&TrailName::of(record)).unwrap();
     let expect = old.map_or(Expect::Absent, |old| Expect::At(old.version));
     let changes = Changes::default().put_trail(expect, record);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
 }
 
 fn stopped(bench: &Bench, mut record: TrailRecord) -> TrailRecord {
     record.is_logging = false;
-    record.stopped = Some(bench.kms.env.clock.now().into());
+    record.stopped = Some(bench.core.env.clock.now().into());
     record
 }
 
 async fn bench() -> Bench {
     let bench = Bench::new().await;
-    audit::keys::look_after_digest_keys(&bench.kms, &bench.kms.audit_keys)
+    audit::keys::look_after_digest_keys(&bench.core, &bench.core.audit_keys)
         .await
         .unwrap();
     bench
@@ -171,7 +171,7 @@ async fn call(bench: &Bench, region: &str, operation: &str) {
 
 fn delivery_of(bench: &Bench, record: &TrailRecord) -> TrailDeliveryRecord {
     let found = bench
-        .kms
+        .core
         .records
         .trail_delivery(&TrailName::of(record), &record.home);
     found.unwrap().unwrap().record
@@ -186,15 +186,15 @@ async fn drain(bench: &Bench, bucket: &Bucket, record: &TrailRecord) -> Delivere
         sink_access_key: None,
         digest_interval: HOUR,
     };
-    let kms = Arc::downgrade(&bench.kms);
-    deliver(&kms, &context, bucket, &TrailName::of(record))
+    let core = Arc::downgrade(&bench.core);
+    deliver(&core, &context, bucket, &TrailName::of(record))
         .await
         .unwrap()
 }
 
 async fn restart(bench: &mut Bench) {
     bench.restart().await;
-    audit::keys::look_after_digest_keys(&bench.kms, &bench.kms.audit_keys)
+    audit::keys::look_after_digest_keys(&bench.core, &bench.core.audit_keys)
         .await
         .unwrap();
 }
@@ -227,7 +227,7 @@ async fn drain_with_crash(
     };
     let name = TrailName::of(record);
     loop {
-        let next = progress::next(&bench.kms, &context, &name, &record.home);
+        let next = progress::next(&bench.core, &context, &name, &record.home);
         let put = match next.await.unwrap() {
             Next::Nothing | Next::Soon => return,
             Next::Unreadable => panic!("the log cannot be read"),
@@ -249,7 +249,7 @@ async fn drain_with_crash(
             true => Err(SinkError::timeout()),
             false => Ok(()),
         };
-        progress::finish(&bench.kms, *put, outcome).await.unwrap();
+        progress::finish(&bench.core, *put, outcome).await.unwrap();
     }
 }
 
@@ -314,7 +314,7 @@ async fn digests_follow_one_another_from_before_the_start_to_the_stop() {
     let bench = bench().await;
     let bucket = Bucket::default();
     let record = trail(&bench);
-    let start = bench.kms.env.clock.now();
+    let start = bench.core.env.clock.now();
     put(&bench, &record).await;
     drain(&bench, &bucket, &record).await;
     let first = &bucket.digests()[0];
@@ -372,7 +372,7 @@ async fn a_trail_that_is_started_again_leaves_out_what_was_in_between() {
     let mut record = trail(&bench);
     call(&bench, "us-east-1", "GenerateRandom").await;
     bench.clock.run(Duration::from_secs(10));
-    record.started = Some(bench.kms.env.clock.now().into());
+    record.started = Some(bench.core.env.clock.now().into());
     put(&bench, &record).await;
     call(&bench, "us-east-1", "ListKeys").await;
     bench.clock.run(Duration::from_secs(10));
@@ -382,7 +382,7 @@ async fn a_trail_that_is_started_again_leaves_out_what_was_in_between() {
     call(&bench, "us-east-1", "GenerateRandom").await;
     drain(&bench, &bucket, &record).await;
     bench.clock.run(Duration::from_secs(10));
-    (record.is_logging, record.started) = (true, Some(bench.kms.env.clock.now().into()));
+    (record.is_logging, record.started) = (true, Some(bench.core.env.clock.now().into()));
     put(&bench, &record).await;
     call(&bench, "us-east-1", "ListAliases").await;
     drain(&bench, &bucket, &record).await;
@@ -476,7 +476,7 @@ async fn a_trail_is_told_what_it_wants_of_its_own_account() {
         .call_as("111122223333", "CreateKey", &json!({}))
         .await
         .unwrap();
-    strongroom_core::timers::settle(&bench.kms).await.unwrap();
+    strongroom_core::timers::settle(&bench.core).await.unwrap();
     drain(&bench, &bucket, &record).await;
     assert_eq!(bucket.events("us-east-1"), ["CreateKey"]);
     let places = bucket.list().unwrap();
@@ -511,7 +511,7 @@ async fn a_sink_that_fails_keeps_the_position_and_is_told() {
 #[tokio::test]
 async fn rounds_go_at_the_pace_of_each_trail() {
     let bench = bench().await;
-    let (kms, log) = (Arc::downgrade(&bench.kms), bench.log());
+    let (core, log) = (Arc::downgrade(&bench.core), bench.log());
     let delivery = Delivery {
         sink: None,
         syslog: None,
@@ -531,7 +531,7 @@ async fn rounds_go_at_the_pace_of_each_trail() {
             put(&bench, &record).await;
         }
         call(&bench, "us-east-1", "ListKeys").await;
-        rounds.round(&kms, &delivery, &bucket, &log).await.unwrap();
+        rounds.round(&core, &delivery, &bucket, &log).await.unwrap();
         delivered.push(bucket.events("us-east-1").len());
     }
     assert_eq!(delivered, [1, 1, 3, 4]);
@@ -542,7 +542,7 @@ async fn rounds_go_at_the_pace_of_each_trail() {
     let mut attempts = BTreeSet::new();
     bench.clock.run(Duration::from_secs(300));
     for _ in 0..16 {
-        rounds.round(&kms, &delivery, &bucket, &log).await.unwrap();
+        rounds.round(&core, &delivery, &bucket, &log).await.unwrap();
         let attempted: Millis = delivery_of(&bench, &record).attempted.unwrap();
         attempts.insert(attempted.0 / 1000);
         bench.clock.run(Duration::from_secs(1));
@@ -564,7 +564,7 @@ fn delivery_to(sink: Arc<dyn Sink>) -> Delivery {
 #[tokio::test]
 async fn a_drain_completes_beside_a_round() {
     let bench = Bench::with_late_commits().await;
-    let (kms, log) = (Arc::downgrade(&bench.kms), bench.log());
+    let (core, log) = (Arc::downgrade(&bench.core), bench.log());
     let bucket = Arc::new(Bucket::default());
     let delivery = delivery_to(Arc::clone(&bucket) as _);
     let mut record = trail(&bench);
@@ -573,10 +573,10 @@ async fn a_drain_completes_beside_a_round() {
     call(&bench, "us-east-1", "ListKeys").await;
     let mut rounds = Rounds::default();
     let draining = async {
-        assert!(super::drain(&bench.kms, &delivery, &log).await.unwrap());
+        assert!(super::drain(&bench.core, &delivery, &log).await.unwrap());
         assert_eq!(bucket.events("us-east-1"), ["ListKeys"]);
     };
-    let (round, ()) = tokio::join!(rounds.round(&kms, &delivery, &*bucket, &log), draining);
+    let (round, ()) = tokio::join!(rounds.round(&core, &delivery, &*bucket, &log), draining);
     round.unwrap();
 }
 
@@ -585,7 +585,7 @@ async fn a_drain_survives_a_conflict_and_reports_a_failing_sink() {
     let bench = Bench::with_late_commits().await;
     let bucket = Arc::new(Bucket::default());
     let (delivery, log) = (delivery_to(Arc::clone(&bucket) as _), bench.log());
-    let drain = async || super::drain(&bench.kms, &delivery, &log).await.unwrap();
+    let drain = async || super::drain(&bench.core, &delivery, &log).await.unwrap();
     let mut record = trail(&bench);
     record.validates_logs = false;
     put(&bench, &record).await;
@@ -622,7 +622,7 @@ async fn a_drain_delivers_what_precedes_damage_and_reports_it() {
         let mut bytes = std::fs::read(&path).unwrap();
         bytes[intact + 10] ^= 1;
         std::fs::write(&path, bytes).unwrap();
-        assert!(!super::drain(&bench.kms, &delivery, &log).await.unwrap());
+        assert!(!super::drain(&bench.core, &delivery, &log).await.unwrap());
         assert_eq!(bucket.events(region).len(), expected);
         let error = delivery_of(&bench, &record).error;
         assert_eq!(error.as_deref(), Some("AuditLogDamaged"));
@@ -671,13 +671,13 @@ async fn a_deleted_trail_delivers_no_more() {
         digest_interval: HOUR,
     };
     let name = TrailName::of(&record);
-    let next = || progress::next(&bench.kms, &context, &name, &record.home);
+    let next = || progress::next(&bench.core, &context, &name, &record.home);
     let put = loop {
         if let Next::Put(put) = next().await.unwrap() {
             break put;
         }
     };
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let trail = records.trail(&name).unwrap().unwrap();
     let delivery = records
         .trail_delivery(&name, &record.home)
@@ -686,7 +686,7 @@ async fn a_deleted_trail_delivers_no_more() {
     let changes = Changes::default().delete_trail(&name, trail.version);
     let changes = changes.delete_trail_delivery(&name, &delivery);
     records.commit(changes).await.unwrap();
-    let finished = progress::finish(&bench.kms, *put, Ok(())).await;
+    let finished = progress::finish(&bench.core, *put, Ok(())).await;
     assert!(matches!(finished, Err(Failure::Conflict)), "{finished:?}");
     assert!(matches!(next().await.unwrap(), Next::Nothing));
     assert_eq!(drain(&bench, &bucket, &record).await, Delivered::All);

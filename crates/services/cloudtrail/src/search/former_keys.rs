@@ -51,7 +51,7 @@ pub async fn former_keys(
         log_failure(&failure, call.request_id, call.op.name);
         (Vec::new(), UnixMillis(i64::MAX))
     });
-    let (records, mut found) = (&call.kms.records, FormerKeys::default());
+    let (records, mut found) = (&call.core.records, FormerKeys::default());
     let is_here =
         |key: &Arc<Key>| (key.name.account, &key.name.region) == (alias.account, &alias.region);
     for arn in &arns {
@@ -111,7 +111,7 @@ async fn history(call: &Call<'_>, arn: &str) -> Result<(Vec<String>, UnixMillis)
     let complete_since = match search.gaps.is_empty() && !synonyms.is_truncated {
         true => search
             .pruned_before
-            .max(lost_in_restores(call.kms))
+            .max(lost_in_restores(call.core))
             .unwrap_or(UnixMillis(0)),
         false => UnixMillis(i64::MAX),
     };

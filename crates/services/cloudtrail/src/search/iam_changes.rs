@@ -97,7 +97,7 @@ fn in_outbox(
     operations: &[&str],
     period: &RangeInclusive<UnixMillis>,
 ) -> Result<Option<Vec<String>>, Failure> {
-    let page = call.kms.records.outbox(None, UNLOGGED_MAX)?;
+    let page = call.core.records.outbox(None, UNLOGGED_MAX)?;
     let entries = page.entries.iter();
     let records = entries.filter_map(|entry| Record::decode(&entry.payload).ok());
     let changes = records.filter(|record| {

@@ -44,7 +44,7 @@ pub async fn sessions_of(call: &Call<'_>, user_id: &str) -> Result<Sessions, Fai
         pruned_before: None,
         uses: Uses::default(),
     };
-    let now = call.kms.env.clock.now();
+    let now = call.core.env.clock.now();
     let start = before(search.last_time_without_chains(now).await?, SESSION_MAX);
     if !search.collect(start, UnixMillis(i64::MAX)).await? {
         search.gaps.insert(Gap::TooManySessions);
@@ -52,7 +52,7 @@ pub async fn sessions_of(call: &Call<'_>, user_id: &str) -> Result<Sessions, Fai
     if search.filter.synonyms.has_foreign_session {
         search.gaps.insert(Gap::ForeignSession);
     }
-    if search.pruned_before.max(lost_in_restores(call.kms)) > Some(start) {
+    if search.pruned_before.max(lost_in_restores(call.core)) > Some(start) {
         search.gaps.insert(Gap::PrunedSignIn);
     }
     Ok(Sessions {
@@ -76,7 +76,7 @@ impl Search<'_> {
         let may_have_sessions =
             !take(&mut synonyms.sessions).is_empty() || !synonyms.principals.is_empty();
         synonyms.has_foreign_session = false;
-        let lost_before = self.pruned_before.max(lost_in_restores(self.call.kms));
+        let lost_before = self.pruned_before.max(lost_in_restores(self.call.core));
         if !may_have_sessions && lost_before.is_none() {
             return Ok(());
         }

@@ -69,7 +69,7 @@ pub enum Starter {
 pub async fn starts(call: &Call<'_>, has_users: bool) -> Starts {
     let mut starts = Starts {
         // The log of a standby lacks the calls of the main site.
-        is_incomplete: call.kms.records.following().is_some(),
+        is_incomplete: call.core.records.following().is_some(),
         ..Starts::default()
     };
     let of_users = has_users.then_some((OF_USERS.as_slice(), SESSION_MAX));
@@ -109,7 +109,7 @@ impl Starts {
             pruned_before: None,
             uses: Uses::default(),
         };
-        let now = call.kms.env.clock.now();
+        let now = call.core.env.clock.now();
         let start = UnixMillis(now.0.saturating_sub(UnixMillis(0).plus(reach).0));
         let mut position = None::<String>;
         for _ in 0..RESOLVING_PAGES_MAX {
@@ -125,7 +125,7 @@ impl Starts {
             }
             position = next;
             if position.is_none() {
-                let lost_before = search.pruned_before.max(lost_in_restores(call.kms));
+                let lost_before = search.pruned_before.max(lost_in_restores(call.core));
                 return Ok(search.gaps.is_empty() && lost_before <= Some(start));
             }
         }

@@ -78,7 +78,7 @@ impl Operation for PutMetricAlarm {
         let key = alarm_key(call, input.alarm_name.as_str());
         call.note_resource(key.arn());
         request.commit(put(call, input, definition)?).await?;
-        evaluation::request(call.kms, key);
+        evaluation::request(call.core, key);
         Ok(NoOutput)
     }
 }
@@ -109,8 +109,8 @@ impl Operation for SetAlarmState {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let (_guard, request) = resources::lock(request).await?;
         let (call, input) = (request.call(), request.input());
-        let (kms, name) = (call.kms, input.alarm_name.as_str());
-        let Some(mut stored) = kms.records.alarm(&alarm_key(call, name))? else {
+        let (core, name) = (call.core, input.alarm_name.as_str());
+        let Some(mut stored) = core.records.alarm(&alarm_key(call, name))? else {
             let text = format!("The alarm {name} does not exist.");
             return Err(refuse_with(QueryException::ResourceNotFound, text));
         };
@@ -119,15 +119,15 @@ impl Operation for SetAlarmState {
             value: AlarmState::of(input.state_value),
             reason: input.state_reason.as_str().to_owned(),
             reason_data: input.state_reason_data.clone().map(|it| it.into_string()),
-            since: kms.env.clock.now().into(),
+            since: core.env.clock.now().into(),
         };
-        let journal = Journal::open(kms, call.caller.account)?;
+        let journal = Journal::open(core, call.caller.account)?;
         let journal = if state.value == stored.record.state.value {
             state.since = stored.record.state.since;
             stored.record.state = state;
             journal.put(Expect::At(stored.version), &stored.record)
         } else {
-            journal.transition(stored, state, evaluation::due_minute(kms))?
+            journal.transition(stored, state, evaluation::due_minute(core))?
         };
         request.commit(journal.finish()).await?;
         Ok(NoOutput)
@@ -152,14 +152,14 @@ impl Operation for DeleteAlarms {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         aside().await;
         let (_guard, request) = resources::lock(request).await?;
-        let (call, kms) = (request.call(), request.kms());
-        let (mut journal, mut difference) = (Journal::open(kms, call.caller.account)?, 0);
+        let (call, core) = (request.call(), request.core());
+        let (mut journal, mut difference) = (Journal::open(core, call.caller.account)?, 0);
         for stored in existing(call, &request.input().alarm_names)? {
             journal = journal.delete(&stored)?;
             difference -= 1;
         }
         let changes = journal.finish();
-        let changes = QUOTA.add(&kms.records, changes, call.caller.account, difference)?;
+        let changes = QUOTA.add(&core.records, changes, call.caller.account, difference)?;
         request.commit(changes).await?;
         Ok(NoOutput)
     }
@@ -236,7 +236,7 @@ fn validate(call: &Call<'_>, input: &PutMetricAlarmInput) -> Result<Vec<u8>, Ref
             "An alarm cannot watch the metrics of another account.",
         ));
     }
-    let webhooks = &call.kms.settings.webhooks;
+    let webhooks = &call.core.settings.webhooks;
     match definition::actions(input).find(|topic| !webhooks.serves(topic, account, region)) {
         None => Ok(stored),
         Some(action) => Err(validation_error(format!(
@@ -253,9 +253,9 @@ fn put(
     input: &PutMetricAlarmInput,
     definition: Vec<u8>,
 ) -> Result<Changes, Failure> {
-    let (kms, key) = (call.kms, alarm_key(call, input.alarm_name.as_str()));
-    let old = kms.records.alarm(&key)?;
-    let now = kms.env.clock.now().into();
+    let (core, key) = (call.core, alarm_key(call, input.alarm_name.as_str()));
+    let old = core.records.alarm(&key)?;
+    let now = core.env.clock.now().into();
     let new = AlarmRecord {
         key,
         definition,
@@ -268,7 +268,7 @@ fn put(
             reason_data: None,
             since: now,
         },
-        as_of: evaluation::due_minute(kms),
+        as_of: evaluation::due_minute(core),
     };
     let expect = tables::expect(old.as_ref());
     let (mut alarm, change, difference) = match old {
@@ -283,9 +283,9 @@ fn put(
         }
     };
     tags::merge(&mut alarm.tags, tags::listed(input.tags.as_ref()))?;
-    let journal = Journal::open(kms, call.caller.account)?.put(expect, &alarm);
+    let journal = Journal::open(core, call.caller.account)?.put(expect, &alarm);
     let changes = journal.log_configuration(&alarm, change)?.finish();
-    QUOTA.add(&kms.records, changes, call.caller.account, difference)
+    QUOTA.add(&core.records, changes, call.caller.account, difference)
 }
 
 fn set_actions(
@@ -302,14 +302,14 @@ fn set_actions(
         )
         .into());
     }
-    let mut journal = Journal::open(call.kms, call.caller.account)?;
+    let mut journal = Journal::open(call.core, call.caller.account)?;
     for Stored {
         version,
         mut record,
     } in alarms
     {
         record.actions_enabled = enabled;
-        record.configured = call.kms.env.clock.now().into();
+        record.configured = call.core.env.clock.now().into();
         journal = journal.put(Expect::At(version), &record);
         journal = journal.log_configuration(&record, ConfigurationChange::Update)?;
     }
@@ -335,6 +335,6 @@ fn require_names(AlarmNames(names): &AlarmNames) -> Result<(), Refusal> {
 fn existing(call: &Call<'_>, names: &AlarmNames) -> Result<Vec<Stored<AlarmRecord>>, Failure> {
     let names: BTreeSet<&AlarmName> = names.0.iter().collect();
     let keys = names.iter().map(|name| alarm_key(call, name.as_str()));
-    keys.filter_map(|key| call.kms.records.alarm(&key).transpose())
+    keys.filter_map(|key| call.core.records.alarm(&key).transpose())
         .collect()
 }

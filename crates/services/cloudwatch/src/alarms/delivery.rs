@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::{DeliveryError, Kms};
 use strongroom_core::runner::Backoff;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::{Core, DeliveryError};
 use strongroom_store::{Cursor, Name, StoreError, Table};
 
 use super::journal::Journal;
@@ -46,10 +46,10 @@ impl Drop for Task {
 }
 
 /// Starts a task for each webhook that has notifications waiting and no task yet.
-pub(crate) fn dispatch(kms: &Arc<Kms>) -> Result<(), Failure> {
-    let has_any = |scope: &[&[u8]]| kms.records.has_any(Table::AlarmNotifications, scope);
-    let tasks = kms.extensions.get::<Tasks>();
-    let mut topics = kms.settings.webhooks.topics().peekable();
+pub(crate) fn dispatch(core: &Arc<Core>) -> Result<(), Failure> {
+    let has_any = |scope: &[&[u8]]| core.records.has_any(Table::AlarmNotifications, scope);
+    let tasks = core.extensions.get::<Tasks>();
+    let mut topics = core.settings.webhooks.topics().peekable();
     if topics.peek().is_none() || !has_any(&[])? {
         return Ok(());
     }
@@ -59,7 +59,7 @@ pub(crate) fn dispatch(kms: &Arc<Kms>) -> Result<(), Failure> {
                 tasks: Arc::clone(&tasks),
                 topic: topic.to_owned(),
             };
-            tokio::spawn(run(Arc::downgrade(kms), task));
+            tokio::spawn(run(Arc::downgrade(core), task));
         }
     }
     Ok(())
@@ -68,24 +68,24 @@ pub(crate) fn dispatch(kms: &Arc<Kms>) -> Result<(), Failure> {
 /// Counts an attempt as failed if this server has no webhook for the topic. The notification stays
 /// queued until it is too old, in case the configuration is repaired.
 pub(crate) async fn fail_if_unconfigured(
-    kms: &Kms,
+    core: &Core,
     notification: &NotificationRecord,
 ) -> Result<(), Failure> {
     let NotificationRecord {
         topic, alarm, id, ..
     } = notification;
-    if !kms
+    if !core
         .settings
         .webhooks
         .serves(topic, alarm.account, &alarm.region)
     {
         let name = tables::notification(topic, &alarm.name, id);
-        record_attempt(kms, &name, notification, Err(DeliveryError::NotConfigured)).await?;
+        record_attempt(core, &name, notification, Err(DeliveryError::NotConfigured)).await?;
     }
     Ok(())
 }
 
-async fn run(service: Weak<Kms>, task: Task) {
+async fn run(service: Weak<Core>, task: Task) {
     match deliver_all(&service, &task.topic).await {
         Ok(()) => {}
         // The next leader continues.
@@ -98,7 +98,7 @@ async fn run(service: Weak<Kms>, task: Task) {
     }
 }
 
-async fn deliver_all(service: &Weak<Kms>, topic: &str) -> Result<(), Failure> {
+async fn deliver_all(service: &Weak<Core>, topic: &str) -> Result<(), Failure> {
     let queue = queue(&*leading(service)?, topic).await?;
     for name in queue {
         let mut backoff = Backoff::default();
@@ -110,10 +110,10 @@ async fn deliver_all(service: &Weak<Kms>, topic: &str) -> Result<(), Failure> {
 }
 
 /// Returns the names of a topic's notifications, oldest first.
-async fn queue(kms: &Kms, topic: &str) -> Result<Vec<Name>, Failure> {
+async fn queue(core: &Core, topic: &str) -> Result<Vec<Name>, Failure> {
     let (scope, mut queue) = ([topic.as_bytes()], Vec::new());
     let read = |after: Option<&Cursor>, limit| {
-        let page = kms
+        let page = core
             .records
             .list_readable(Table::AlarmNotifications, &scope, after, limit)?;
         Ok(page.without_versions())
@@ -135,39 +135,39 @@ enum Next {
     Proceed,
 }
 
-async fn attempt(service: &Weak<Kms>, name: &Name) -> Result<Next, Failure> {
-    let kms = leading(service)?;
-    let stored = skip_damage(kms.records.read::<NotificationRecord>(name))?;
+async fn attempt(service: &Weak<Core>, name: &Name) -> Result<Next, Failure> {
+    let core = leading(service)?;
+    let stored = skip_damage(core.records.read::<NotificationRecord>(name))?;
     let Some(Stored { record, .. }) = stored.flatten() else {
         return Ok(Next::Proceed);
     };
-    if is_old(&kms, &record) {
-        return record_attempt(&kms, name, &record, Err(DeliveryError::Expired)).await;
+    if is_old(&core, &record) {
+        return record_attempt(&core, name, &record, Err(DeliveryError::Expired)).await;
     }
-    let webhooks = Arc::clone(&kms.settings.webhooks);
+    let webhooks = Arc::clone(&core.settings.webhooks);
     if webhooks.is_pausing(&record.topic) {
         return Ok(Next::Retry);
     }
-    drop(kms);
+    drop(core);
     let result = webhooks.post(&formats::render(&record)).await;
     record_attempt(&*leading(service)?, name, &record, result).await
 }
 
-fn is_old(kms: &Kms, notification: &NotificationRecord) -> bool {
-    UnixMillis::from(notification.created).plus(AGE_MAX) < kms.env.clock.now()
+fn is_old(core: &Core, notification: &NotificationRecord) -> bool {
+    UnixMillis::from(notification.created).plus(AGE_MAX) < core.env.clock.now()
 }
 
 /// Commits the result of an attempt. Only the first failure of a notification enters the history.
 async fn record_attempt(
-    kms: &Kms,
+    core: &Core,
     name: &Name,
     sent: &NotificationRecord,
     result: Result<(), DeliveryError>,
 ) -> Result<Next, Failure> {
-    failed_topics::record_delivery(kms, sent, result);
+    failed_topics::record_delivery(core, sent, result);
     let (next, error) = match result {
         Ok(()) => (Next::Proceed, None),
-        Err(error) if is_old(kms, sent) || error.is_final() => {
+        Err(error) if is_old(core, sent) || error.is_final() => {
             let (topic, alarm) = (&sent.topic, &sent.alarm.name);
             tracing::error!(topic, alarm, %error, "abandoned the delivery of an alarm notification");
             (
@@ -181,17 +181,17 @@ async fn record_attempt(
             Some(format!("{error} Delivery will be retried.")),
         ),
     };
-    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
-    let _guard = kms.locks.write(RESOURCES_LOCK, &sent.alarm.account).await;
-    let Some(stored) = kms.records.read::<NotificationRecord>(name)? else {
+    let _lead = core.lead().ok_or(StoreError::NotLeader)?;
+    let _guard = core.locks.write(RESOURCES_LOCK, &sent.alarm.account).await;
+    let Some(stored) = core.records.read::<NotificationRecord>(name)? else {
         return Ok(Next::Proceed);
     };
-    let journal = Journal::open(kms, sent.alarm.account)?;
+    let journal = Journal::open(core, sent.alarm.account)?;
     let journal = match (next, error.as_deref()) {
         (Next::Retry, Some(error)) => journal.postpone(stored, error)?,
         (_, error) => journal.dequeue(&stored, error)?,
     };
-    kms.records
+    core.records
         .commit_scheduled(sent.alarm.account, journal.finish())
         .await?;
     Ok(next)

@@ -139,7 +139,7 @@ async fn visit(
     names: &[AlarmName],
     mut take: impl FnMut(AlarmRecord) -> Result<(), Unreadable>,
 ) -> Result<(), Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     if !names.is_empty() {
         aside().await;
         for name in names {

@@ -8,8 +8,8 @@ use strongroom_aws::cloudwatch::MetricStat;
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::{Failure, Unreadable};
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::Minute;
 use strongroom_store::StoreError;
 
@@ -44,34 +44,38 @@ pub(crate) struct Round {
 struct Requested(Mutex<BTreeSet<AlarmKey>>);
 
 /// Returns the end of the latest evaluation range whose data is complete.
-pub(crate) fn due_minute(kms: &Kms) -> Minute {
+pub(crate) fn due_minute(core: &Core) -> Minute {
     Minute::of(UnixMillis(
-        kms.env.clock.now().0.saturating_sub(SETTLING_MILLIS),
+        core.env.clock.now().0.saturating_sub(SETTLING_MILLIS),
     ))
 }
 
 /// Requests a prompt evaluation. If the request is lost, the next minute's evaluation replaces it.
-pub(super) fn request(kms: &Kms, key: AlarmKey) {
-    locked(&kms.extensions.get::<Requested>().0).insert(key);
+pub(super) fn request(core: &Core, key: AlarmKey) {
+    locked(&core.extensions.get::<Requested>().0).insert(key);
 }
 
 /// Returns and clears the requests.
-pub(crate) fn take_requested(kms: &Kms) -> BTreeSet<AlarmKey> {
-    let requested = kms.extensions.get::<Requested>();
+pub(crate) fn take_requested(core: &Core) -> BTreeSet<AlarmKey> {
+    let requested = core.extensions.get::<Requested>();
     std::mem::take(&mut *locked(&requested.0))
 }
 
 /// Evaluates `alarm`. Repeating a round changes nothing, unless new data has arrived.
-pub(crate) async fn evaluate(kms: &Kms, alarm: &AlarmRecord, round: Round) -> Result<(), Failure> {
+pub(crate) async fn evaluate(
+    core: &Core,
+    alarm: &AlarmRecord,
+    round: Round,
+) -> Result<(), Failure> {
     let definition = Definition::compile(&alarm.input()?).map_err(|_| Unreadable)?;
     if definition.is_hourly() && !round.includes_hourly {
         return Ok(());
     }
     let window = definition.window(round.end.start());
-    let state = decide(kms, alarm, &definition, window, round).await?;
+    let state = decide(core, alarm, &definition, window, round).await?;
     match state.filter(|state| state.value != alarm.state.value) {
         Some(state) if !may_lack_breaching_data(alarm, window, round) => {
-            commit(kms, alarm, state, round.end).await
+            commit(core, alarm, state, round.end).await
         }
         _ => Ok(()),
     }
@@ -79,17 +83,17 @@ pub(crate) async fn evaluate(kms: &Kms, alarm: &AlarmRecord, round: Round) -> Re
 
 /// Returns the state that the data calls for, or `None` if the alarm keeps its state.
 async fn decide(
-    kms: &Kms,
+    core: &Core,
     alarm: &AlarmRecord,
     definition: &Definition,
     window: Window,
     round: Round,
 ) -> Result<Option<StateRecord>, Failure> {
     let home = (alarm.key.account, &alarm.key.region);
-    let Some(values) = values(kms, home, definition, window).await? else {
+    let Some(values) = values(core, home, definition, window).await? else {
         return Ok(None);
     };
-    let (rule, now) = (&definition.rule, kms.env.clock.now());
+    let (rule, now) = (&definition.rule, core.env.clock.now());
     let verdict = rule.evaluate(&values).filter(|verdict| {
         let is_complete = verdict.datapoints.len() >= rule.evaluation_periods;
         is_complete || !spans_outage(alarm, window, round)
@@ -99,13 +103,13 @@ async fn decide(
 
 /// Returns the value of each period, or `None` if the latest has too few samples to judge.
 async fn values(
-    kms: &Kms,
+    core: &Core,
     home: Home<'_>,
     definition: &Definition,
     window: Window,
 ) -> Result<Option<Vec<Option<f64>>>, Failure> {
     let queries = &definition.queries;
-    let mut reading = queries.read(kms, home, definition.watched, window).await?;
+    let mut reading = queries.read(core, home, definition.watched, window).await?;
     let datapoints = reading.series.pop().map(|it| it.into_datapoints(window));
     let mut datapoints = datapoints.unwrap_or_default();
     if let Some((stat, percentile)) = &definition.guarded_percentile {
@@ -113,7 +117,7 @@ async fn values(
             stat: "SampleCount".into(),
             ..stat.clone()
         };
-        let (counts, _) = read_metric(kms, home, &stat, window).await?;
+        let (counts, _) = read_metric(core, home, &stat, window).await?;
         let is_low = |count: &f64| percentile.is_undersampled(*count);
         if counts.values().next_back().is_some_and(is_low) {
             return Ok(None);
@@ -138,37 +142,37 @@ fn spans_outage(alarm: &AlarmRecord, window: Window, round: Round) -> bool {
 }
 
 async fn commit(
-    kms: &Kms,
+    core: &Core,
     evaluated: &AlarmRecord,
     state: StateRecord,
     end: Minute,
 ) -> Result<(), Failure> {
-    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
-    let _guard = kms
+    let _lead = core.lead().ok_or(StoreError::NotLeader)?;
+    let _guard = core
         .locks
         .write(RESOURCES_LOCK, &evaluated.key.account)
         .await;
-    let Some(stored) = kms.records.alarm(&evaluated.key)? else {
+    let Some(stored) = core.records.alarm(&evaluated.key)? else {
         return Ok(());
     };
     let current = &stored.record;
     // A change from the future means that the clock was set back, and must not block evaluation.
-    let latest = Minute::of(kms.env.clock.now()).0.saturating_add(1);
+    let latest = Minute::of(core.env.clock.now()).0.saturating_add(1);
     let is_outdated = end < current.as_of && current.as_of.0 <= latest;
     if is_outdated || current.definition != evaluated.definition || current.state != evaluated.state
     {
         return Ok(());
     }
-    let event = audit_event(kms, current, &state);
-    let journal = Journal::open(kms, evaluated.key.account)?;
+    let event = audit_event(core, current, &state);
+    let journal = Journal::open(core, evaluated.key.account)?;
     let changes = journal.transition(stored, state, end)?.finish();
     let changes = changes.put_outbox(&event.event_id, &server_events::encoded(&event)?);
-    kms.records
+    core.records
         .commit_scheduled(evaluated.key.account, changes)
         .await
 }
 
-fn audit_event(kms: &Kms, alarm: &AlarmRecord, state: &StateRecord) -> Record {
+fn audit_event(core: &Core, alarm: &AlarmRecord, state: &StateRecord) -> Record {
     let AlarmKey {
         account,
         region,
@@ -184,7 +188,7 @@ fn audit_event(kms: &Kms, alarm: &AlarmRecord, state: &StateRecord) -> Record {
         details: Some(details),
         resources: vec![Resource::new(alarm.key.arn())],
         ..server_events::event(
-            &kms.env,
+            &core.env,
             "monitoring",
             "AlarmStateChange",
             account,

@@ -5,8 +5,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use strongroom_base::Instant;
-use strongroom_core::kms::{DeliveryError, Kms};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::{Core, DeliveryError};
 use strongroom_health::{Condition, Finding};
 
 use crate::records::NotificationRecord;
@@ -20,12 +20,12 @@ const REPORT_TIME_MAX: Duration = Duration::from_secs(24 * 3600);
 struct FailedTopics(Mutex<BTreeMap<(String, bool), (Instant, Finding)>>);
 
 /// Returns the conditions of webhooks.
-pub(crate) fn findings(kms: &Kms) -> Vec<Finding> {
+pub(crate) fn findings(core: &Core) -> Vec<Finding> {
     let (topics, now) = (
-        kms.extensions.get::<FailedTopics>(),
-        kms.env.clock.monotonic(),
+        core.extensions.get::<FailedTopics>(),
+        core.env.clock.monotonic(),
     );
-    let is_leading = kms.lead().is_some();
+    let is_leading = core.lead().is_some();
     let mut topics = locked(&topics.0);
     topics.retain(|_, (time, _)| is_leading && now.since(*time) < REPORT_TIME_MAX);
     topics
@@ -36,11 +36,11 @@ pub(crate) fn findings(kms: &Kms) -> Vec<Finding> {
 
 /// Records the result of a delivery. A notification's first failure counts only if it is final.
 pub(super) fn record_delivery(
-    kms: &Kms,
+    core: &Core,
     sent: &NotificationRecord,
     result: Result<(), DeliveryError>,
 ) {
-    let topics = kms.extensions.get::<FailedTopics>();
+    let topics = core.extensions.get::<FailedTopics>();
     let mut topics = locked(&topics.0);
     match result {
         Ok(()) => drop(topics.remove(&(sent.topic.clone(), false))),
@@ -50,7 +50,7 @@ pub(super) fn record_delivery(
                 "repair the webhook or its [[webhook]] table; notifications wait for 24 hours",
             );
             let failure = (
-                kms.env.clock.monotonic(),
+                core.env.clock.monotonic(),
                 finding.in_account(sent.alarm.account),
             );
             topics.insert((sent.topic.clone(), error.is_final()), failure);

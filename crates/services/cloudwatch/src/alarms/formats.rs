@@ -1,7 +1,7 @@
 //! Words a queued notification for the formats of webhooks.
 
 use serde_json::Value;
-use strongroom_core::kms::Notification;
+use strongroom_core::unsealed::Notification;
 
 use crate::records::NotificationRecord;
 

@@ -12,10 +12,10 @@ use strongroom_aws::shape;
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
 use strongroom_store::{Cursor, Table};
 
 use super::descriptions::{includes_metric_alarms, invalid_token, page_size};
@@ -61,7 +61,7 @@ impl Operation for DescribeAlarmHistory {
         let page = SortedPage::new(call, asked, input.next_token.as_ref(), limit);
         let mut page = page.ok_or_else(invalid_token)?;
         let scope = [call.caller.account.as_str().as_bytes()];
-        let (records, now) = (&call.kms.records, call.kms.env.clock.now());
+        let (records, now) = (&call.core.records, call.core.env.clock.now());
         let read =
             |after: Option<&Cursor>, limit| records.list(Table::AlarmHistory, &scope, after, limit);
         let offer = |item: AlarmHistoryRecord| {
@@ -84,11 +84,11 @@ impl Operation for DescribeAlarmHistory {
 
 /// Deletes those of `items` that have expired.
 pub(crate) async fn expire(
-    kms: &Kms,
+    core: &Core,
     mut items: Vec<Stored<AlarmHistoryRecord>>,
 ) -> Result<(), Failure> {
     // A wall clock that jumps ahead must not erase the history, and domain time does not follow it.
-    let now = kms.deletion_time().min(kms.env.clock.now());
+    let now = core.deletion_time().min(core.env.clock.now());
     items.retain(|item| is_expired(&item.record, now));
     if items.is_empty() {
         return Ok(());
@@ -96,7 +96,7 @@ pub(crate) async fn expire(
     let changes = items.iter().fold(Changes::default(), |changes, item| {
         changes.delete(tables::history_item(&item.record), item.version)
     });
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }
 
 fn is_expired(item: &AlarmHistoryRecord, now: UnixMillis) -> bool {

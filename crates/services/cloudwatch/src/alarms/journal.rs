@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use strongroom_base::id::{AccountId, uuid};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::Minute;
 use strongroom_store::{Expect, Table};
 
@@ -37,7 +37,7 @@ pub(super) enum ConfigurationChange {
 
 /// A commit in preparation.
 pub(super) struct Journal<'k> {
-    kms: &'k Kms,
+    core: &'k Core,
     account: AccountId,
     counters: AlarmJournalRecord,
     expect: Expect,
@@ -45,10 +45,10 @@ pub(super) struct Journal<'k> {
 }
 
 impl<'k> Journal<'k> {
-    pub(super) fn open(kms: &'k Kms, account: AccountId) -> Result<Self, Failure> {
-        let stored = (kms.records).read::<AlarmJournalRecord>(&tables::journal(account))?;
+    pub(super) fn open(core: &'k Core, account: AccountId) -> Result<Self, Failure> {
+        let stored = (core.records).read::<AlarmJournalRecord>(&tables::journal(account))?;
         Ok(Self {
-            kms,
+            core,
             account,
             expect: tables::expect(stored.as_ref()),
             counters: stored.map(|stored| stored.record).unwrap_or_default(),
@@ -165,7 +165,7 @@ impl<'k> Journal<'k> {
 
     fn enqueue(mut self, alarm: &AlarmRecord, topic: &str, message: &str) -> Result<Self, Failure> {
         let notification = NotificationRecord {
-            id: uuid(&*self.kms.env.random),
+            id: uuid(&*self.core.env.random),
             topic: topic.to_owned(),
             alarm: alarm.key.clone(),
             created: alarm.state.since,
@@ -184,7 +184,7 @@ impl<'k> Journal<'k> {
     }
 
     fn limit_backlog(self, alarm: &AlarmRecord, topic: &str) -> Result<Self, Failure> {
-        let (records, table) = (&self.kms.records, Table::AlarmNotifications);
+        let (records, table) = (&self.core.records, Table::AlarmNotifications);
         let scope = [topic.as_bytes(), alarm.key.name.as_bytes()];
         let waiting =
             records.list_stored::<NotificationRecord>(table, &scope, None, BACKLOG_MAX)?;
@@ -233,13 +233,13 @@ impl<'k> Journal<'k> {
         let item = AlarmHistoryRecord {
             alarm: alarm.clone(),
             sequence: self.counters.history_count,
-            time: self.kms.env.clock.now().into(),
+            time: self.core.env.clock.now().into(),
             kind,
             summary: summary.chars().take(SUMMARY_LENGTH_MAX).collect(),
             data: data.unwrap_or_else(|| json!({"version": "1.0", "omitted": true}).to_string()),
         };
         let name = tables::history_item(&item);
-        let replaced = self.kms.records.read::<AlarmHistoryRecord>(&name)?;
+        let replaced = self.core.records.read::<AlarmHistoryRecord>(&name)?;
         self.changes = self
             .changes
             .put(name, tables::expect(replaced.as_ref()), &item);

@@ -22,18 +22,18 @@ fn key(account: &str) -> AlarmKey {
 }
 
 fn states(bench: &Bench) -> [AlarmState; 2] {
-    let alarm = |account| bench.kms.records.alarm(&key(account)).unwrap().unwrap();
+    let alarm = |account| bench.core.records.alarm(&key(account)).unwrap().unwrap();
     ACCOUNTS.map(|account| alarm(account).record.state.value)
 }
 
 async fn run(bench: &Bench, schedule: &mut Schedule) {
-    while schedule.step(&bench.kms).await.unwrap() {}
+    while schedule.step(&bench.core).await.unwrap() {}
 }
 
 /// Stores `definition` in the first account's alarm, and returns the one that it replaces. An empty
 /// one makes the evaluation fail.
 async fn replace_definition(bench: &Bench, definition: Vec<u8>) -> Vec<u8> {
-    let (records, key) = (&bench.kms.records, key(ACCOUNTS[0]));
+    let (records, key) = (&bench.core.records, key(ACCOUNTS[0]));
     let mut alarm = records.alarm(&key).unwrap().unwrap();
     let replaced = std::mem::replace(&mut alarm.record.definition, definition);
     let expect = tables::expect(Some(&alarm));
@@ -67,9 +67,9 @@ async fn an_account_that_has_used_its_time_delays_only_itself() {
     let (bench, mut schedule) = before_a_breach().await;
     let (slow, due) = (
         key(ACCOUNTS[0]).account,
-        super::evaluation::due_minute(&bench.kms),
+        super::evaluation::due_minute(&bench.core),
     );
-    schedule.begin_minute(&bench.kms, due).await.unwrap();
+    schedule.begin_minute(&bench.core, due).await.unwrap();
     schedule.ready.remove(&(Duration::ZERO, slow));
     schedule.ready.insert((TIME_PER_ACCOUNT_MAX, slow));
     run(&bench, &mut schedule).await;
@@ -122,7 +122,7 @@ async fn a_failure_while_catching_up_is_retried_for_a_limited_time() {
         }
         replace_definition(&bench, definition).await;
         // The oldest minute is retried first, and it is that of the breach.
-        schedule.step(&bench.kms).await.unwrap();
+        schedule.step(&bench.core).await.unwrap();
         assert_eq!(states(&bench)[0], expected, "{failing_minutes}");
     }
 }

@@ -13,11 +13,11 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 async fn tick(bench: &Bench) {
     // A new schedule knows only the stored progress, as after a restart.
-    let service = Arc::downgrade(&bench.kms);
+    let service = Arc::downgrade(&bench.core);
     super::tick(&service, &mut Schedule::default())
         .await
         .unwrap();
-    Sweep::default().step(&bench.kms).await.unwrap();
+    Sweep::default().step(&bench.core).await.unwrap();
 }
 
 async fn history(bench: &Bench, kind: &str) -> Vec<String> {
@@ -57,7 +57,7 @@ async fn a_breach_just_before_an_outage_is_reported() {
     assert_eq!(history(&bench, "StateUpdate").await.len(), 1);
     bench.clock.run(60 * MINUTE);
     // The gap in the data is no recovery.
-    let (service, mut schedule) = (Arc::downgrade(&bench.kms), Schedule::default());
+    let (service, mut schedule) = (Arc::downgrade(&bench.core), Schedule::default());
     for _ in 0..4 {
         super::tick(&service, &mut schedule).await.unwrap();
         assert_eq!(history(&bench, "StateUpdate").await.len(), 2);
@@ -82,7 +82,7 @@ async fn real_data_clears_an_alarm_right_after_an_outage() {
     };
     publish(1).await;
     bench.clock.run(60 * MINUTE);
-    let (service, mut schedule) = (Arc::downgrade(&bench.kms), Schedule::default());
+    let (service, mut schedule) = (Arc::downgrade(&bench.core), Schedule::default());
     for value in [0, 1, 0, 1] {
         super::tick(&service, &mut schedule).await.unwrap();
         publish(value).await;
@@ -107,7 +107,7 @@ async fn history_and_unused_custom_metrics_expire() {
     };
     let stored_items = || {
         let page =
-            super::next_page::<AlarmHistoryRecord>(&bench.kms, Table::AlarmHistory, &mut None);
+            super::next_page::<AlarmHistoryRecord>(&bench.core, Table::AlarmHistory, &mut None);
         page.unwrap().len()
     };
     assert!(put("Bytes").await);

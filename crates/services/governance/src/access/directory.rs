@@ -76,7 +76,7 @@ impl Directory {
         }
         for id in ids {
             aside().await;
-            match caller_with_id(call.kms, &id, &call.region)? {
+            match caller_with_id(call.core, &id, &call.region)? {
                 Some(caller) if sight == Sight::All || may_evaluate(call, &caller)? => {
                     let arn = caller.principal_arn().to_owned();
                     directory.members.insert(arn, Member::read(call, &caller)?);
@@ -222,7 +222,7 @@ pub(crate) fn list_ids(
     after: Option<&Cursor>,
     limit: usize,
 ) -> Result<Listed<String>, Failure> {
-    let (records, account) = (&call.kms.records, &call.caller.account);
+    let (records, account) = (&call.core.records, &call.caller.account);
     Ok(match kind {
         PrincipalType::Root => Listed {
             records: vec![account.to_string()],
@@ -240,10 +240,10 @@ pub(crate) fn list_ids(
 /// Returns the ARN of the role of a session, if that role exists.
 pub(crate) fn role_of_session(call: &Call<'_>, session: &str) -> Result<Option<String>, Failure> {
     let partition = call.region.partition();
-    if let Bound::ById(_, id) = bound(call.kms, "AWS", session, partition)?
+    if let Bound::ById(_, id) = bound(call.core, "AWS", session, partition)?
         && let Some((role_id, _)) = id.split_once(':')
     {
-        return principal_with_id(&call.kms.records, role_id, partition);
+        return principal_with_id(&call.core.records, role_id, partition);
     }
     Ok(None)
 }
@@ -252,7 +252,7 @@ pub(crate) fn role_of_session(call: &Call<'_>, session: &str) -> Result<Option<S
 pub(crate) fn trusted_by_name(call: &Call<'_>, role: &RoleRecord) -> Result<Trusted, Failure> {
     let (own, partition) = (&call.caller.account, call.region.partition());
     let stored = Policy::parse_kept(&role.trust, Grammar::Trust).map_err(|_| Unreadable)?;
-    let policy = show(&call.kms.records, &stored, partition)?;
+    let policy = show(&call.core.records, &stored, partition)?;
 
     let mut trusted = Trusted::default();
     trusted.open_roles.extend(public_trust(&policy).map(|open| {

@@ -197,7 +197,7 @@ impl<'e> Evaluator<'e> {
         }
         let (call, hidden) = (self.call, self.hidden(resource)?);
         let mut rules = Rules::read(call, &mut self.setting, resource, hidden).await?;
-        for (relative, relation) in resource.relatives(call.kms)? {
+        for (relative, relation) in resource.relatives(call.core)? {
             let Relation::Governor(alias) = relation else {
                 continue;
             };
@@ -228,7 +228,7 @@ impl<'e> Evaluator<'e> {
         resource: &Resource,
     ) -> Result<Vec<Arc<Rules>>, Failure> {
         let own = self.rules(resource).await?;
-        let actions = self.call.kms.catalog.needs(resource.service()).actions;
+        let actions = self.call.core.catalog.needs(resource.service()).actions;
         let mut all = vec![Arc::clone(&own)];
         for action in actions
             .iter()
@@ -254,7 +254,7 @@ impl<'e> Evaluator<'e> {
         if let Some(need) = self.needs.get(&question) {
             return Ok(need.clone());
         }
-        let need = resource.key_need(self.call.kms, action)?.map(Arc::new);
+        let need = resource.key_need(self.call.core, action)?.map(Arc::new);
         self.needs.insert(question, need.clone());
         Ok(need)
     }
@@ -265,7 +265,7 @@ impl<'e> Evaluator<'e> {
         if self.sight == Sight::OfCaller && !is_own {
             return Ok(NeededKey::Unknown("the policy of another account's key"));
         }
-        let rules = match key_with_arn(&call.kms.records, arn) {
+        let rules = match key_with_arn(&call.core.records, arn) {
             Ok(None) => return Ok(NeededKey::Deleted),
             Ok(Some(key)) => self.rules(&Resource::Key(key, None)).await,
             Err(failure) => Err(failure),
@@ -295,7 +295,7 @@ impl<'e> Evaluator<'e> {
             NeededKey::Deleted if self.ignores_deletions => return Ok(Level::Always),
             NeededKey::Deleted => return Ok(Level::Never),
         };
-        let (catalog, stated) = (self.call.kms.catalog, self.stated);
+        let (catalog, stated) = (self.call.core.catalog, self.stated);
         let on_route = |name: &str| {
             if let Some(wanted) = name.strip_prefix("kms:encryptioncontext:") {
                 return match need.context.iter().find(|(key, _)| folds_to(key, wanted)) {

@@ -23,7 +23,7 @@ type Granted = BTreeMap<&'static str, bool>;
 
 impl Grants {
     pub(super) async fn read(call: &Call<'_>, key: &Key) -> Result<Self, Failure> {
-        let (records, mut grants) = (&call.kms.records, Self::default());
+        let (records, mut grants) = (&call.core.records, Self::default());
         let all = scan::all(|after, limit| {
             Ok(records
                 .list_grants(&key.name, after, limit)?
@@ -85,7 +85,7 @@ impl Grants {
 fn grantee(call: &Call<'_>, party: &GrantParty) -> Result<Option<String>, Failure> {
     match party {
         GrantParty::Identity(_, id) => {
-            principal_with_id(&call.kms.records, id, call.region.partition())
+            principal_with_id(&call.core.records, id, call.region.partition())
         }
         GrantParty::Principal(_, arn) => {
             Ok((arn.ends_with(":root") || arn.contains(":federated-user/")).then(|| arn.clone()))

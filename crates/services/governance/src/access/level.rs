@@ -149,7 +149,7 @@ impl Context for FixedKeys<'_> {
 
 /// Returns the period of all requests that are yet to be made.
 pub(crate) fn from_now(call: &Call<'_>) -> Period {
-    [call.kms.access_time().seconds(), END_OF_TIME]
+    [call.core.access_time().seconds(), END_OF_TIME]
 }
 
 pub(crate) fn one<'v>(value: impl Into<String>) -> Values<'v> {

@@ -43,11 +43,11 @@ pub(super) struct Routes {
 
 impl Routes {
     pub(super) fn new(call: &Call<'_>) -> Self {
-        let principals = call.kms.settings.services.iter();
+        let principals = call.core.settings.services.iter();
         let sockets = principals
             .filter(|principal| !principal.ends_with(kmip::PRINCIPAL))
             .filter_map(|principal| principal.split('.').next())
-            .filter(|name| is_external(call.kms.catalog, name));
+            .filter(|name| is_external(call.core.catalog, name));
         Self {
             sockets: sockets.map(str::to_owned).collect(),
             ..Self::default()
@@ -59,7 +59,7 @@ impl Routes {
         if self.is_read || !*self.is_needed.get_mut() {
             return Ok(false);
         }
-        for definition in call.kms.catalog.definitions() {
+        for definition in call.core.catalog.definitions() {
             let service = definition.service.name;
             // A policy that the caller cannot read may admit anyone.
             if let Some(action) = definition.needs.lists_policies
@@ -141,7 +141,7 @@ impl Routes {
         call: &Call<'_>,
         service: &'static str,
     ) -> Result<bool, Failure> {
-        let (records, needs) = (&call.kms.records, call.kms.catalog.needs(service));
+        let (records, needs) = (&call.core.records, call.core.catalog.needs(service));
         let place = (call.caller.account, call.region.clone());
         for arn in scan::all(|after, limit| (needs.list)(records, &place, after, limit)).await? {
             aside().await;

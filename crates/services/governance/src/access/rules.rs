@@ -87,7 +87,7 @@ impl Rules {
             region,
             policy,
             grants,
-            needs: call.kms.catalog.needs(resource.service()),
+            needs: call.core.catalog.needs(resource.service()),
         })
     }
 
@@ -161,7 +161,7 @@ impl Rules {
                     grants: &grants,
                     ..*case
                 };
-                let catalog = setting.requester.kms.catalog;
+                let catalog = setting.requester.core.catalog;
                 let by_route = |service: Option<&str>| {
                     let on_route = |name: &str| route_values(catalog, service, &self.region, name);
                     let values = |name: &str| values(name).or_else(|| on_route(name));

@@ -97,7 +97,7 @@ impl Subject {
             principal_arn: Some(arn.to_owned()),
             id: (kind != Kind::FederatedUser).then(|| caller.unique_id().to_owned()),
             tags,
-            policies: Some(Arc::new(policies_of(&call.kms.records, caller)?)),
+            policies: Some(Arc::new(policies_of(&call.core.records, caller)?)),
             ..Self::new(kind, name.to_owned(), caller.account)
         })
     }

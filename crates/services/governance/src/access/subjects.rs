@@ -161,7 +161,7 @@ impl List {
         if let Some(row) = access(evaluator, rules, &subject, Actions::ALL, reads).await? {
             self.rows.push(row);
         } else if rules.has_policy() {
-            let rows = evaluator.call.kms.catalog.rows().iter().map(|row| &row.op);
+            let rows = evaluator.call.core.catalog.rows().iter().map(|row| &row.op);
             let (names, actions): (Vec<_>, Vec<_>) = rows
                 .filter(|op| {
                     op.service.name == rules.resource.service()

@@ -18,7 +18,6 @@ use strongroom_core::failure::Failure;
 use strongroom_core::identity::{
     Bound, Caller, Identity, Role, Session, bound, policies_of, policy_arn, role_arn, user_arn,
 };
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::{Op, ResourceKind};
 use strongroom_core::request::nested;
 use strongroom_core::storage::buckets::Bucket;
@@ -26,6 +25,7 @@ use strongroom_core::storage::key::{Key, alias_arn};
 use strongroom_core::storage::records::{GrantId, KeyState, SessionOf, SessionRecord, TagRecord};
 use strongroom_core::storage::repository::{EntityName, Repository};
 use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, Values, folded};
 use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::parameter;
@@ -142,14 +142,14 @@ impl Resource {
     }
 
     /// Returns the call of KMS that its service declares for `action`.
-    pub(crate) fn key_need(&self, kms: &Kms, action: &str) -> Result<Option<KeyNeed>, Failure> {
-        (kms.catalog.needs(self.service()).key_need)(&kms.records, self.arn(), action)
+    pub(crate) fn key_need(&self, core: &Core, action: &str) -> Result<Option<KeyNeed>, Failure> {
+        (core.catalog.needs(self.service()).key_need)(&core.records, self.arn(), action)
     }
 
     /// Returns the keys or secrets that its service declares to give the same access.
-    pub(crate) fn relatives(&self, kms: &Kms) -> Result<Vec<(Self, Relation)>, Failure> {
-        let (records, mut found) = (&kms.records, Vec::new());
-        for relative in (kms.catalog.needs(self.service()).relatives)(records, self.arn())? {
+    pub(crate) fn relatives(&self, core: &Core) -> Result<Vec<(Self, Relation)>, Failure> {
+        let (records, mut found) = (&core.records, Vec::new());
+        for relative in (core.catalog.needs(self.service()).relatives)(records, self.arn())? {
             let resource = Self::with_arn(records, &relative.arn)?;
             found.extend(resource.map(|resource| (resource, relative.relation)));
         }
@@ -157,8 +157,8 @@ impl Resource {
     }
 
     /// Returns its copies in other Regions, each of which gives the same keys or values.
-    pub(crate) fn replicas(&self, kms: &Kms) -> Result<Vec<Self>, Failure> {
-        let relatives = self.relatives(kms)?.into_iter();
+    pub(crate) fn replicas(&self, core: &Core) -> Result<Vec<Self>, Failure> {
+        let relatives = self.relatives(core)?.into_iter();
         let copies = relatives.filter(|(_, relation)| matches!(relation, Relation::Replica));
         Ok(copies.map(|(copy, _)| copy).collect())
     }
@@ -211,18 +211,18 @@ pub(crate) struct Posed {
 
 impl Posed {
     /// Looks up what `question` names.
-    pub(super) fn new(kms: &Kms, question: &ExplainQuestion) -> Result<Self, Unexplained> {
-        let action = action(kms, &question.action)?;
+    pub(super) fn new(core: &Core, question: &ExplainQuestion) -> Result<Self, Unexplained> {
+        let action = action(core, &question.action)?;
         let named = question.resource.as_deref().unwrap_or("*");
         let region = region(named, &question.region)?;
-        let caller = caller(kms, &question.principal, named, &region)?;
+        let caller = caller(core, &question.principal, named, &region)?;
         let via = matches!(caller.identity, Identity::Service).then(|| Via {
             principal: caller.arn.clone(),
             source_arn: stated(question, "aws:sourcearn"),
             source_account: stated(question, "aws:sourceaccount"),
         });
         let finding = Finding {
-            kms,
+            core,
             caller: &caller,
             region: &region,
             action: &action,
@@ -264,13 +264,13 @@ impl Posed {
     /// Returns the call of KMS that this one makes, for each remaining key of the current version.
     pub(crate) fn on_keys(
         &self,
-        kms: &Kms,
+        core: &Core,
         need: &KeyNeed,
         context: &[(String, String)],
     ) -> Result<Vec<(Arc<Key>, Self)>, Failure> {
         let mut calls = Vec::new();
         for arn in need.versions.first().into_iter().flatten() {
-            let Some(key) = key_with_arn(&kms.records, arn)? else {
+            let Some(key) = key_with_arn(&core.records, arn)? else {
                 continue;
             };
             let resource = Resource::Key(Arc::clone(&key), None);
@@ -325,13 +325,13 @@ impl Posed {
     }
 
     /// What decides.
-    pub(crate) fn requester<'p>(&'p self, kms: &'p Kms) -> Result<Requester<'p>, Failure> {
+    pub(crate) fn requester<'p>(&'p self, core: &'p Core) -> Result<Requester<'p>, Failure> {
         Ok(Requester {
-            kms,
+            core,
             caller: Cow::Borrowed(&self.caller),
             region: &self.region,
             source: &self.source,
-            policies: policies_of(&kms.records, &self.caller)?,
+            policies: policies_of(&core.records, &self.caller)?,
             shown: &[],
             stated: Some(&self.stated),
         })
@@ -385,7 +385,7 @@ impl Posed {
     }
 
     /// Whether operations that need the action reach the key's account.
-    pub(super) fn is_in_reach(&self, kms: &Kms) -> bool {
+    pub(super) fn is_in_reach(&self, core: &Core) -> bool {
         let Resource::Key(key, _) = &self.resource else {
             return true;
         };
@@ -393,7 +393,7 @@ impl Posed {
             return true;
         }
         let mut operations =
-            operations(kms).filter(|op| op.actions.contains(&self.action.as_str()));
+            operations(core).filter(|op| op.actions.contains(&self.action.as_str()));
         operations.any(|op| {
             matches!(
                 op.resource,
@@ -403,9 +403,9 @@ impl Posed {
     }
 
     /// Returns caveats of the answer. `open_keys` are the condition keys that could change it.
-    pub(super) fn notes(&self, kms: &Kms, open_keys: &BTreeSet<String>) -> Vec<String> {
+    pub(super) fn notes(&self, core: &Core, open_keys: &BTreeSet<String>) -> Vec<String> {
         let mut notes = Vec::new();
-        if known_action(kms, &self.action).is_none() {
+        if known_action(core, &self.action).is_none() {
             notes.push(format!(
                 "no operation is named {}; check the spelling",
                 self.action
@@ -534,7 +534,7 @@ fn suffix<'k>(key: &'k str, folded: &str, prefix: &str) -> Option<&'k str> {
     folded.strip_prefix(prefix).and(key.get(prefix.len()..))
 }
 
-fn action(kms: &Kms, text: &str) -> Result<String, Unexplained> {
+fn action(core: &Core, text: &str) -> Result<String, Unexplained> {
     let is_plain = text.split_once(':').is_some_and(|(service, name)| {
         [service, name].into_iter().all(|part| {
             !part.is_empty()
@@ -547,7 +547,7 @@ fn action(kms: &Kms, text: &str) -> Result<String, Unexplained> {
         let text = format!("'{text}' is not an action; expected SERVICE:NAME without wildcards");
         return Err(Unexplained::Question(text));
     }
-    let known = known_action(kms, text).unwrap_or(text);
+    let known = known_action(core, text).unwrap_or(text);
     if known == "kms:RetireGrant" {
         let text = "the grant itself determines who may retire it; see `aws kms list-grants`";
         return Err(Unexplained::Question(text.to_owned()));
@@ -555,12 +555,12 @@ fn action(kms: &Kms, text: &str) -> Result<String, Unexplained> {
     Ok(known.to_owned())
 }
 
-fn operations(kms: &Kms) -> impl Iterator<Item = &'static Op> {
-    kms.catalog.rows().iter().map(|row| &row.op)
+fn operations(core: &Core) -> impl Iterator<Item = &'static Op> {
+    core.catalog.rows().iter().map(|row| &row.op)
 }
 
-fn known_action(kms: &Kms, text: &str) -> Option<&'static str> {
-    known_actions(kms.catalog).find(|action| action.eq_ignore_ascii_case(text))
+fn known_action(core: &Core, text: &str) -> Option<&'static str> {
+    known_actions(core.catalog).find(|action| action.eq_ignore_ascii_case(text))
 }
 
 /// The Region of a key, secret or parameter that is named by ARN, otherwise the one that is said.
@@ -573,7 +573,7 @@ pub(super) fn region(resource: &str, said: &str) -> Result<Region, Unexplained> 
 }
 
 fn caller(
-    kms: &Kms,
+    core: &Core,
     principal: &str,
     resource: &str,
     region: &Region,
@@ -581,7 +581,7 @@ fn caller(
     let refused = |text: &str| Err(Unexplained::Question(format!("{principal}: {text}")));
     if let Some(Principal::Service(name)) = Principal::parse("Service", principal) {
         let owner = match resource.parse::<Arn>() {
-            Ok(arn) if arn.service() == "s3" => bucket_of(kms, &arn)?.map(|it| it.record.account),
+            Ok(arn) if arn.service() == "s3" => bucket_of(core, &arn)?.map(|it| it.record.account),
             arn => arn.ok().and_then(|arn| arn.account().parse().ok()),
         };
         return match owner {
@@ -592,7 +592,7 @@ fn caller(
     let partition = region.partition();
     match (
         Principal::parse("AWS", principal),
-        bound(kms, "AWS", principal, partition)?,
+        bound(core, "AWS", principal, partition)?,
     ) {
         (None, _) => refused("expected the ARN, ID or service name of a principal"),
         (Some(Principal::Anyone), _) => refused("name a single principal"),
@@ -600,7 +600,7 @@ fn caller(
         (Some(Principal::Account { account, .. }), Bound::AsWritten) => {
             Ok(Caller::root(account, String::new(), region))
         }
-        (_, Bound::ById(_, id)) => match caller_with_id(kms, &id, region)? {
+        (_, Bound::ById(_, id)) => match caller_with_id(core, &id, region)? {
             Some(caller) => Ok(caller),
             None => refused("there is no such principal"),
         },
@@ -611,43 +611,43 @@ fn caller(
 }
 
 /// Looks up the bucket in the ARN of a bucket or an object.
-pub(crate) fn bucket_of(kms: &Kms, arn: &Arn) -> Result<Option<Arc<Bucket>>, Failure> {
-    kms.records
+pub(crate) fn bucket_of(core: &Core, arn: &Arn) -> Result<Option<Arc<Bucket>>, Failure> {
+    core.records
         .bucket(arn.resource().split('/').next().unwrap_or_default())
 }
 
 /// Returns the root or user with this unique ID, or a new session of the role.
 pub(crate) fn caller_with_id(
-    kms: &Kms,
+    core: &Core,
     id: &str,
     region: &Region,
 ) -> Result<Option<Caller>, Failure> {
     if let Ok(account) = id.parse() {
         return Ok(Some(Caller::root(account, String::new(), region)));
     }
-    if let Some(user) = kms.records.user_with_id(id)? {
+    if let Some(user) = core.records.user_with_id(id)? {
         return Ok(Some(Caller::user(user, String::new(), region)));
     }
     let (role, name) = id.split_once(':').unwrap_or((id, SESSION_NAME));
-    session(kms, SessionOf::Role(role.to_owned()), name, region)
+    session(core, SessionOf::Role(role.to_owned()), name, region)
 }
 
 /// Returns the caller in a new session without session policies, if its user or role exists.
 pub(crate) fn session(
-    kms: &Kms,
+    core: &Core,
     of: SessionOf,
     name: &str,
     region: &Region,
 ) -> Result<Option<Caller>, Failure> {
-    let now = kms.env.clock.now();
+    let now = core.env.clock.now();
     let end = now.plus(std::time::Duration::from_secs(SESSION_SECONDS));
     let session = Session::new(SessionRecord::unlimited(of, name, now.into(), end.into()))?;
-    Caller::of_session(&kms.records, Arc::new(session), region)
+    Caller::of_session(&core.records, Arc::new(session), region)
 }
 
 /// What is needed to find out what a resource is.
 pub(crate) struct Finding<'f> {
-    pub kms: &'f Kms,
+    pub core: &'f Core,
     pub caller: &'f Caller,
     pub region: &'f Region,
     pub action: &'f str,
@@ -687,21 +687,21 @@ impl Finding<'_> {
             Unexplained::Question(failure.refusal().message.unwrap_or_default())
         })?;
         // A path has no tags.
-        let found = parameter(&self.kms.records, &name)?
+        let found = parameter(&self.core.records, &name)?
             .filter(|_| self.action != "ssm:GetParametersByPath");
         let tags = found.map(|found| found.record.tags.clone());
         Ok(Resource::Own(name.arn(), tags.unwrap_or_default()))
     }
 
     fn in_bucket(&self, text: &str, arn: &Arn) -> Result<Resource, Unexplained> {
-        Ok(match bucket_of(self.kms, arn)? {
+        Ok(match bucket_of(self.core, arn)? {
             Some(bucket) => Resource::InBucket(text.to_owned(), bucket),
             None => Resource::Own(text.to_owned(), Vec::new()),
         })
     }
 
     fn secret(&self, arn: &str) -> Result<Resource, Unexplained> {
-        match secrets::look_up(self.kms, (self.caller.account, self.region), arn)? {
+        match secrets::look_up(self.core, (self.caller.account, self.region), arn)? {
             Some(secret)
                 if secret.policy.is_none() && secret.record.account != self.caller.account =>
             {
@@ -729,8 +729,8 @@ impl Finding<'_> {
             return Ok(Resource::Own(arn, Vec::new()));
         }
         let name = alias.map(|alias| alias.name.clone());
-        let key = resolve::key(&self.kms.records, &reference)?;
-        Ok(Resource::Key(self.kms.as_of_now(key), name))
+        let key = resolve::key(&self.core.records, &reference)?;
+        Ok(Resource::Key(self.core.as_of_now(key), name))
     }
 
     /// KMS Developer Guide, "Controlling access to aliases": these need permission on the alias, too.
@@ -742,7 +742,7 @@ impl Finding<'_> {
     }
 
     fn entity(&self, text: &str, arn: &Arn) -> Result<Resource, Unexplained> {
-        let records = &self.kms.records;
+        let records = &self.core.records;
         let account: Option<AccountId> = arn.account().parse().ok();
         let account = account.unwrap_or(self.caller.account);
         if self.is_on_trust() && arn.resource().starts_with("role/") {

@@ -8,12 +8,12 @@ use strongroom_core::access::authorize::Requester;
 use strongroom_core::access::grants;
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::Identity;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, KeyName};
 use strongroom_core::storage::records::{
     GrantId, GrantOperation, GrantParty, GrantRecord, GrantTerms,
 };
 use strongroom_core::storage::scan::RECORDS_AT_ONCE;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{
     Applicable, Decision, Denial, Effect, Outcome, PolicyType, Word, applicable, folded,
 };
@@ -106,10 +106,10 @@ impl Dependence {
 }
 
 impl SessionGrants {
-    fn of(&mut self, kms: &Kms, key: &KeyName) -> Result<&[GrantRecord], Failure> {
+    fn of(&mut self, core: &Core, key: &KeyName) -> Result<&[GrantRecord], Failure> {
         let grants = match self.0.take() {
             Some((name, grants)) if name == *key => grants,
-            _ => read_session_grants(kms, key)?,
+            _ => read_session_grants(core, key)?,
         };
         Ok(&self.0.insert((key.clone(), grants)).1)
     }
@@ -139,11 +139,11 @@ fn grants_for(
     };
     for (grantee, word) in grants::names(&requester.caller) {
         if word >= closeness {
-            (requester.kms.records).look_at_grants_to(&key.name, &grantee, &mut add)?;
+            (requester.core.records).look_at_grants_to(&key.name, &grantee, &mut add)?;
         }
     }
     if let Some(role) = posed.role_id() {
-        let all = sessions.of(requester.kms, &key.name)?.iter();
+        let all = sessions.of(requester.core, &key.name)?.iter();
         let mut own =
             all.filter(|it| session_of(&it.terms.grantee).is_some_and(|(id, _)| id == role));
         let _ = own.try_for_each(|grant| add(&grant.id, &grant.terms));
@@ -151,10 +151,10 @@ fn grants_for(
     Ok(found)
 }
 
-fn read_session_grants(kms: &Kms, key: &KeyName) -> Result<Vec<GrantRecord>, Failure> {
+fn read_session_grants(core: &Core, key: &KeyName) -> Result<Vec<GrantRecord>, Failure> {
     let (mut found, mut after) = (Vec::new(), None);
     loop {
-        let page = kms
+        let page = core
             .records
             .list_grants(key, after.as_ref(), RECORDS_AT_ONCE)?;
         let grants = page.records.into_iter();

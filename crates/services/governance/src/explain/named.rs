@@ -1,10 +1,10 @@
 //! Lets an operator, who belongs to no account, name a user or role.
 
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{Entity, RoleRecord, UserRecord};
 use strongroom_core::storage::repository::EntityRecord;
 use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{Arn, Principal};
 
 use super::{ExplainQuestion, Unexplained};
@@ -14,7 +14,7 @@ const SERVICE_DOMAINS: [&str; 2] = [".amazonaws.com", ".aws.internal"];
 
 /// Replaces a principal such as `dave` or `role/job` with its unique ID. If the resource is an ARN,
 /// its account is preferred. Any other principal stays as it is.
-pub async fn resolve_name(kms: &Kms, question: &mut ExplainQuestion) -> Result<(), Unexplained> {
+pub async fn resolve_name(core: &Core, question: &mut ExplainQuestion) -> Result<(), Unexplained> {
     let text = question.principal.as_str();
     let is_service = SERVICE_DOMAINS.iter().any(|end| text.ends_with(end));
     if is_service || Principal::parse("AWS", text).is_some() {
@@ -24,10 +24,10 @@ pub async fn resolve_name(kms: &Kms, question: &mut ExplainQuestion) -> Result<(
     let name = path.rsplit('/').next().unwrap_or(path);
     let mut found = Vec::new();
     if matches!(kind, "" | "user") {
-        found.extend(named::<UserRecord>(kms, name).await?);
+        found.extend(named::<UserRecord>(core, name).await?);
     }
     if matches!(kind, "" | "role") {
-        found.extend(named::<RoleRecord>(kms, name).await?);
+        found.extend(named::<RoleRecord>(core, name).await?);
     }
     let resource = question
         .resource
@@ -57,11 +57,11 @@ pub async fn resolve_name(kms: &Kms, question: &mut ExplainQuestion) -> Result<(
 }
 
 /// Reads all records of the kind, because the accounts of a development server have no list.
-async fn named<R: EntityRecord>(kms: &Kms, name: &str) -> Result<Vec<Entity>, Failure> {
+async fn named<R: EntityRecord>(core: &Core, name: &str) -> Result<Vec<Entity>, Failure> {
     let keep =
         |record: R| Some(record.entity().clone()).filter(|it| it.name.eq_ignore_ascii_case(name));
     scan::all(|after, limit| {
-        Ok(kms
+        Ok(core
             .records
             .list_all_entities(after, limit)?
             .filter_map(keep))

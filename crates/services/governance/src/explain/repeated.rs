@@ -10,10 +10,10 @@ use strongroom_core::access::authorize::secrets::UNKNOWN_SUFFIX;
 use strongroom_core::call::{Call, Source, Via};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::{Caller, Session};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::decisions::{DecisionRecord, RequestRecord, ResourceType};
 use strongroom_core::storage::secrets::DEFAULT_KEY;
 use strongroom_core::storage::session_source::SessionSources;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{Arn, Decision, applicable};
 
 use super::asked::{Finding, Posed, Resource, caller_with_id, entity, region};
@@ -70,7 +70,7 @@ pub(crate) fn current_resource(
             return Ok(Some(untagged()));
         }
         (Some(ResourceType::Other), Some("iam")) => {
-            let found = own.map(|own| entity(&call.kms.records, account, &own));
+            let found = own.map(|own| entity(&call.core.records, account, &own));
             (found.transpose()?.flatten()).map(|(arn, tags)| Resource::Own(arn, tags))
         }
         // A secret's policy does not apply to the actions of other services.
@@ -108,7 +108,7 @@ fn look_up(
 ) -> Result<Option<Resource>, Failure> {
     let found = region(&decision.resource, call.region.as_str()).and_then(|region| {
         let finding = Finding {
-            kms: call.kms,
+            core: call.core,
             caller: &call.caller,
             region: &region,
             action: &decision.action,
@@ -137,7 +137,7 @@ fn leads_to_same_key(
     let mut references: Vec<_> = aliases.flat_map(|it| it.values.clone()).collect();
     let pairs = request.encryption_context.iter();
     for pair in pairs.filter(|pair| request.via.is_some() && pair.key == "SecretARN") {
-        let Some(secret) = call.kms.records.secret_with_arn(&pair.value)? else {
+        let Some(secret) = call.core.records.secret_with_arn(&pair.value)? else {
             return Ok(false);
         };
         let key_id = secret.record.kms_key_id.as_deref();
@@ -178,11 +178,11 @@ pub(crate) fn repeat(
             "the alias or secret of the call does not name this key",
         ));
     }
-    let Some(caller) = caller(call.kms, call.caller.account, request)? else {
+    let Some(caller) = caller(call.core, call.caller.account, request)? else {
         return Ok(unknown("the principal no longer exists"));
     };
     let posed = pose(&decision.action, &resource, &caller, request);
-    let requester = posed.requester(call.kms)?;
+    let requester = posed.requester(call.core)?;
     let (current, grant) = posed.decide(&requester)?;
     let is_unknown =
         |key: &str| LOOKED_UP_KEYS.contains(&key) || (key.contains(":resourcetag/") && !has_tags);
@@ -224,7 +224,7 @@ fn unknown_input(
 }
 
 fn caller(
-    kms: &Kms,
+    core: &Core,
     account: AccountId,
     request: &RequestRecord,
 ) -> Result<Option<Caller>, Failure> {
@@ -234,14 +234,14 @@ fn caller(
         // The principal outlasts the sources of its session.
         session.sources = Some(SessionSources::NONE);
         let session = Arc::new(Session::new(session)?);
-        return Caller::of_session(&kms.records, session, region);
+        return Caller::of_session(&core.records, session, region);
     }
 
     if request.via.as_ref().is_some_and(|via| via.principal == *id) {
         return Ok(Some(Caller::service(id, account)));
     }
     // Without its recorded session, the call of a role cannot be repeated.
-    let caller = caller_with_id(kms, id, region)?;
+    let caller = caller_with_id(core, id, region)?;
     Ok(caller.filter(|caller| caller.session.is_none() && caller.account == account))
 }
 

@@ -76,7 +76,7 @@ fn ask(
         region: "us-east-1".to_owned(),
         context: context.iter().map(pair).collect(),
     };
-    explain(&bench.kms, &question).map_err(|unexplained| match unexplained {
+    explain(&bench.core, &question).map_err(|unexplained| match unexplained {
         Unexplained::Question(reason) => reason,
         Unexplained::Refused(refusal) => {
             format!("{}: {}", refusal.exception.name(), refusal.message.unwrap())
@@ -357,7 +357,7 @@ async fn a_guardrail_is_shown_too() {
     let (bench, key) = furnished().await;
     let only =
         r#"{"Statement":{"Sid":"Only","Effect":"Allow","Action":"kms:Encrypt","Resource":"*"}}"#;
-    strongroom_core::access::guardrails::change(&bench.kms, "000000000000", Some(only))
+    strongroom_core::access::guardrails::change(&bench.core, "000000000000", Some(only))
         .await
         .unwrap();
     for (action, expected) in [
@@ -416,8 +416,8 @@ async fn what_cannot_be_answered_is_refused() {
 async fn documents_are_in_the_order_of_policies() {
     let (bench, _) = furnished().await;
     let caller = bench.user("dave");
-    let policies = policies_of(&bench.kms.records, &caller).unwrap();
-    let documents = documents_of(&bench.kms.records, &caller).unwrap();
+    let policies = policies_of(&bench.core.records, &caller).unwrap();
+    let documents = documents_of(&bench.core.records, &caller).unwrap();
     let names: Vec<_> = documents.identity.iter().map(|one| &one.name).collect();
     let expected: Vec<_> = policies.own.identity.iter().map(|one| &one.name).collect();
     assert_eq!(names, expected);

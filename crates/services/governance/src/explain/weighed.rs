@@ -3,8 +3,8 @@
 use strongroom_core::access::authorize::Requester;
 use strongroom_core::access::authorize::documents::PolicyDocument;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::alias_arn;
+use strongroom_core::unsealed::Core;
 use strongroom_policy::{At, Decision, Denial, Outcome, Policy, PolicyType, folded};
 
 use super::asked::{Posed, Resource};
@@ -64,7 +64,7 @@ impl Weighed {
     /// Describes the statements of the `missing` type that nearly allow the request.
     pub(super) fn near_misses(
         &self,
-        kms: &Kms,
+        core: &Core,
         posed: &Posed,
         missing: PolicyType,
     ) -> Result<Vec<String>, Failure> {
@@ -74,7 +74,7 @@ impl Weighed {
             return Ok(found);
         }
         if let Resource::Key(key, _) = &posed.resource {
-            let listed = kms
+            let listed = core
                 .records
                 .list_key_aliases(&key.name, None, ALIASES_MAX)?
                 .records;

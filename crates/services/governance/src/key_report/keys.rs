@@ -42,12 +42,12 @@ pub(super) async fn add(
         format!("{alias} {}", key.id.as_str())
     };
     let items = listing::read(call, page, Table::Keys, after, sort_key).await?;
-    let load = |it: Stored<KeyRecord>| call.kms.as_of_now(Key::new(it.record, it.version).into());
+    let load = |it: Stored<KeyRecord>| call.core.as_of_now(Key::new(it.record, it.version).into());
     let items = items.into_iter();
     let items = Vec::from_iter(items.map(|it| (it.record.map(load), it.skipped, it.next)));
     let keys: Vec<_> = items.iter().filter_map(|(key, ..)| key.clone()).collect();
     let mut dependents =
-        dependents::find(call.kms, Some(&Requester::of_call(call)?), &keys).await?;
+        dependents::find(call.core, Some(&Requester::of_call(call)?), &keys).await?;
     let mut readers = Readers::new(call).await?;
     page.start_timer();
     let mut rest = None;
@@ -78,7 +78,17 @@ async fn read(
     key: &Arc<Key>,
 ) -> Result<Option<KeyEntry>, Failure> {
     match read_intact(readers, scope, key).await {
-        Err(_) if readers.evaluator.call.kms.records.key(&key.name)?.is_none() => Ok(None),
+        Err(_)
+            if readers
+                .evaluator
+                .call
+                .core
+                .records
+                .key(&key.name)?
+                .is_none() =>
+        {
+            Ok(None)
+        }
         Err(failure) if failure.is_damage() => {
             let detail =
                 "A record of this key is damaged. Ask an operator to run `strongroom status`.";

@@ -143,7 +143,7 @@ async fn levels(
 
 async fn certificate(call: &Call<'_>, subject: &Subject) -> Result<Level, Failure> {
     if let Some(user) = call
-        .kms
+        .core
         .records
         .user_with_id(subject.id.as_deref().unwrap_or_default())?
         && may(
@@ -170,7 +170,7 @@ async fn next_objects(
 ) -> Result<(Vec<Object>, usize), Failure> {
     aside().await;
     let place = (call.caller.account, call.region.clone());
-    let (listed, damaged) = inventory::objects(&call.kms.records, &place, space, cursor.as_ref())?;
+    let (listed, damaged) = inventory::objects(&call.core.records, &place, space, cursor.as_ref())?;
     *cursor = listed.next;
     Ok((listed.records, damaged))
 }

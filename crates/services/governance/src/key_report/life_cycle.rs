@@ -102,7 +102,7 @@ async fn calls_while_pending(
         step: 1,
         detail: Detail::Totals,
     };
-    let samples = match gathering::samples(call.kms, &series, &minutes).await {
+    let samples = match gathering::samples(call.core, &series, &minutes).await {
         Err(Failure::Refused(_)) => return Ok(unknown("because a node did not answer")),
         gathered => gathered?.0,
     };

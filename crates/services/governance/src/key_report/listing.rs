@@ -129,7 +129,7 @@ async fn in_store_order<R: Record>(
         }
         // One entry can fill a page, so each needs its own cursor.
         let mut listed = call
-            .kms
+            .core
             .records
             .list_readable(table, &leading, cursor.as_ref(), 1)?;
         cursor = listed.next;

@@ -184,7 +184,7 @@ impl Scope {
         let days = |days: Option<ReportDays>, default| {
             u64::from(days.map_or(default, |days| days.0.unsigned_abs()))
         };
-        let now = call.kms.env.clock.now();
+        let now = call.core.env.clock.now();
         Self {
             account: call.caller.account.to_string(),
             region: call.region.to_string(),
@@ -193,7 +193,7 @@ impl Scope {
             unused_days: days(input.unused_days, UNUSED_DAYS_DEFAULT),
             rotation_days: days(input.rotation_days, ROTATION_DAYS_DEFAULT),
             now,
-            restored: call.kms.restore_time(),
+            restored: call.core.restore_time(),
         }
     }
 

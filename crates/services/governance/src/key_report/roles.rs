@@ -31,7 +31,7 @@ pub(super) async fn add(
     loop {
         aside().await;
         let listed = call
-            .kms
+            .core
             .records
             .list_entities::<RoleRecord>(account, after.as_ref(), 1)?;
         for role in listed.records {

@@ -36,7 +36,7 @@ async fn restore(bench: &Bench, key: &str) {
 }
 
 async fn finalize(bench: &Bench) {
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
     records.commit(finalized.unwrap()).await.unwrap();
 }
@@ -51,7 +51,7 @@ async fn confirm(bench: &Bench, caller: &Caller, key: &str) -> Result<(), &'stat
 async fn parameters(bench: &Bench, operation: &str, input: Value) -> Value {
     let (root, service) = (
         bench.root(),
-        bench.kms.catalog.definition("ssm").unwrap().service,
+        bench.core.catalog.definition("ssm").unwrap().service,
     );
     let call = bench.json_with(&root, "us-east-1", service, operation, &input);
     call.await.unwrap()
@@ -77,11 +77,11 @@ async fn causes(bench: &Bench, key: &str) -> Vec<String> {
         region: "us-east-1".parse().unwrap(),
         id: key.rsplit('/').next().unwrap().parse().unwrap(),
     };
-    let kms = &bench.kms;
-    let stored = kms.records.read(&NeededKeyRecord::name(&name)).unwrap();
+    let core = &bench.core;
+    let stored = core.records.read(&NeededKeyRecord::name(&name)).unwrap();
     let reported = Reported::from_iter(stored.map(|stored| (name.clone(), stored)));
-    let (findings, current) = search(kms, &[name], &reported).await.unwrap();
-    store(kms, reported, current).await.unwrap();
+    let (findings, current) = search(core, &[name], &reported).await.unwrap();
+    store(core, reported, current).await.unwrap();
     findings.into_iter().map(|finding| finding.cause).collect()
 }
 
@@ -91,7 +91,7 @@ async fn damage_a_secret(bench: &Bench, account: &str) {
         &[account.as_bytes(), b"us-east-1", b"damaged"],
     );
     let changes = Changes::default().put(name, Expect::Absent, &unreadable_record());
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
 }
 
 #[tokio::test]
@@ -276,7 +276,7 @@ async fn only_data_and_damage_in_its_own_account_hold_a_key() {
                     resource_arn: format!("arn:aws:strongroom::{account}:volumes/root"),
                     key_arn: key.clone(),
                 };
-                used.remember(&bench.kms).await;
+                used.remember(&bench.core).await;
             }
             schedule(&bench, &key).await;
             let warned = causes(&bench, &key).await;

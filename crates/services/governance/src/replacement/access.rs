@@ -146,7 +146,7 @@ pub(super) async fn policy(call: &Call<'_>, key: &Key) -> Result<Value, Failure>
 }
 
 pub(super) fn guardrail(call: &Call<'_>) -> Result<Option<String>, Failure> {
-    let account = call.kms.records.account(&call.caller.account)?;
+    let account = call.core.records.account(&call.caller.account)?;
     Ok(account.and_then(|stored| stored.record.guardrail))
 }
 

@@ -31,9 +31,9 @@ pub(super) struct Position {
 
 /// Names the clients whose last call can be older than the log, and returns the start of the search.
 pub(super) async fn begin(run: &mut Replacement<'_>) -> Result<Position, Failure> {
-    let (kms, requester) = (run.call.kms, Requester::of_call(run.call)?);
+    let (core, requester) = (run.call.core, Requester::of_call(run.call)?);
     let start = dependents::Position::default();
-    let clients = dependents::page(kms, &requester, &run.former, &CLIENTS, start).await?;
+    let clients = dependents::page(core, &requester, &run.former, &CLIENTS, start).await?;
     for client in &clients.resources {
         let text = format!(
             "Not moved: the {}. Wherever that client names the key by an alias in order to \
@@ -42,8 +42,8 @@ pub(super) async fn begin(run: &mut Replacement<'_>) -> Result<Position, Failure
         );
         run.add(Type::Note, text);
     }
-    let now = kms.env.clock.now();
-    let last = kms.records.key_usage(&run.former.name)?;
+    let now = core.env.clock.now();
+    let last = core.records.key_usage(&run.former.name)?;
     let end = last.map_or(now, |used| now.min(used.record.time.into()));
     Ok(Position {
         start_millis: (end.0 - PERIOD_SECONDS * 1000).max(0),

@@ -117,7 +117,7 @@ impl Change<'_> {
             Self::Mention(_, mention, text) => mention.save(call, text, run.is_rehearsal).await,
             Self::Alias(alias) => {
                 let names_former = || {
-                    let key = resolve_key(call.kms, former.account, &former.region, alias)?;
+                    let key = resolve_key(call.core, former.account, &former.region, alias)?;
                     require_unchanged(key.is_some_and(|key| key.name == *former))
                 };
                 let input = json!({ "AliasName": alias, "TargetKeyId": run.destination().arn });

@@ -12,9 +12,9 @@ const NAMES_MAX: usize = 10;
 
 /// Returns false, and reports nothing, while a count is still running.
 pub(super) async fn try_report(run: &mut Replacement<'_>) -> Result<bool, Failure> {
-    let (kms, former) = (run.call.kms, run.former.clone());
+    let (core, former) = (run.call.core, run.former.clone());
     let (requester, keys) = (Requester::of_call(run.call)?, std::slice::from_ref(&former));
-    let mut own = dependents::find(kms, Some(&requester), keys).await?;
+    let mut own = dependents::find(core, Some(&requester), keys).await?;
     let own = own.remove(&former.arn).unwrap_or_default();
     if own.is_counting {
         return Ok(false);
@@ -37,7 +37,7 @@ pub(super) async fn try_report(run: &mut Replacement<'_>) -> Result<bool, Failur
         .into_iter()
         .for_each(|gap| run.add(Type::Remaining, gap));
     run.add(Type::Remaining, NOT_CHECKED_FOR_OWNER);
-    let mut all = dependents::find(kms, None, keys).await?;
+    let mut all = dependents::find(core, None, keys).await?;
     let all = all.remove(&former.arn).unwrap_or_default();
     if let Some(group) = of_other_accounts(&former, &all.groups) {
         let kinds = Vec::from_iter(group.resources.0.iter().map(|kind| kind.name.as_str()));

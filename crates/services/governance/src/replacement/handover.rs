@@ -29,7 +29,7 @@ pub(super) async fn advance(
     if is_first {
         note_relatives(run)?;
         // Moved values count as new key material, which a hold can refuse.
-        if let Err(restriction) = call.kms.records.check(Activity::AddMaterial) {
+        if let Err(restriction) = call.core.records.check(Activity::AddMaterial) {
             run.add_failure(
                 "the server, which may be on hold until an operator resumes it",
                 restriction.into(),
@@ -74,7 +74,7 @@ pub(super) async fn advance(
 
 /// Says which replacement this is, because the two keys of one are easily confused.
 fn note_relatives(run: &mut Replacement<'_>) -> Result<(), Failure> {
-    let (records, id) = (&run.call.kms.records, &run.former.name.id);
+    let (records, id) = (&run.call.core.records, &run.former.name.id);
     let text = if let Some((key, record)) = &run.successor {
         format!(
             "This continues the replacement of {id} that began at {}. To replace its successor \
@@ -149,7 +149,7 @@ pub(super) fn successor_name(run: &Replacement<'_>) -> KeyName {
     if let Some((key, _)) = &run.successor {
         return key.name.clone();
     }
-    let (former, random) = (&run.former, &*run.call.kms.env.random);
+    let (former, random) = (&run.former, &*run.call.core.env.random);
     let id = match former.record.multi_region {
         Some(_) => KeyId::generate_multi_region(random),
         None => KeyId::generate(random),
@@ -180,12 +180,12 @@ async fn create(run: &mut Replacement<'_>, access: &Access, name: &KeyName) -> R
         let record = Succession {
             former: former.name.clone(),
             successor: name.clone(),
-            began: call.kms.env.clock.now().into(),
+            began: call.core.env.clock.now().into(),
             is_compromised: run.is_compromised,
             has_access: false,
             has_aliases: false,
         };
-        let records = &call.kms.records;
+        let records = &call.core.records;
         records.commit(record.changes(records)?).await?;
         request().send(call, false).await?;
         run.successor = keys::successor(call, former)?;

@@ -37,7 +37,7 @@ pub(super) fn former(
         let message = "Only the account of a key can replace it, in the key's Region.";
         return Err(refuse_with(KmsException::Validation, message));
     }
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let is_ambiguous =
         reference.contains("alias/") && Succession::from_key(records, &named.arn)?.is_none();
     let earlier = Succession::to_key(records, &named.arn)?.filter(|_| is_ambiguous);
@@ -47,7 +47,7 @@ pub(super) fn former(
     let Some(predecessor) = records.key(&earlier.former)? else {
         return Ok(Arc::clone(named));
     };
-    let age = call.kms.env.clock.now().0 - earlier.began.0;
+    let age = call.core.env.clock.now().0 - earlier.began.0;
     if (0..CONTINUATION_MILLIS).contains(&age)
         && (earlier.is_compromised || !is_compromised)
         && !is_pending(&predecessor.record)
@@ -77,7 +77,7 @@ pub(super) fn successor(
     call: &Call<'_>,
     former: &Key,
 ) -> Result<Option<(Arc<Key>, Succession)>, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let Some(Stored { record, .. }) = Succession::from_key(records, &former.arn)? else {
         return require_replaceable(former).map(|()| None);
     };

@@ -75,12 +75,12 @@ pub(super) fn without(mut policy: Value) -> Value {
 }
 
 fn read(run: &Replacement<'_>) -> Result<Value, Failure> {
-    let kms = run.call.kms;
-    let key: Option<Arc<_>> = kms.records.key(&run.former.name)?;
+    let core = run.call.core;
+    let key: Option<Arc<_>> = core.records.key(&run.former.name)?;
     let key = key.ok_or(Cause::Inconsistent(
         "a key was destroyed during its replacement",
     ))?;
-    Ok(key_policy_document(kms, &key)?
+    Ok(key_policy_document(core, &key)?
         .parse()
         .map_err(|_| Unreadable)?)
 }

@@ -54,7 +54,7 @@ impl Sweep {
         run: &mut Replacement<'_>,
         phase: Phase,
     ) -> Result<bool, Failure> {
-        let Some(&kind) = dependents::kinds(run.call.kms).get(self.kind) else {
+        let Some(&kind) = dependents::kinds(run.call.core).get(self.kind) else {
             return Ok(false);
         };
         let step = match phase {
@@ -79,7 +79,7 @@ impl Sweep {
             after: self.after.as_ref().map(|bytes| Cursor::from_bytes(bytes)),
         };
         let requester = Requester::of_call(run.call)?;
-        let page = dependents::page(run.call.kms, &requester, &run.former, kind, start).await?;
+        let page = dependents::page(run.call.core, &requester, &run.former, kind, start).await?;
         self.has_failed |= !page.gaps.is_empty();
         page.gaps.into_iter().for_each(|gap| run.add_problem(gap));
         let live = page.resources.iter().filter(|resource| resource.is_live);

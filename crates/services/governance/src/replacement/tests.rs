@@ -29,7 +29,7 @@ impl Pass {
 
 async fn finalized() -> Bench {
     let bench = Bench::new().await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
     records.commit(finalized.unwrap()).await.unwrap();
     bench
@@ -112,7 +112,7 @@ async fn key_count(bench: &Bench) -> usize {
 async fn ssm(bench: &Bench, operation: &str, input: Value) -> Value {
     let (root, service) = (
         bench.root(),
-        bench.kms.catalog.definition("ssm").unwrap().service,
+        bench.core.catalog.definition("ssm").unwrap().service,
     );
     Box::pin(bench.json_with(&root, HOME, service, operation, &input))
         .await
@@ -203,7 +203,7 @@ async fn every_version_gets_a_new_data_key_in_the_primary_and_its_replicas() {
         let input = json!({"SecretId": "db", "SecretString": number.to_string(), "ClientRequestToken": id(number)});
         bench.secrets("PutSecretValue", input).await.unwrap();
     }
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let ciphertexts = || {
         let values = records
             .all_readable::<SecretValueRecord>(Table::SecretValues)

@@ -60,13 +60,13 @@ pub(super) fn text_bytes(row: &InventoryKey) -> usize {
 
 /// Returns the alias by which lists and reports name a key.
 pub(crate) fn first_alias(call: &Call<'_>, key: &KeyName) -> Result<Option<String>, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let aliases = records.list_key_aliases(key, None, ALIASES_PER_KEY_MAX)?;
     Ok(aliases.records.into_iter().map(|alias| alias.name).min())
 }
 
 async fn aliases(call: &Call<'_>, key: &Key) -> Result<TextList, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let all = scan::all(|after, limit| records.list_key_aliases(&key.name, after, limit)).await?;
     let names = BTreeSet::from_iter(all.into_iter().map(|alias| alias.name));
     Ok(text_list(names))
@@ -77,13 +77,13 @@ fn add_details(
     key: &Key,
     row: &mut InventoryKey,
 ) -> Result<(), Failure> {
-    let (kms, record) = (requester.kms, &key.record);
+    let (core, record) = (requester.core, &key.record);
     let reads = KeyReads::of(requester, key)?;
     row.denied.0.extend(reads.denied().map(Text::from));
     if reads.allows(KeyRead::Metadata) {
-        row.metadata = Some(key_metadata(kms, key)?);
+        row.metadata = Some(key_metadata(core, key)?);
         if reads.allows(KeyRead::Materials) {
-            row.material_date = material_date(&kms.records, record)?.map(wire_date);
+            row.material_date = material_date(&core.records, record)?.map(wire_date);
         }
     }
     if reads.allows(KeyRead::Tags) {
@@ -106,10 +106,10 @@ fn add_details(
         row.next_rotation_date = rotation.map(|rotation| wire_date(rotation.next));
     }
     if reads.allows(KeyRead::LastUse) {
-        let used = last_use::of(kms, &kms.last_uses, &key.name)?;
+        let used = last_use::of(core, &core.last_uses, &key.name)?;
         let time = used.map(|used| used.time);
         // Clients show a detail that is withheld as unknown, and a missing date as "never".
-        match kms.may_lack_use(time)? {
+        match core.may_lack_use(time)? {
             true => row.denied.0.push("kms:GetKeyLastUsage".into()),
             false => row.last_used_date = time.map(wire_date),
         }

@@ -12,11 +12,11 @@ use strongroom_core::access::authorize::key_reads::KeyReader;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::gathering::check_standbys;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::views::Current;
 use strongroom_core::storage::secrets::Place;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::unsealed::Core;
 use strongroom_store::StoreVersion;
 
 use super::budget::Budget;
@@ -68,7 +68,7 @@ pub(super) async fn select(
     query: &Query,
 ) -> Result<(Vec<Position>, Option<Counts>), Failure> {
     aside().await;
-    let (kms, records) = (call.kms, &call.kms.records);
+    let (core, records) = (call.core, &call.core.records);
     // INVARIANT: views are locked in the order keys, aliases, uses.
     let mut keys = records.view::<Keys>(place).await?;
     let detail = query
@@ -81,7 +81,7 @@ pub(super) async fn select(
         _ => Some(records.view::<Aliases>(place).await?),
     };
     let uses = match detail {
-        Detail::LastUse => Some(LastUses::read(kms, place).await?),
+        Detail::LastUse => Some(LastUses::read(core, place).await?),
         _ => None,
     };
     let requester = Requester::of_call(call)?;
@@ -94,7 +94,7 @@ pub(super) async fn select(
                 .iter()
                 .any(|filter| matches!(filter, Filter::Manager(_)));
     let mut reader = KeyReader::new(&requester);
-    let (now, mut turn_began) = (Millis::from(kms.later_time()), kms.env.clock.monotonic());
+    let (now, mut turn_began) = (Millis::from(core.later_time()), core.env.clock.monotonic());
     let resumed = query.after.as_ref().filter(|_| query.order.is_by_id());
     let start = resumed.map_or(Unbounded, |after| Excluded(after.id.clone()));
     let Keys {
@@ -104,7 +104,7 @@ pub(super) async fn select(
     } = &mut *keys;
     outdated.clear();
     let mut page = Page::default();
-    let (budget, mut can_reclaim) = (kms.extensions.get::<Budget>(), true);
+    let (budget, mut can_reclaim) = (core.extensions.get::<Budget>(), true);
     let range = (start, Unbounded);
     let mut aliases = aliases
         .as_ref()
@@ -117,14 +117,14 @@ pub(super) async fn select(
     });
     for (id, slot) in summaries.range_mut(range) {
         if page.counts.total % KEYS_PER_CLOCK_READ == 0
-            && kms.env.clock.monotonic().since(turn_began) >= TURN
+            && core.env.clock.monotonic().since(turn_began) >= TURN
         {
             aside().await;
-            turn_began = kms.env.clock.monotonic();
+            turn_began = core.env.clock.monotonic();
         }
         let is_loading = needs_summary && slot.is_none();
         if is_loading {
-            *slot = skip_damage(Summary::read(kms, &key_name(place, id), statements))?.flatten();
+            *slot = skip_damage(Summary::read(core, &key_name(place, id), statements))?.flatten();
         }
         let names = aliases
             .as_mut()
@@ -191,19 +191,19 @@ impl Page {
 }
 
 impl LastUses {
-    async fn read(kms: &Kms, place: &Place) -> Result<Self, Failure> {
-        check_standbys(kms, None, KmsException::DependencyTimeout)?;
+    async fn read(core: &Core, place: &Place) -> Result<Self, Failure> {
+        check_standbys(core, None, KmsException::DependencyTimeout)?;
         // Memory comes first, or a use could move to the store in between and be missed.
         let (account, region) = place;
-        let noted = kms
+        let noted = core
             .last_uses
             .noted_times(account, region)
             .into_iter()
             .collect();
-        let stored = kms.records.view::<Uses>(place).await?;
+        let stored = core.records.view::<Uses>(place).await?;
         // Nodes of version 1 store uses without telling the views, so the next search starts afresh.
-        if kms.nodes().is_some() && kms.records.version()? < StoreVersion::V2 {
-            kms.records.drop_view::<Uses>(place);
+        if core.nodes().is_some() && core.records.version()? < StoreVersion::V2 {
+            core.records.drop_view::<Uses>(place);
         }
         Ok(Self { noted, stored })
     }

@@ -6,11 +6,11 @@ use strongroom_aws::kms as wire;
 use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::key_reads::KeyFacts;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{KeyName, wire_state};
 use strongroom_core::storage::records::key_stores::ConnectionState;
 use strongroom_core::storage::records::{KeyRecord, KeyState, Millis};
 use strongroom_core::storage::repository::{KeyStoreName, Repository};
+use strongroom_core::unsealed::Core;
 use strongroom_policy::StatementPool;
 
 use super::budget::Budget;
@@ -34,22 +34,22 @@ pub(super) struct Summary {
 impl Summary {
     /// Returns `None` if the key has been deleted.
     pub(super) fn read(
-        kms: &Kms,
+        core: &Core,
         name: &KeyName,
         statements: &mut StatementPool,
     ) -> Result<Option<Box<Self>>, Failure> {
-        let Some(record) = kms.records.key_record(name)? else {
+        let Some(record) = core.records.key_record(name)? else {
             return Ok(None);
         };
-        let (facts, bytes) = match KeyFacts::read(&kms.records, &record, statements) {
-            Err(_) if kms.records.key_record(name)?.is_none() => return Ok(None),
+        let (facts, bytes) = match KeyFacts::read(&core.records, &record, statements) {
+            Err(_) if core.records.key_record(name)?.is_none() => return Ok(None),
             read => read?,
         };
         let summary = Self {
             facts,
             description: record.description.to_lowercase().into(),
             created: record.created,
-            material_date: material_date(&kms.records, &record)?,
+            material_date: material_date(&core.records, &record)?,
             next_rotation: record.active_rotation().map(|rotation| rotation.next),
             is_aws_managed: record.managed_for.is_some(),
             state: record.state,
@@ -60,7 +60,7 @@ impl Summary {
                 .map(|link| Box::new(KeyStoreName::of_key(&record, link))),
             bytes: bytes + size_of::<Self>() + record.description.len(),
             account: name.account,
-            budget: kms.extensions.get(),
+            budget: core.extensions.get(),
         };
         summary.budget.add(name.account, summary.bytes);
         Ok(Some(Box::new(summary)))

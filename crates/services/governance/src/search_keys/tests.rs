@@ -81,7 +81,7 @@ async fn searches_follow_rotations_uses_and_aliases() {
         bench.call(operation, &input).await.unwrap();
     }
     check(&bench, root, "unused-for=90", "alias", &[old]).await;
-    last_use::flush(&bench.kms, &bench.kms.last_uses, Deadline::default())
+    last_use::flush(&bench.core, &bench.core.last_uses, Deadline::default())
         .await
         .unwrap();
     check(&bench, root, "used-within=1", "last-used", &[busy]).await;
@@ -147,7 +147,7 @@ async fn a_tag_key_can_contain_an_equals_sign() {
 async fn keys_beyond_the_memory_budget_are_found_but_not_kept() {
     let bench = Bench::new().await;
     let key = create(&bench, "a", json!({"Description": "Orders"})).await;
-    let (budget, account) = (bench.kms.extensions.get::<Budget>(), bench.root().account);
+    let (budget, account) = (bench.core.extensions.get::<Budget>(), bench.root().account);
     budget.add(account, Budget::capacity());
     check(&bench, &bench.root(), "description=order", "id", &[&key]).await;
     assert_eq!(budget.used_by(account), Budget::capacity());
@@ -158,11 +158,11 @@ async fn the_account_with_the_most_summaries_makes_room_for_another() {
     let bench = Bench::new().await;
     let key = create(&bench, "a", json!({"Description": "Orders"})).await;
     check(&bench, &bench.root(), "description=order", "id", &[&key]).await;
-    let (budget, account) = (bench.kms.extensions.get::<Budget>(), bench.root().account);
+    let (budget, account) = (bench.core.extensions.get::<Budget>(), bench.root().account);
     let other = "999999999999".parse().unwrap();
     budget.add(account, Budget::capacity() - budget.used_by(account));
     budget.add(other, 1);
-    assert!(!reclaim(&bench.kms.records, &budget, account));
-    assert!(reclaim(&bench.kms.records, &budget, other));
+    assert!(!reclaim(&bench.core.records, &budget, account));
+    assert!(reclaim(&bench.core.records, &budget, other));
     check(&bench, &bench.root(), "description=order", "id", &[&key]).await;
 }

@@ -61,7 +61,7 @@ async fn administrators(iam: &Iam<'_>, change: Change<'_>) -> Result<Administrat
             if caller.person_id().is_none() && caller.unique_id() == role.entity.id {
                 return Ok(Administrators::CanSignIn);
             }
-            let role = iam.call.kms.records.role_with_id(&role.entity.id)?;
+            let role = iam.call.core.records.role_with_id(&role.entity.id)?;
             roles.extend(role.map(|role| Resource::Role(holder.arn(), role)));
         }
     }
@@ -101,7 +101,7 @@ fn may_all(
         Change::Departure { user, group } if user.entity().id == *id => Some(group),
         _ => None,
     };
-    let Some(caller) = caller_with_id(home.kms, id, &home.region)? else {
+    let Some(caller) = caller_with_id(home.core, id, &home.region)? else {
         return Ok(false);
     };
     let mut posed = Posed::plain(
@@ -111,14 +111,14 @@ fn may_all(
         home.source.clone(),
         &home.region,
     );
-    if !home.kms.records.list_held_mfa_devices(id, 1)?.is_empty() {
+    if !home.core.records.list_held_mfa_devices(id, 1)?.is_empty() {
         posed.stated.set_one("aws:MultiFactorAuthPresent", "true");
         posed.stated.set_one("aws:MultiFactorAuthAge", "0");
     }
-    let mut requester = posed.requester(home.kms)?;
+    let mut requester = posed.requester(home.core)?;
     if let Some(group) = lost_group {
         let lost = identity::Holder::Group(group.entity().name.clone());
-        let mut documents = documents_of(&home.kms.records, &caller)?
+        let mut documents = documents_of(&home.core.records, &caller)?
             .identity
             .into_iter();
         requester.policies.own.identity.retain(|_| {

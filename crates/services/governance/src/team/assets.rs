@@ -68,13 +68,13 @@ impl Asset {
         limit: usize,
     ) -> Result<Listed<Self>, Failure> {
         let (service, _) = list_action(kind).split_once(':').unwrap_or_default();
-        let (kms, mut records) = (call.kms, Vec::new());
+        let (core, mut records) = (call.core, Vec::new());
         let Listed {
             records: arns,
             next,
-        } = (kms.catalog.needs(service).list)(&kms.records, &place(call), after, limit)?;
+        } = (core.catalog.needs(service).list)(&core.records, &place(call), after, limit)?;
         for arn in arns.iter().filter(|arn| matches_pattern(pattern, arn)) {
-            if let Some(resource) = Resource::with_arn(&kms.records, arn)? {
+            if let Some(resource) = Resource::with_arn(&core.records, arn)? {
                 let name = match (&resource, kind_and_name(arn)) {
                     (Resource::Key(key, _), _) => key_name(call, &key.name)?,
                     (_, named) => named.map_or(arn.as_str(), |(_, name)| name).to_owned(),
@@ -116,7 +116,7 @@ impl Scope {
         };
         for asset in &self.assets {
             aside().await;
-            for resource in asset.resource.replicas(call.kms)? {
+            for resource in asset.resource.replicas(call.core)? {
                 let (region, arn) = (resource.region(call), resource.arn());
                 let requester = Requester {
                     region,
@@ -294,7 +294,7 @@ impl Scope {
             {
                 notes.push(format!("{} is {:?}.", asset.name, key.state()));
             }
-            for (_, relation) in asset.resource.relatives(call.kms)? {
+            for (_, relation) in asset.resource.relatives(call.core)? {
                 match relation {
                     Relation::ForeignCopy => notes.push(format!(
                         "Another account has a copy of {}, whose readers were not checked.",
@@ -391,7 +391,7 @@ pub(super) fn describe(
 
 /// Returns a name such as `user/dave`, or the ID of a principal that is gone.
 fn giver_name(call: &Call<'_>, id: &str) -> Result<String, Failure> {
-    let giver = caller_with_id(call.kms, id, &call.region)?;
+    let giver = caller_with_id(call.core, id, &call.region)?;
     let own = giver.filter(|giver| giver.account == call.caller.account);
     Ok(own.map_or_else(|| id.to_owned(), |giver| label_of(giver.principal_arn())))
 }
@@ -422,7 +422,7 @@ pub(super) fn key_reference(call: &Call<'_>, text: &str) -> Result<Reference, Fa
 /// The pattern of an unknown alias is empty.
 fn find_key(call: &Call<'_>, text: &str) -> Result<(String, Option<Resource>), Failure> {
     let reference = key_reference(call, text)?;
-    match (resolve::key(&call.kms.records, &reference), reference) {
+    match (resolve::key(&call.core.records, &reference), reference) {
         (Ok(key), _) => Ok((key.arn.clone(), Some(Resource::Key(key, None)))),
         (Err(Failure::Refused(_)), Reference::Key(name)) => Ok((name.arn(), None)),
         (Err(Failure::Refused(_)), Reference::Alias(_)) => Ok((String::new(), None)),
@@ -440,7 +440,7 @@ fn find_secret(call: &Call<'_>, text: &str) -> Result<(String, Option<Resource>)
     if name.name.ends_with("/*") {
         return Ok((name.arn("").trim_end_matches('-').to_owned(), None));
     }
-    let secret = look_up(call.kms, (call.caller.account, &call.region), text)?;
+    let secret = look_up(call.core, (call.caller.account, &call.region), text)?;
     if let Some(secret) = &secret {
         name = secret.record.full_name();
     }
@@ -467,7 +467,7 @@ fn find_parameter(call: &Call<'_>, text: &str) -> Result<(String, Option<Resourc
     }
     Ok((
         name.arn(),
-        Resource::with_arn(&call.kms.records, &name.arn())?,
+        Resource::with_arn(&call.core.records, &name.arn())?,
     ))
 }
 

@@ -66,7 +66,7 @@ impl Operation for AllowAccess {
             return own_access_key::change(&iam, &input.principal, Goal::Access, is_dry_run).await;
         }
         let mut change = Change::begin(iam, &input.principal, Goal::Access, is_dry_run).await?;
-        let now = call.kms.access_time().seconds();
+        let now = call.core.access_time().seconds();
         let end = input
             .duration_seconds
             .map(|seconds| UnixMillis((now + i64::from(seconds.0)) * 1000));
@@ -166,7 +166,7 @@ impl<'c> Change<'c> {
             refuse_with(KmsException::Conflict, message)
         })?;
         let mut new = old.clone();
-        new.prune(iam.call.kms.access_time());
+        new.prune(iam.call.core.access_time());
         Ok(Self {
             iam,
             owner,
@@ -188,7 +188,7 @@ impl<'c> Change<'c> {
         right: &'static Right,
         end: Option<UnixMillis>,
     ) -> Result<(), Failure> {
-        let (call, records) = (self.iam.call, &self.iam.call.kms.records);
+        let (call, records) = (self.iam.call, &self.iam.call.core.records);
         if !right.is_released() || self.owner.is_some() {
             let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
             records.require_version(
@@ -446,7 +446,7 @@ impl<'c> Change<'c> {
 
     async fn save(&self, document: Option<&str>) -> Result<(), Failure> {
         let (call, holder) = (self.iam.call, &self.holder);
-        let full_limit = access_policy_limit(&call.kms.records)?;
+        let full_limit = access_policy_limit(&call.core.records)?;
         let limit = match self.owner.is_some() && self.goal == Goal::Access {
             true => full_limit - RESERVED_CHARACTERS,
             false => full_limit,

@@ -24,7 +24,7 @@ pub(super) struct Given {
 impl Given {
     pub(super) fn to(call: &Call<'_>, caller: &Caller) -> Result<Vec<Self>, Failure> {
         let mut all = Vec::new();
-        for document in documents_of(&call.kms.records, caller)?.identity {
+        for document in documents_of(&call.core.records, caller)?.identity {
             let holder = match &document.holder {
                 Holder::User(name) => format!("user/{name}"),
                 Holder::Group(name) => format!("group/{name}"),
@@ -59,7 +59,7 @@ impl Given {
 
     pub(super) fn in_policy(call: &Call<'_>, holder: &str, policy: &AccessPolicy) -> Vec<Self> {
         let mut policy = policy.clone();
-        policy.prune(call.kms.access_time());
+        policy.prune(call.core.access_time());
         let all = policy.0.into_iter().map(|(permission, end)| Self {
             permission,
             end,

@@ -79,7 +79,7 @@ impl Holder {
         name: &str,
     ) -> Result<Option<Self>, Failure> {
         let (records, name) = (
-            &call.kms.records,
+            &call.core.records,
             EntityName::new(call.caller.account, name),
         );
         Ok(match kind {
@@ -101,7 +101,7 @@ impl Holder {
         after: Option<&Cursor>,
         limit: usize,
     ) -> Result<Listed<Self>, Failure> {
-        let (records, account) = (&call.kms.records, &call.caller.account);
+        let (records, account) = (&call.core.records, &call.caller.account);
         Ok(match kind {
             HolderType::User => records
                 .list_entities(account, after, limit)?
@@ -184,14 +184,14 @@ impl Holder {
     pub(super) fn attached_arns(&self, iam: &Iam<'_>) -> Result<Vec<String>, Failure> {
         let attached = self.policies().attached.iter();
         attached
-            .map(|policy| reference_arn(&iam.call.kms.records, &iam.home.caller, policy))
+            .map(|policy| reference_arn(&iam.call.core.records, &iam.home.caller, policy))
             .collect()
     }
 
     pub(super) fn group_names(&self, call: &Call<'_>) -> Result<Vec<String>, Failure> {
         let mut names = Vec::new();
         for id in self.group_ids() {
-            let group = call.kms.records.group_with_id(id)?;
+            let group = call.core.records.group_with_id(id)?;
             names.extend(group.map(|group| group.record.entity.name.clone()));
         }
         Ok(names)

@@ -47,14 +47,14 @@ impl<'i> Iam<'i> {
         let (own, key) = (&call.caller, call.caller.access_key_id.clone());
         let caller = match (&own.session, &own.identity) {
             (Some(session), _) => {
-                Caller::of_session(&call.kms.records, Arc::clone(session), &home)?
+                Caller::of_session(&call.core.records, Arc::clone(session), &home)?
             }
             (None, Identity::User(user)) => Some(Caller::user(Arc::clone(user), key, &home)),
             (None, Identity::Root) => Some(Caller::root(own.account, key, &home)),
             (None, _) => None,
         };
         let home = Call::new(
-            call.kms,
+            call.core,
             call.op,
             caller.ok_or_else(|| refuse(KmsException::AccessDenied))?,
             SERVICE.place.called(call.region.clone()),
@@ -72,7 +72,7 @@ impl<'i> Iam<'i> {
 
     pub(super) async fn lock(&self) -> WriteGuard {
         self.call
-            .kms
+            .core
             .locks
             .write(LOCK, &self.call.caller.account)
             .await
@@ -132,14 +132,14 @@ impl<'i> Iam<'i> {
         is_dry_run: bool,
         delegation: Option<&(dyn Fn() -> Result<(), Failure> + Sync)>,
     ) -> Result<(), Failure> {
-        let (kms, home) = (self.call.kms, &self.home);
-        let row = kms
+        let (core, home) = (self.call.core, &self.home);
+        let row = core
             .catalog
             .find(&SERVICE, &form.action)
             .ok_or(Cause::Invariant("IAM lacks an operation"))?;
-        let request_id = uuid(&*kms.env.random);
+        let request_id = uuid(&*core.env.random);
         let mut inner = Call::new(
-            kms,
+            core,
             &row.op,
             home.caller.clone(),
             home.region.clone(),

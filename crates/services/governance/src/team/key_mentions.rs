@@ -61,7 +61,7 @@ impl Mention {
                 }
             }
         }
-        let (records, account) = (&call.kms.records, &call.caller.account);
+        let (records, account) = (&call.core.records, &call.caller.account);
         let read = |after: Option<&Cursor>, limit| records.list_entities(account, after, limit);
         for policy in scan::all::<ManagedPolicyRecord>(read).await? {
             if let Some(document) = default_document(&policy) {
@@ -189,7 +189,7 @@ impl Mention {
             }
             Place::Managed(policy) => {
                 let name = EntityName::new(policy.entity.account, &policy.entity.name);
-                let policy = call.kms.records.managed_policy(&name)?;
+                let policy = call.core.records.managed_policy(&name)?;
                 policy.and_then(|policy| default_document(&policy.record).map(str::to_owned))
             }
         })

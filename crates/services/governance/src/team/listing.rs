@@ -204,7 +204,7 @@ pub(super) fn written_policies(
         }
     }
     for reference in &holder.policies().attached {
-        let policy = account_policy(&iam.call.kms.records, &iam.home.caller, reference)?;
+        let policy = account_policy(&iam.call.core.records, &iam.home.caller, reference)?;
         add(policy.name(), policy.document()?)?;
     }
     Ok((policies, statements))

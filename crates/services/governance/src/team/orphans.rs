@@ -25,7 +25,7 @@ pub(super) fn held_by(call: &Call<'_>, holder: &Holder) -> Result<Vec<HeldPermis
 
 /// Returns the permissions of the user or role with the unique ID `id`, which may be gone.
 pub(super) fn given_to(call: &Call<'_>, id: &str) -> Result<Vec<Given>, Failure> {
-    let owner = caller_with_id(call.kms, id, &call.region)?;
+    let owner = caller_with_id(call.core, id, &call.region)?;
     owner.map_or(Ok(Vec::new()), |owner| Given::to(call, &owner))
 }
 

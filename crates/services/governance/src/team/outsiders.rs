@@ -33,7 +33,7 @@ pub(super) async fn notes(
     for document in
         Requester::of_call(call)?.documents(&asset.resource.thing(), PolicyType::Resource)?
     {
-        for text in unknown_actions_in(call.kms.catalog, &document.parse()?) {
+        for text in unknown_actions_in(call.core.catalog, &document.parse()?) {
             notes.push(format!("In the policy of {name}: {text}"));
         }
     }

@@ -245,7 +245,7 @@ async fn names_after(
     prefix: &str,
     after: &str,
 ) -> Result<Vec<String>, Failure> {
-    let (records, stem) = (&call.kms.records, prefix.trim_end_matches('*'));
+    let (records, stem) = (&call.core.records, prefix.trim_end_matches('*'));
     let place = (call.caller.account, call.region.clone());
     if kind == AssetType::Secret {
         return names_with_prefix(records, &place, (stem, after), NAMES_PER_PAGE).await;
@@ -284,7 +284,7 @@ async fn denied_on(
     let mut evaluator = Evaluator::new(call, Sight::All)?;
     for action in &actions.0 {
         let action = action.as_str();
-        let is_on_resource = call.kms.catalog.rows().iter().any(|Row { op, .. }| {
+        let is_on_resource = call.core.catalog.rows().iter().any(|Row { op, .. }| {
             service == Some(op.service.name)
                 && !matches!(op.resource, ResourceKind::Account | ResourceKind::Nothing)
                 && op.actions.contains(&action)

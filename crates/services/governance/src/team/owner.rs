@@ -97,7 +97,7 @@ impl<'o> Owner<'o> {
     /// Requires that no policy restricts its sharing of any part of `scope`, which has its members.
     pub(super) async fn require_whole(&self, scope: &Scope) -> Result<(), Failure> {
         let share = Right::find(scope.kind, Some(PermissionLevel::Share))?;
-        let now = self.call.kms.access_time();
+        let now = self.call.core.access_time();
         self.require_unrestricted(scope, share, Some(now)).await
     }
 
@@ -288,7 +288,7 @@ pub(super) fn may_share(
 }
 
 fn documents(call: &Call<'_>) -> Result<Vec<Document>, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let all = documents_of(records, &*call.caller.now(records)?)?;
     let limits = all
         .boundary

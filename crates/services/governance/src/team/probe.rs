@@ -47,7 +47,7 @@ pub(super) struct Actor<'a> {
 impl<'a> Actor<'a> {
     /// Returns `None` for the ID of a group, or of a user or role that was just deleted.
     pub(super) fn with_id(call: &'a Call<'a>, id: &str) -> Result<Option<Self>, Failure> {
-        let Some(caller) = caller_with_id(call.kms, id, &call.region)? else {
+        let Some(caller) = caller_with_id(call.core, id, &call.region)? else {
             return Ok(None);
         };
         Ok(Some(Self {
@@ -81,7 +81,7 @@ impl<'a> Actor<'a> {
         for policy_type in [PolicyType::Identity, PolicyType::Boundary] {
             for document in self.documents(policy_type)? {
                 if !document.name.contains(":iam::aws:policy/") {
-                    let unknown = unknown_actions_in(self.call.kms.catalog, &document.parse()?);
+                    let unknown = unknown_actions_in(self.call.core.catalog, &document.parse()?);
                     let name = &document.name;
                     warnings.extend(unknown.iter().map(|text| format!("In {name}: {text}")));
                 }
@@ -113,15 +113,15 @@ impl<'a> Actor<'a> {
         });
         for name in BTreeSet::from_iter(named) {
             let label = format!("{start}{name}");
-            let caller = match bound(call.kms, "AWS", &label, partition)? {
+            let caller = match bound(call.core, "AWS", &label, partition)? {
                 _ if self.subject.kind == Kind::User => session(
-                    call.kms,
+                    call.core,
                     SessionOf::FederatedByUser(own.to_owned()),
                     name,
                     &call.region,
                 )?,
                 Bound::ById(_, id) => {
-                    caller_with_id(call.kms, &id, &call.region)?.filter(|it| it.unique_id() == own)
+                    caller_with_id(call.core, &id, &call.region)?.filter(|it| it.unique_id() == own)
                 }
                 Bound::AsWritten | Bound::Absent => None,
             };
@@ -149,7 +149,7 @@ impl<'a> Actor<'a> {
         while let Some(subject) = pending.pop() {
             for role in std::mem::take(&mut rest) {
                 aside().await;
-                match call.kms.records.role_with_id(&role.entity().id)? {
+                match call.core.records.role_with_id(&role.entity().id)? {
                     Some(record) if can_assume(call, &subject, &record)? => {
                         pending
                             .extend(Self::with_id(call, &role.entity().id)?.map(|it| it.subject));
@@ -216,9 +216,9 @@ impl<'a> Actor<'a> {
 
     /// Returns a denial if it may use none of the keys that `posed` needs.
     fn denial_on_keys(&self, posed: &Posed, need: &KeyNeed) -> Result<Option<Answer>, Failure> {
-        let (kms, mut denial) = (self.call.kms, None);
+        let (core, mut denial) = (self.call.core, None);
 
-        for (key, nested) in posed.on_keys(kms, need, &[])? {
+        for (key, nested) in posed.on_keys(core, need, &[])? {
             let mut answer = self.decide(&nested)?;
             if answer.level == Level::Always {
                 return Ok(None);
@@ -240,7 +240,7 @@ impl<'a> Actor<'a> {
     fn documents(&self, policy_type: PolicyType) -> Result<Vec<PolicyDocument>, Failure> {
         let posed = self.pose("", &Resource::Nothing);
         posed
-            .requester(self.call.kms)?
+            .requester(self.call.core)?
             .documents(&posed.resource.thing(), policy_type)
     }
 
@@ -250,7 +250,7 @@ impl<'a> Actor<'a> {
     }
 
     fn decide(&self, posed: &Posed) -> Result<Answer, Failure> {
-        let requester = posed.requester(self.call.kms)?;
+        let requester = posed.requester(self.call.core)?;
         let (decision, grant) = posed.decide(&requester)?;
         let (level, grant) = match decision.is_allowed() {
             true => (Level::Always, grant),

@@ -87,7 +87,7 @@ pub(super) async fn find(
             None => {}
         }
     }
-    for (relative, relation) in resource.relatives(call.kms)? {
+    for (relative, relation) in resource.relatives(call.core)? {
         let relation = match relation {
             Relation::Replica | Relation::ForeignCopy => continue,
             Relation::Version(number, alias) => format!("version {number} of {alias}"),

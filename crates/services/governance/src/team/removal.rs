@@ -175,7 +175,7 @@ impl Plan {
     /// Adds the key policies that name it and its grants in all Regions, as far as the caller may
     /// list them.
     async fn add_keys(&mut self, call: &Call<'_>, holder: &Holder) -> Result<(), Failure> {
-        let (records, account) = (&call.kms.records, call.caller.account);
+        let (records, account) = (&call.core.records, call.caller.account);
         let grantee = GrantParty::Identity(account, holder.entity().id.clone());
         let may_list_keys = may_list(call, AssetType::Key)?;
         for name in all_keys(call).await? {
@@ -291,7 +291,7 @@ async fn all_keys(call: &Call<'_>) -> Result<Vec<KeyName>, Failure> {
     let leading = [call.caller.account.as_str().as_bytes()];
     scan::all(|after, limit| {
         let listed =
-            call.kms
+            call.core
                 .records
                 .list_readable::<KeyRecord>(Table::Keys, &leading, after, limit)?;
         Ok(listed.without_versions().map(|key| KeyName::of(&key)))
@@ -301,7 +301,7 @@ async fn all_keys(call: &Call<'_>) -> Result<Vec<KeyName>, Failure> {
 
 /// Describes the policy of a key if it names `holder`, who may be its only administrator.
 fn key_policy(call: &Call<'_>, name: &KeyName, holder: &Holder) -> Result<Option<String>, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let policy = records.policy(name)?;
     // Stored policies name users and roles by their unique IDs.
     if policy.is_none_or(|policy| !policy.record.document.contains(&holder.entity().id)) {
@@ -339,7 +339,7 @@ fn require_other(call: &Call<'_>, holder: &Holder, members: &[Holder]) -> Result
 }
 
 async fn revoke(call: &Call<'_>, grant: &GrantRecord) -> Result<(), Failure> {
-    let request_id = uuid(&*call.kms.env.random);
+    let request_id = uuid(&*call.core.env.random);
     let request = Nested {
         service: "kms",
         operation: "RevokeGrant",

@@ -40,7 +40,7 @@ pub(super) fn require_endable(call: &Call<'_>) -> Result<(), Failure> {
         );
         refuse_with(KmsException::UnsupportedOperation, message)
     };
-    let records = &call.kms.records;
+    let records = &call.core.records;
     records.require_version(StoreVersion::V3, "Ending a user's role sessions", refuse)
 }
 
@@ -60,7 +60,7 @@ pub(super) async fn end_all(
     source: Source<'_>,
     id: &str,
 ) -> Result<Vec<String>, Failure> {
-    let (records, is_user) = (&call.kms.records, matches!(source, Source::User(_)));
+    let (records, is_user) = (&call.core.records, matches!(source, Source::User(_)));
     let is_possible = ended_sessions::is_possible(records)?;
     if !is_possible && !is_user {
         return Ok(vec![format!(
@@ -69,9 +69,9 @@ pub(super) async fn end_all(
         )]);
     }
     if is_possible {
-        ended_sessions::end(call.kms, &[End::all(source)]).await?;
+        ended_sessions::end(call.core, &[End::all(source)]).await?;
         if !ended_sessions::may_have_earlier_tokens(records)? {
-            return Ok(Vec::from_iter(call.kms.sessions_on_standbys()));
+            return Ok(Vec::from_iter(call.core.sessions_on_standbys()));
         }
     }
     // Only the audit log ties an earlier version's tokens to every link of their chains. An
@@ -88,7 +88,7 @@ pub(super) async fn end_all(
     });
     if is_possible {
         let found = access_key_ids.iter().map(|id| Source::EarlierSession(id));
-        ended_sessions::end(call.kms, &Vec::from_iter(found.map(End::all))).await?;
+        ended_sessions::end(call.core, &Vec::from_iter(found.map(End::all))).await?;
     } else {
         access_key_ids.insert(id.to_owned());
         earlier::end(records, &access_key_ids).await?;
@@ -104,7 +104,7 @@ pub(super) async fn end_all(
             .to_owned(),
     });
     Ok(Vec::from_iter(
-        gap.into_iter().chain(call.kms.sessions_on_standbys()),
+        gap.into_iter().chain(call.core.sessions_on_standbys()),
     ))
 }
 
@@ -114,7 +114,7 @@ pub(super) async fn end_sign_ins(
     person: &str,
     is_dry_run: bool,
 ) -> Result<Vec<String>, Failure> {
-    let (records, account) = (&call.kms.records, call.caller.account);
+    let (records, account) = (&call.core.records, call.caller.account);
     let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
     records.require_version(StoreVersion::V4, "Ending a person's sessions", refuse)?;
     let source = Source::Person(account, person);
@@ -126,12 +126,12 @@ pub(super) async fn end_sign_ins(
         return Ok(Vec::new());
     }
     if ended_sessions::is_possible(records)? {
-        ended_sessions::end(call.kms, &[End::all(source)]).await?;
+        ended_sessions::end(call.core, &[End::all(source)]).await?;
     } else {
         let origin = earlier::origin_of_person(records, account, person)?;
         earlier::end(records, &[origin].into()).await?;
     }
-    Ok(Vec::from_iter(call.kms.sessions_on_standbys()))
+    Ok(Vec::from_iter(call.core.sessions_on_standbys()))
 }
 
 /// Ends the sessions that `members` could not start again, and those that these started. Call it
@@ -153,8 +153,8 @@ pub(super) async fn end_disallowed(
 
 async fn narrow(call: &Call<'_>, members: &[Holder]) -> Result<Vec<String>, Failure> {
     let roles = roles_within_reach(call, members).await?;
-    if !ended_sessions::is_possible(&call.kms.records)? {
-        let latest = iso8601(call.kms.env.clock.now().plus(ROLE_SESSION_MAX));
+    if !ended_sessions::is_possible(&call.core.records)? {
+        let latest = iso8601(call.core.env.clock.now().plus(ROLE_SESSION_MAX));
         return Ok(Vec::from_iter((!roles.is_empty()).then(|| {
             format!(
                 "Role sessions that are already open may stay valid until {latest}, {UNFINALIZED}, \
@@ -168,8 +168,8 @@ async fn narrow(call: &Call<'_>, members: &[Holder]) -> Result<Vec<String>, Fail
             ends.push(End::except(source, rights(call, member, &roles).await?));
         }
     }
-    ended_sessions::end(call.kms, &ends).await?;
-    Ok(Vec::from_iter(call.kms.sessions_on_standbys()))
+    ended_sessions::end(call.core, &ends).await?;
+    Ok(Vec::from_iter(call.core.sessions_on_standbys()))
 }
 
 /// Makes a `change` that gives `member` more policies. If one of them denies it a session that it
@@ -218,7 +218,7 @@ async fn roles_within_reach(
     call: &Call<'_>,
     members: &[Holder],
 ) -> Result<Vec<Arc<Role>>, Failure> {
-    let (records, account) = (&call.kms.records, call.caller.account);
+    let (records, account) = (&call.core.records, call.caller.account);
     // Stored policies name users and roles by their unique IDs.
     let ids = members.iter().map(|member| member.entity().id.as_str());
     let names = Vec::from_iter(ids.chain([account.as_str(), "*"]));

@@ -83,7 +83,7 @@ pub(super) async fn restriction(
     // and the guardrail then judge the recipient, but the owner's own policies do not.
     let service = scope.pattern.split(':').nth(2).unwrap_or_default();
     let through_service = |key: &str| {
-        route_values(call.kms.catalog, Some(service), &call.region, key)
+        route_values(call.core.catalog, Some(service), &call.region, key)
             .filter(|_| !key.starts_with("kms:encryptioncontext"))
             .or_else(|| stated(key))
     };

@@ -62,7 +62,7 @@ impl Team {
     /// Returns the output, or the exception and its message.
     async fn call(&self, caller: &Caller, action: &str, input: Value) -> Result<Value, String> {
         let (service, operation) = action.split_once(':').unwrap_or(("strongroom", action));
-        let service = self.bench.kms.catalog.definition(service).unwrap().service;
+        let service = self.bench.core.catalog.definition(service).unwrap().service;
         let result =
             Box::pin(
                 self.bench
@@ -129,7 +129,7 @@ impl Team {
     fn is_valid(&self, session: &SessionRecord) -> bool {
         let session = Arc::new(Session::new(session.clone()).unwrap());
         let region = "us-east-1".parse().unwrap();
-        let caller = Caller::of_session(&self.bench.kms.records, session, &region);
+        let caller = Caller::of_session(&self.bench.core.records, session, &region);
         caller.unwrap().is_some()
     }
 
@@ -577,7 +577,7 @@ async fn removing_a_user_ends_the_sessions_that_an_earlier_version_issued() {
     let sessions = [direct, named_after_id, chained, late, other];
     let validity = || sessions.each_ref().map(|session| team.is_valid(session));
     let (root, input) = (team.bench.root(), json!({"Principal": "dave"}));
-    let (records, before) = (&team.bench.kms.records, team.dave().await);
+    let (records, before) = (&team.bench.core.records, team.dave().await);
     for next in [StoreVersion::V2, StoreVersion::V3] {
         let refused = team.call(&root, "RemovePrincipal", input.clone()).await;
         check(&refused.unwrap_err(), "`strongroom upgrade finalize`");

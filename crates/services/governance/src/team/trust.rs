@@ -107,7 +107,7 @@ pub(super) fn describe(call: &Call<'_>, holder: &Holder) -> Result<Vec<String>, 
         return Ok(found);
     };
     let stored = Policy::parse_kept(&role.trust, Grammar::Trust).map_err(|_| Unreadable)?;
-    let policy = show(&call.kms.records, &stored, PARTITION)?;
+    let policy = show(&call.core.records, &stored, PARTITION)?;
     for statement in policy
         .statements()
         .iter()
@@ -147,9 +147,9 @@ fn principal_name(principal: &Principal) -> Option<String> {
 /// Returns the host of the named provider, or of the only one that can be meant.
 fn provider(call: &Call<'_>, trust: &RoleTrust) -> Result<String, Failure> {
     let mut hosts = Vec::new();
-    for host in call.kms.provider_hosts()? {
+    for host in call.core.provider_hosts()? {
         let registered = call
-            .kms
+            .core
             .records
             .oidc_provider(&call.caller.account, &host)?;
         if registered.is_none_or(|registered| !registered.record.is_deleted) {

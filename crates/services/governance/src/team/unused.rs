@@ -50,14 +50,14 @@ impl Operation for ListUnusedAccess {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListUnusedAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let (iam, account, clock) = (Iam::new(call)?, call.caller.account, &call.kms.env.clock);
+        let (iam, account, clock) = (Iam::new(call)?, call.caller.account, &call.core.env.clock);
         iam.require(
             "iam:GetAccountAuthorizationDetails",
             &Thing::Own("*", &[]),
             "*",
         )?;
         let marker = input.marker.clone();
-        let marker = marker.unwrap_or_else(|| Marker::from(uuid(&*call.kms.env.random)));
+        let marker = marker.unwrap_or_else(|| Marker::from(uuid(&*call.core.env.random)));
         let asked = (
             &call.caller.user_id,
             call.region.as_str(),
@@ -65,7 +65,7 @@ impl Operation for ListUnusedAccess {
             input.start_time,
         );
         let question = format!("{asked:?} {}", marker.as_str());
-        let reviews = call.kms.extensions.get::<Reviews>();
+        let reviews = call.core.extensions.get::<Reviews>();
         let mut review = match reviews.take(account, &question, clock.monotonic())? {
             Some(review) => review,
             None => Review::begin(&iam, input).await?,

@@ -113,7 +113,7 @@ impl<'c> Check<'c> {
             iam,
             evaluator: Evaluator::new(call, Sight::All)?,
             goal,
-            start: call.kms.env.clock.monotonic(),
+            start: call.core.env.clock.monotonic(),
             problems: BTreeSet::new(),
         })
     }
@@ -247,7 +247,7 @@ impl<'c> Check<'c> {
     }
 
     fn must_stop(&mut self) -> bool {
-        let now = self.iam.call.kms.env.clock.monotonic();
+        let now = self.iam.call.core.env.clock.monotonic();
         let must_stop = now.since(self.start) > DURATION_MAX || self.problems.len() >= PROBLEMS_MAX;
         if must_stop {
             self.problems.insert(

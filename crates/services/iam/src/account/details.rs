@@ -91,7 +91,7 @@ fn group_names(call: &Call<'_>, user: &UserRecord) -> Result<GroupNameListType, 
     let mut names = Vec::with_capacity(user.group_ids.len());
     for id in &user.group_ids {
         let group = call
-            .kms
+            .core
             .records
             .group_with_id(id)?
             .ok_or(Cause::Inconsistent("a user's group is missing"))?;

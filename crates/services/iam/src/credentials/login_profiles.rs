@@ -40,7 +40,7 @@ fn shown(user: &UserRecord, profile: &LoginProfileRecord) -> LoginProfile {
 
 /// The password of a user. Errors: NoSuchEntity.
 fn profile(call: &Call<'_>, user: &UserRecord) -> Result<Stored<LoginProfileRecord>, Failure> {
-    let profile = call.kms.records.login_profile(&user.entity.id)?;
+    let profile = call.core.records.login_profile(&user.entity.id)?;
     profile.ok_or_else(|| {
         let text = text::no_such_login_profile(&user.entity.name);
         refuse_with(QueryException::NoSuchEntity, text)
@@ -52,7 +52,7 @@ fn replace(call: &Call<'_>, profile: &mut LoginProfileRecord, password: Password
     let old = std::mem::replace(&mut profile.password, password);
     profile.earlier.insert(0, old);
     profile.earlier.truncate(EARLIER_MAX);
-    profile.changed = call.kms.env.clock.now().into();
+    profile.changed = call.core.env.clock.now().into();
     (profile.wrong_passwords, profile.paused_until) = (None, None);
 }
 
@@ -85,11 +85,11 @@ impl Operation for CreateLoginProfile {
         let password = passwords::hashed(request.env(), password).await?;
         let (_turn, request) = in_turn(request).await?;
         let user = user(call, input.user_name.as_ref())?;
-        if call.kms.records.login_profile(&user.entity.id)?.is_some() {
+        if call.core.records.login_profile(&user.entity.id)?.is_some() {
             let text = text::login_profile_exists(&user.entity.name);
             return Err(refuse_with(QueryException::EntityAlreadyExists, text));
         }
-        let now = call.kms.env.clock.now().into();
+        let now = call.core.env.clock.now().into();
         let profile = LoginProfileRecord {
             user: user.entity.id.clone(),
             created: now,
@@ -238,9 +238,9 @@ async fn require_old_password(
     seen: &Stored<LoginProfileRecord>,
     PasswordType(old): &PasswordType,
 ) -> Result<(), Failure> {
-    let (kms, profile) = (call.kms, &seen.record);
+    let (core, profile) = (call.core, &seen.record);
     let wrong = || refuse_with(QueryException::AccessDenied, text::WRONG_OLD_PASSWORD);
-    let now = kms.env.clock.now();
+    let now = core.env.clock.now();
     if profile.paused_until.is_some_and(|until| now < until.into()) {
         return Err(wrong());
     }
@@ -255,7 +255,7 @@ async fn require_old_password(
         ..profile.clone()
     };
     let changes = Changes::default().put_login_profile(Expect::At(seen.version), &record);
-    kms.records.commit(changes).await?;
+    core.records.commit(changes).await?;
     Err(wrong())
 }
 

@@ -48,7 +48,9 @@ impl Owner {
         &self,
         call: &Call<'_>,
     ) -> Result<Vec<Stored<SigningCertificateRecord>>, Failure> {
-        call.kms.records.signing_certificates(self.in_records(call))
+        call.core
+            .records
+            .signing_certificates(self.in_records(call))
     }
 
     /// As records of certificates name it.
@@ -85,7 +87,7 @@ fn shown(owner: &Owner, record: &SigningCertificateRecord) -> SigningCertificate
 /// Whether the root of the caller's account has any.
 pub(crate) fn root_has_any(call: &Call<'_>) -> Result<bool, Failure> {
     let root = call.caller.account.as_str();
-    Ok(!call.kms.records.signing_certificates(root)?.is_empty())
+    Ok(!call.core.records.signing_certificates(root)?.is_empty())
 }
 
 /// The DER of a certificate in PEM that is valid at `now`. Errors: MalformedCertificate.
@@ -127,7 +129,7 @@ impl Operation for UploadSigningCertificate {
     ) -> Result<UploadSigningCertificateResponse, Failure> {
         let (_turn, request) = in_turn(request).await?;
         let (call, input) = (request.call(), request.input());
-        let now = call.kms.env.clock.now();
+        let now = call.core.env.clock.now();
         let body = input.certificate_body.as_str();
         let der = read(body, now)?;
         let owner = Owner::find(call, input.user_name.as_ref())?;
@@ -143,7 +145,7 @@ impl Operation for UploadSigningCertificate {
         require_unique_for_kmip(call, &owner, &der).await?;
         let record = SigningCertificateRecord {
             owner: owner.in_records(call).to_owned(),
-            id: new_id(&call.kms.env),
+            id: new_id(&call.core.env),
             body: body.to_owned(),
             inactive: false,
             uploaded: now.into(),
@@ -169,7 +171,7 @@ async fn require_unique_for_kmip(
     let Owner::User(user) = owner else {
         return Ok(());
     };
-    let (records, tags) = (&call.kms.records, &user.record.tags);
+    let (records, tags) = (&call.core.records, &user.record.tags);
     let is_client = tags
         .iter()
         .any(|tag| tag.key.eq_ignore_ascii_case(SPACE_TAG));
@@ -243,7 +245,7 @@ impl Operation for UpdateSigningCertificate {
         one.record.inactive = input.status != wire::StatusType::Active;
         // Only deactivation may use the store's reserve.
         if !one.record.inactive {
-            call.kms.check_room()?;
+            call.core.check_room()?;
         }
         let expect = Expect::At(one.version);
         request

@@ -46,7 +46,7 @@ fn find(
 ) -> Result<(UserRecord, Stored<SshPublicKeyRecord>), Failure> {
     let user = user(call, Some(name))?;
     let mut keys = call
-        .kms
+        .core
         .records
         .ssh_public_keys(&user.entity.id)?
         .into_iter();
@@ -97,7 +97,7 @@ impl Operation for UploadSshPublicKey {
         let body = input.ssh_public_key_body.as_str().trim();
         let invalid = || refuse_with(QueryException::InvalidPublicKey, text::INVALID_PUBLIC_KEY);
         let key = ssh_format::read(body).ok_or_else(invalid)?;
-        let known = call.kms.records.ssh_public_keys(&user.entity.id)?;
+        let known = call.core.records.ssh_public_keys(&user.entity.id)?;
         if known.iter().any(|known| known.record.key == key) {
             let text = text::DUPLICATE_PUBLIC_KEY;
             return Err(refuse_with(QueryException::DuplicateSshPublicKey, text));
@@ -107,11 +107,11 @@ impl Operation for UploadSshPublicKey {
         }
         let record = SshPublicKeyRecord {
             user: user.entity.id.clone(),
-            id: new_unique_id(&call.kms.env, ID_PREFIX),
+            id: new_unique_id(&call.core.env, ID_PREFIX),
             body: body.to_owned(),
             key,
             inactive: false,
-            uploaded: call.kms.env.clock.now().into(),
+            uploaded: call.core.env.clock.now().into(),
         };
         let encoding = match ssh_format::is_ssh(body) {
             true => EncodingType::Ssh,
@@ -162,7 +162,7 @@ impl Operation for ListSshPublicKeys {
     async fn run(request: Authorized<'_, Self>) -> Result<ListSSHPublicKeysResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let user = user(call, input.user_name.as_ref())?;
-        let keys = call.kms.records.ssh_public_keys(&user.entity.id)?;
+        let keys = call.core.records.ssh_public_keys(&user.entity.id)?;
         let page = pages::of_list(input, keys, |key| {
             pages::oldest_first(key.record.uploaded, &key.record.id)
         })?;
@@ -198,7 +198,7 @@ impl Operation for UpdateSshPublicKey {
         key.record.inactive = input.status != StatusType::Active;
         // Only deactivation may use the store's reserve.
         if !key.record.inactive {
-            request.kms().check_room()?;
+            request.core().check_room()?;
         }
         let expect = Expect::At(key.version);
         request

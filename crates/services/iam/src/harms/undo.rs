@@ -65,7 +65,7 @@ pub(super) fn of_change(subject: &Subject<'_>) -> Option<String> {
 pub(super) fn former_trust(subject: &Subject<'_>) -> Option<String> {
     let name = subject.parameter("roleName")?;
     let entity = EntityName::new(subject.record.account, name);
-    let policy = match subject.kms?.records.role(&entity).ok()? {
+    let policy = match subject.core?.records.role(&entity).ok()? {
         Some(role) => subject.shown_policy(&role.record.trust, Grammar::Trust)?,
         None => CLOSED_TRUST.to_owned(),
     };
@@ -85,7 +85,7 @@ pub(super) fn holder<'s>(subject: &'s Subject<'_>) -> (&'static str, &'s str) {
 fn former_version(subject: &Subject<'_>) -> Option<String> {
     let arn = subject.parameter("policyArn")?;
     let name = EntityName::new(subject.record.account, arn.rsplit('/').next()?);
-    let policy = subject.kms?.records.managed_policy(&name).ok()??;
+    let policy = subject.core?.records.managed_policy(&name).ok()??;
     let version = format!("v{}", policy.record.default_version);
     let options = [("policy-arn", arn), ("version-id", version.as_str())];
     Some(subject.aws("iam set-default-policy-version", &options))
@@ -94,7 +94,7 @@ fn former_version(subject: &Subject<'_>) -> Option<String> {
 fn former_name(subject: &Subject<'_>) -> Option<String> {
     let name = subject.parameter("userName")?;
     let entity = EntityName::new(subject.record.account, name);
-    let user = subject.kms?.records.user(&entity).ok()??;
+    let user = subject.core?.records.user(&entity).ok()??;
     let options = [
         (
             "user-name",

@@ -349,7 +349,7 @@ fn admin() -> PolicyReference {
 
 /// A session of the role that is limited by the policy.
 fn limited_session(bench: &Bench, role: &str) -> Caller {
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let place = EntityName::new(ACCOUNT.parse().unwrap(), role);
     let role = records.role(&place).unwrap().unwrap();
     let of = SessionOf::Role(role.record.entity.id.clone());
@@ -533,7 +533,7 @@ async fn a_policy_is_not_deleted_while_it_is_being_attached() {
 async fn an_account_has_so_many_policies_and_no_more() {
     let bench = Bench::new().await;
     create(&bench, ALLOWS).await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let place = EntityName::new(ACCOUNT.parse().unwrap(), "power");
     let known = records.managed_policy(&place).unwrap().unwrap();
     for number in 1..ManagedPolicyRecord::PER_ACCOUNT_MAX {

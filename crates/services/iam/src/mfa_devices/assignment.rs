@@ -54,7 +54,7 @@ impl Operation for EnableMFADevice {
         let mut record = synchronized(call, &device, codes).await?;
         record.holder = Some(DeviceHolderRecord {
             user: user.entity.id.clone(),
-            since: call.kms.env.clock.now().into(),
+            since: call.core.env.clock.now().into(),
         });
         let changes = Changes::default().put_mfa_device(Expect::At(device.version), &record);
         let changes = changes.hold_mfa_device(&user.entity.id, &record);
@@ -76,10 +76,10 @@ async fn synchronized(
     if !is_held {
         (record.wrong_codes, record.paused_until) = (0, None);
     }
-    match second_factors::judge(call.kms, &record, shown).await? {
+    match second_factors::judge(call.core, &record, shown).await? {
         Judged::Right(record) => return Ok(record),
         Judged::Wrong(record) if is_held => {
-            second_factors::store(call.kms, device.version, &record).await?;
+            second_factors::store(call.core, device.version, &record).await?;
         }
         Judged::Wrong(_) | Judged::Paused => {}
     }

@@ -108,7 +108,7 @@ impl Operation for GetMFADevice {
 
 fn holder(call: &Call<'_>, device: &MfaDeviceRecord) -> Result<Option<Arc<User>>, Failure> {
     match &device.holder {
-        Some(holder) => call.kms.records.user_with_id(&holder.user),
+        Some(holder) => call.core.records.user_with_id(&holder.user),
         None => Ok(None),
     }
 }

@@ -51,28 +51,28 @@ impl Operation for CreateVirtualMFADevice {
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateVirtualMFADeviceResponse, Failure> {
         let (_turn, request) = in_turn(request).await?;
-        let _making = request.kms().making_token();
+        let _making = request.core().making_token();
         let (call, input) = (request.call(), request.input());
         let (account, short_name) = (call.caller.account, input.virtual_mfa_device_name.as_str());
         let name = format!("{}{short_name}", path(input));
         let place = DeviceName { account, name };
         let number = second_factors::serial_number(call.caller.partition(), &place);
         require_short(&number, short_name)?;
-        if call.kms.records.mfa_device(&place)?.is_some() {
+        if call.core.records.mfa_device(&place)?.is_some() {
             return Err(refuse_with(
                 QueryException::EntityAlreadyExists,
                 text::EXISTS,
             ));
         }
-        if call.kms.records.count_mfa_devices(&account).await? >= DEVICES_PER_ACCOUNT_MAX {
+        if call.core.records.count_mfa_devices(&account).await? >= DEVICES_PER_ACCOUNT_MAX {
             let quota = "VirtualMFADevicesPerAccount";
             return Err(over_quota(quota, DEVICES_PER_ACCOUNT_MAX));
         }
-        let made = second_factors::new_seed(call.kms, identity(&place).as_bytes()).await?;
+        let made = second_factors::new_seed(call.core, identity(&place).as_bytes()).await?;
         let device = MfaDeviceRecord {
             account,
             name: place.name,
-            created: call.kms.env.clock.now().into(),
+            created: call.core.env.clock.now().into(),
             token: made.token,
             tags: tags::records(input.tags.as_ref()),
             holder: None,

@@ -68,7 +68,7 @@ impl Operation for CreateProvider {
         let (_turn, request) = in_turn(request).await?;
         let (call, input) = (request.call(), request.input());
         let (account, host) = (call.caller.account, host_of(input.url.as_str()));
-        let known = call.kms.records.oidc_provider(&account, host)?;
+        let known = call.core.records.oidc_provider(&account, host)?;
         let expect = match known {
             None => Expect::Absent,
             Some(known) if known.record.is_deleted => Expect::At(known.version),
@@ -81,8 +81,8 @@ impl Operation for CreateProvider {
         if record.client_ids.len() > AUDIENCES_MAX {
             return Err(over_quota(text::CLIENT_IDS_QUOTA, AUDIENCES_MAX));
         }
-        let max = quotas::iam::most(call.kms.quotas(), text::PROVIDERS_QUOTA);
-        if providers_of(&call.kms.records, &account).await?.len() >= max {
+        let max = quotas::iam::most(call.core.quotas(), text::PROVIDERS_QUOTA);
+        if providers_of(&call.core.records, &account).await?.len() >= max {
             return Err(over_quota(text::PROVIDERS_QUOTA, max));
         }
         let answer = CreateOpenIDConnectProviderResponse {
@@ -100,7 +100,7 @@ fn new_record(call: &Call<'_>, input: &CreateOpenIDConnectProviderRequest) -> Oi
     let mut record = OidcProviderRecord {
         account: call.caller.account,
         host: host_of(input.url.as_str()).to_owned(),
-        created: call.kms.env.clock.now().into(),
+        created: call.core.env.clock.now().into(),
         client_ids: Vec::new(),
         thumbprints: thumbprints(input),
         tags: tags::records(input.tags.as_ref()),
@@ -168,7 +168,7 @@ impl Operation for ListProviders {
         request: Authorized<'_, Self>,
     ) -> Result<ListOpenIDConnectProvidersResponse, Failure> {
         let call = request.call();
-        let records = providers_of(&call.kms.records, &call.caller.account).await?;
+        let records = providers_of(&call.core.records, &call.caller.account).await?;
         let mut arns: Vec<String> = records
             .iter()
             .map(|record| arn(call, &record.host))
@@ -217,10 +217,10 @@ impl Operation for DeleteProvider {
 /// What ends the provider for the caller's account; nothing if it has ended.
 fn deletion(call: &Call<'_>, host: &str) -> Result<Option<Changes>, Failure> {
     let account = call.caller.account;
-    let known = call.kms.records.oidc_provider(&account, host)?;
+    let known = call.core.records.oidc_provider(&account, host)?;
     // What was deleted stays so when the configuration gets it back.
     let expect = match &known {
-        None if !call.kms.provider_hosts()?.iter().any(|it| it == host) => return Ok(None),
+        None if !call.core.provider_hosts()?.iter().any(|it| it == host) => return Ok(None),
         None => Expect::Absent,
         Some(known) if known.record.is_deleted => return Ok(None),
         Some(known) => Expect::At(known.version),
@@ -228,7 +228,7 @@ fn deletion(call: &Call<'_>, host: &str) -> Result<Option<Changes>, Failure> {
     let record = OidcProviderRecord {
         account,
         host: host.to_owned(),
-        created: call.kms.env.clock.now().into(),
+        created: call.core.env.clock.now().into(),
         client_ids: Vec::new(),
         thumbprints: Vec::new(),
         tags: Vec::new(),

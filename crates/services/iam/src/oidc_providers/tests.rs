@@ -202,7 +202,7 @@ async fn what_cannot_be_is_refused_in_awss_words() {
 async fn deletion_ends_what_the_configuration_has() {
     let bench = Bench::new().await;
     let providers = oidc::providers(&[Signer::es256().jwk("k1")]);
-    let configured = &bench.kms.settings.identity_providers;
+    let configured = &bench.core.settings.identity_providers;
     configured.store(Arc::new(providers));
     let listed = done(&bench, "ListOpenIDConnectProviders", &[]).await;
     assert_eq!(listed.all("Arn"), [""; 0]);
@@ -211,7 +211,7 @@ async fn deletion_ends_what_the_configuration_has() {
     let account = "000000000000".parse().unwrap();
     for _ in 0..2 {
         done(&bench, "DeleteOpenIDConnectProvider", &by_arn).await;
-        let known = bench.kms.records.oidc_provider(&account, oidc::HOST);
+        let known = bench.core.records.oidc_provider(&account, oidc::HOST);
         assert!(known.unwrap().unwrap().record.is_deleted);
         assert!(
             call(&bench, "GetOpenIDConnectProvider", &by_arn)
@@ -239,7 +239,7 @@ async fn a_deletion_outlives_the_configuration() {
     let account = "000000000000".parse().unwrap();
     for _ in 0..2 {
         done(&bench, "DeleteOpenIDConnectProvider", &by_arn).await;
-        let known = bench.kms.records.oidc_provider(&account, oidc::HOST);
+        let known = bench.core.records.oidc_provider(&account, oidc::HOST);
         assert!(known.unwrap().unwrap().record.is_deleted);
     }
 }

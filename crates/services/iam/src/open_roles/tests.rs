@@ -24,8 +24,8 @@ async fn store_open_role(bench: &Bench, name: &str) {
 }
 
 async fn findings(bench: &Bench) -> Vec<Finding> {
-    report(&bench.kms).await.unwrap();
-    let mut findings = bench.kms.health.findings();
+    report(&bench.core).await.unwrap();
+    let mut findings = bench.core.health.findings();
     findings.retain(|finding| finding.condition == Condition::RoleTrustOpen);
     findings
 }

@@ -138,7 +138,7 @@ impl Set {
     }
 
     fn guardrail_of(&mut self, call: &Call<'_>) -> Result<(), Failure> {
-        let account = call.kms.records.account(&call.caller.account)?;
+        let account = call.core.records.account(&call.caller.account)?;
         if let Some(document) = account.and_then(|stored| stored.record.guardrail) {
             let policy =
                 Policy::parse_kept(&document, Grammar::Identity).map_err(|_| Unreadable)?;
@@ -234,7 +234,7 @@ fn documents_at(call: &Call<'_>, arn: &str) -> Result<Policies<Document>, Failur
     let parsed: Arn = arn.parse().map_err(|_| unclear())?;
     let (kind, path) = parsed.resource().split_once('/').ok_or_else(unclear)?;
     let (_, name) = path.rsplit_once('/').unwrap_or(("", path));
-    let (records, caller) = (&call.kms.records, &call.caller);
+    let (records, caller) = (&call.core.records, &call.caller);
     let place = EntityName::new(caller.account, name);
     let partition = caller.partition();
     let absent = || refuse_with(QueryException::NoSuchEntity, text::UNKNOWN_PRINCIPAL);

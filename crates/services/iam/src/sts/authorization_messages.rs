@@ -28,7 +28,7 @@ impl Operation for DecodeAuthorizationMessage {
             super::require_long_term(caller, "DecodeAuthorizationMessage")?;
         }
         let message = request.input().encoded_message.as_str();
-        let denial = request.kms().records.decode_denial(message);
+        let denial = request.core().records.decode_denial(message);
         let denial = denial.filter(|denial| denial.account == caller.account);
         let denial = denial.ok_or_else(|| {
             let text = text::INVALID_AUTHORIZATION_MESSAGE;

@@ -48,7 +48,7 @@ impl Operation for GetAccessKeyInfo {
             super::require_long_term(caller, "GetAccessKeyInfo")?;
         }
         let id = request.input().access_key_id.as_str();
-        let account = access_key_ids::account_of(request.kms(), id)?
+        let account = access_key_ids::account_of(request.core(), id)?
             .ok_or_else(|| refuse_with(QueryException::Validation, text::unknown_access_key(id)))?;
         Ok(GetAccessKeyInfoResponse {
             account: Some(account.as_str().into()),

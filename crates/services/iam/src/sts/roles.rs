@@ -58,7 +58,7 @@ impl Operation for AssumeRole {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<AssumeRoleResponse, Failure> {
-        let (kms, caller, input) = (request.kms(), request.caller(), request.input());
+        let (core, caller, input) = (request.core(), request.caller(), request.input());
         // CAP: rights come before what the session is to be like.
         check(input)?;
         let role = request.role()?;
@@ -67,7 +67,7 @@ impl Operation for AssumeRole {
         let source_identity = source_identity(input, caller)?;
         let (limits, account) = (requested_limits(input), role.record.entity.account);
         let packed = limits.packed_size(&tags.tags)?;
-        let limits = limits.resolve(&kms.records, caller.partition(), &account)?;
+        let limits = limits.resolve(&core.records, caller.partition(), &account)?;
         let name = input.role_session_name.as_str();
         let session = NewSession {
             source_identity: source_identity.clone(),

@@ -105,13 +105,13 @@ pub(super) async fn begin<O: Operation>(
     session: NewSession,
     token_size_min: Option<MinimumSessionTokenSizeType>,
 ) -> Result<Credentials, Failure> {
-    let (kms, input) = (request.kms(), request.input());
-    let _making = kms.making_token();
-    let access_key_id = access_key_ids::generate(&kms.env, TEMPORARY_PREFIX, &session.account);
-    let made = new_secret(&kms.key_process, &session.account, &access_key_id).await?;
-    let issued = kms.env.clock.now();
+    let (core, input) = (request.core(), request.input());
+    let _making = core.making_token();
+    let access_key_id = access_key_ids::generate(&core.env, TEMPORARY_PREFIX, &session.account);
+    let made = new_secret(&core.key_process, &session.account, &access_key_id).await?;
+    let issued = core.env.clock.now();
     let sources = sources_for(
-        &kms.records,
+        &core.records,
         request.caller(),
         request.call().web_identity.get().map(|who| &**who),
         &session.of,
@@ -133,7 +133,7 @@ pub(super) async fn begin<O: Operation>(
         .get()
         .and_then(|who| who.person())
     {
-        Some(person) => Some(origin_of_person(&kms.records, session.account, person)?),
+        Some(person) => Some(origin_of_person(&core.records, session.account, person)?),
         None => request.caller().origin().map(str::to_owned),
     };
     let mut record = SessionRecord {
@@ -164,7 +164,7 @@ pub(super) async fn begin<O: Operation>(
         role: session.role,
         claims: session.claims,
         padding: None,
-        domain_lead_millis: (kms.differing_clocks())
+        domain_lead_millis: (core.differing_clocks())
             .filter(|clocks| clocks.domain > clocks.system)
             .map(|clocks| clocks.domain.0.saturating_sub(clocks.system.0)),
         root_resets: recovery::resets_for_session(request.call())?,
@@ -173,15 +173,15 @@ pub(super) async fn begin<O: Operation>(
     if let (Some(_), Some(person)) = (request.call().web_identity.get(), record.person.as_deref()) {
         request.call().note_additional(STARTED_BY, person.into());
     }
-    kms.signers
-        .note_session(kms, &record, "sts", &request.call().region);
-    let mut sealed = kms.records.seal_session(&record);
+    core.signers
+        .note_session(core, &record, "sts", &request.call().region);
+    let mut sealed = core.records.seal_session(&record);
     let characters = token_size_min.map_or(0, |size| usize::try_from(size.0).unwrap_or(0));
     // Base64 turns three bytes into four characters.
     let missing = (characters.div_ceil(4) * 3).saturating_sub(sealed.len());
     if missing > 0 {
         record.padding = Some(" ".repeat(missing));
-        sealed = kms.records.seal_session(&record);
+        sealed = core.records.seal_session(&record);
     }
     let token = STANDARD.encode(sealed);
     Ok(Credentials {

@@ -601,7 +601,7 @@ async fn sessions_begun_before_a_time_can_be_revoked() {
     let old = assume(&bench, &dave, ROLE, &[]).await.unwrap();
     bench.clock.run(Duration::from_secs(60));
     let revoke = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"},{"Effect":"Deny","Action":"*","Resource":"*","Condition":{"DateLessThan":{"aws:TokenIssueTime":"2027-01-15T08:00:30Z"}}}]}"#;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let name = EntityName::new(OWN.parse().unwrap(), "reader");
     let found = records.role(&name).unwrap().unwrap();
     let mut record = found.record.clone();
@@ -710,7 +710,7 @@ async fn sessions_of_a_deleted_user_end_with_it() {
     let federated = federated.unwrap();
     session(&bench, &own).await;
     session(&bench, &federated).await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let found = records.user(&EntityName::new(OWN.parse().unwrap(), "dave"));
     let found = found.unwrap().unwrap();
     let reference = records.reference_version(DAVE).unwrap();
@@ -779,7 +779,7 @@ async fn tokens_of_identity_providers_begin_sessions_as_trust_policies_say() {
     let bench = Bench::new().await;
     let signer = Signer::es256();
     let providers = Arc::new(oidc::providers(&[signer.jwk("k1")]));
-    bench.kms.settings.identity_providers.store(providers);
+    bench.core.settings.identity_providers.store(providers);
     let arn = format!("arn:aws:iam::{OWN}:oidc-provider/{}", oidc::HOST);
     let elsewhere = format!("arn:aws:iam::{OTHER}:oidc-provider/{}", oidc::HOST);
     let is_user = r#"{"StringEquals":{"idp.example.com/realm:sub":"user:1","idp.example.com/realm:aud":"sts.example.com"}}"#;
@@ -876,7 +876,7 @@ async fn a_deny_on_a_tag_applies_in_every_claim_format() {
 
     let (bench, signer) = (Bench::new().await, Signer::es256());
     let providers = Arc::new(oidc::providers(&[signer.jwk("k1")]));
-    bench.kms.settings.identity_providers.store(providers);
+    bench.core.settings.identity_providers.store(providers);
     let policy = trust(
         r#"{"Effect":"Allow","Action":"*","Resource":"*"},
            {"Effect":"Deny","Action":"*","Resource":"*",

@@ -99,7 +99,7 @@ impl Operation for GetFederationToken {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetFederationTokenResponse, Failure> {
-        let (kms, caller, input) = (request.kms(), request.caller(), request.input());
+        let (core, caller, input) = (request.core(), request.caller(), request.input());
         require_long_term(caller, "GetFederationToken")?;
         requested_tags(input).check()?;
         requested_limits(input).check()?;
@@ -118,7 +118,7 @@ impl Operation for GetFederationToken {
             name: name.to_owned(),
             seconds: seconds(caller, input.duration_seconds),
             // Without session policies nothing passes them.
-            limits: Some(limits.resolve(&kms.records, partition, &caller.account)?),
+            limits: Some(limits.resolve(&core.records, partition, &caller.account)?),
             tags,
             source_identity: None,
             provider: None,

@@ -53,13 +53,13 @@ impl Operation for AssumeRoleWithWebIdentity {
         input: &AssumeRoleWithWebIdentityRequest,
     ) -> Result<(), Failure> {
         let token = input.web_identity_token.0.expose();
-        call.kms.refresh_provider_of(token).await
+        call.core.refresh_provider_of(token).await
     }
 
     async fn run(
         request: Authorized<'_, Self>,
     ) -> Result<AssumeRoleWithWebIdentityResponse, Failure> {
-        let (kms, call, input) = (request.kms(), request.call(), request.input());
+        let (core, call, input) = (request.core(), request.call(), request.input());
         let (role, partition) = (request.role()?, call.caller.partition());
         let who = call.web_identity.get();
         let who = who.ok_or_else(|| refuse(QueryException::InvalidIdentityToken))?;
@@ -74,7 +74,7 @@ impl Operation for AssumeRoleWithWebIdentity {
         let tags = requested_tags.inheriting(&call.caller)?;
         let (limits, account) = (requested_limits(input), role.record.entity.account);
         let packed = limits.packed_size(&tags.tags)?;
-        let limits = limits.resolve(&kms.records, partition, &account)?;
+        let limits = limits.resolve(&core.records, partition, &account)?;
         let source = who.source_identity.as_ref();
         let session = NewSession {
             source_identity: source.map(|source| source.as_str().to_owned()),

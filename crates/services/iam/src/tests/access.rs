@@ -79,16 +79,20 @@ async fn a_change_that_waited_is_decided_on_again() {
     )
     .await;
     let dave = bench.user("dave");
-    let turn = bench.kms.locks.write(PERMISSIONS_LOCK, &dave.account).await;
+    let turn = bench
+        .core
+        .locks
+        .write(PERMISSIONS_LOCK, &dave.account)
+        .await;
     let waiting = call(&bench, &dave, "CreateUser", &[("UserName", "eve")]);
     let mut waiting = std::pin::pin!(waiting);
     assert!(is_waiting(&mut waiting).await);
     let name = EntityName::new(dave.account, "dave");
-    let known = bench.kms.records.user(&name).unwrap().unwrap();
+    let known = bench.core.records.user(&name).unwrap().unwrap();
     let mut record = known.record.clone();
     record.policies = PoliciesRecord::default();
     let changes = Changes::default().replace_entity(known.version, &record);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
     drop(turn);
     assert_eq!(waiting.await.unwrap_err().0, "AccessDenied");
     let text = "The user with name eve cannot be found.";
@@ -439,7 +443,7 @@ async fn uses_of_access_keys_are_shown() {
     let used = root(&bench, "GetAccessKeyLastUsed", &id).await.unwrap();
     assert_eq!(used.one("UserName"), "dave");
     assert_eq!(used.one("ServiceName"), "kms");
-    let UnixMillis(now) = bench.kms.env.clock.now();
+    let UnixMillis(now) = bench.core.env.clock.now();
     assert_eq!(now, 1_800_000_000_000);
     assert_eq!(used.one("LastUsedDate"), "2027-01-15T08:00:00Z");
     let absent = [("AccessKeyId", "AKIAABCDEFGHIJKLMNOP")];

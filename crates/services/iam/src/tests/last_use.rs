@@ -19,9 +19,9 @@ const TRUST: &str = r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Ac
 /// Runs a tick after `time`, and returns the version of the stored use of `id`.
 async fn version_after(bench: &Bench, time: Duration, id: &str) -> Option<u64> {
     bench.clock.run(time);
-    timers::flush_usage_if_due(&bench.kms).await;
+    timers::flush_usage_if_due(&bench.core).await;
     let name = Name::new(Table::CredentialUsage, &[id.as_bytes()]);
-    let stored = bench.kms.records.read::<CredentialUsageRecord>(&name);
+    let stored = bench.core.records.read::<CredentialUsageRecord>(&name);
     stored.unwrap().map(|stored| stored.version)
 }
 
@@ -56,7 +56,7 @@ async fn a_first_use_is_stored_at_once_later_ones_in_batches_and_nothing_while_i
     signer(&bench, &key).await.unwrap();
     done(&bench, &[("DeleteAccessKey", &[DAVE, id])]).await;
     assert_eq!(version_after(&bench, FLUSH_SECONDS_MAX, &key.0).await, None);
-    assert_eq!(bench.kms.signers.uses.count(), 0);
+    assert_eq!(bench.core.signers.uses.count(), 0);
 }
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn only_a_use_that_the_recovery_can_still_change_waits_for_it() {
     let id = ("AccessKeyId", key.0.as_str());
     signer(&bench, &key).await.unwrap();
 
-    let recovery = begin_use_recovery(&bench.kms).await;
+    let recovery = begin_use_recovery(&bench.core).await;
     for (operation, input) in [
         ("GetRole", &[ROLE][..]),
         ("GetAccountAuthorizationDetails", &[]),

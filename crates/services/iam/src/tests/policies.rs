@@ -12,7 +12,7 @@ const OWN: &str = "arn:aws:iam::000000000000:policy/p/Own";
 
 /// A managed policy of the account.
 async fn make_own(bench: &Bench) {
-    let now = bench.kms.env.clock.now().into();
+    let now = bench.core.env.clock.now().into();
     let policy = ManagedPolicyRecord {
         entity: Entity {
             account: "000000000000".parse().unwrap(),
@@ -35,12 +35,12 @@ async fn make_own(bench: &Bench) {
         boundaries: 0,
     };
     let changes = Changes::default().create_entity(&policy);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
 }
 
 fn uses(bench: &Bench) -> (u32, u32) {
     let name = EntityName::new("000000000000".parse().unwrap(), "own");
-    let policy = bench.kms.records.managed_policy(&name).unwrap().unwrap();
+    let policy = bench.core.records.managed_policy(&name).unwrap().unwrap();
     (policy.record.attachments, policy.record.boundaries)
 }
 
@@ -438,12 +438,12 @@ async fn ten_policies_are_attached_at_most() {
     let user = ("UserName", "dave");
     done(&bench, &[("CreateUser", &[user])]).await;
     let name = EntityName::new("000000000000".parse().unwrap(), "dave");
-    let known = bench.kms.records.user(&name).unwrap().unwrap();
+    let known = bench.core.records.user(&name).unwrap().unwrap();
     let mut record = known.record.clone();
     let aws = |number| strongroom_core::storage::records::PolicyReference::Aws(format!("{number}"));
     record.policies.attached = (0..10).map(aws).collect();
     let changes = Changes::default().replace_entity(known.version, &record);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
     let text = "Cannot exceed quota for PoliciesPerUser: 10";
     let attach = [user, ("PolicyArn", OWN)];
     refused(&bench, "AttachUserPolicy", &attach, "LimitExceeded", text).await;

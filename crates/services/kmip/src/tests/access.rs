@@ -91,7 +91,7 @@ async fn a_disabled_kms_key_stops_every_use_but_leaves_the_state() {
 #[tokio::test]
 async fn a_space_is_listed_if_it_has_a_client_or_an_object() {
     let bench = Bench::new().await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V2));
     records.commit(finalized.unwrap()).await.unwrap();
     for (user, space) in [("a", "empty"), ("b", "not/a/space")] {
@@ -130,13 +130,13 @@ async fn a_certificate_identifies_its_first_user_while_it_is_active_and_valid() 
         region: REGION.parse().unwrap(),
         address: [192, 0, 2, 1].into(),
     };
-    let outcome = async |account| match authenticate(&bench.kms, account, &client).await {
+    let outcome = async |account| match authenticate(&bench.core, account, &client).await {
         Ok(caller) => caller.arn,
         Err(failure) => failure.refusal().message.unwrap(),
     };
     let conditions = async || {
-        report_expiry(&bench.kms).await.unwrap();
-        let findings = bench.kms.health.findings();
+        report_expiry(&bench.core).await.unwrap();
+        let findings = bench.core.health.findings();
         findings
             .iter()
             .map(|finding| finding.condition.name())
@@ -145,10 +145,10 @@ async fn a_certificate_identifies_its_first_user_while_it_is_active_and_valid() 
     let account = bench.root().account;
     assert!(outcome(account).await.contains("upgrade finalize"));
     let finalized = bench
-        .kms
+        .core
         .records
         .setting_marker(Marker::Finalized(StoreVersion::V2));
-    bench.kms.records.commit(finalized.unwrap()).await.unwrap();
+    bench.core.records.commit(finalized.unwrap()).await.unwrap();
     assert!(outcome(account).await.contains("is unknown"));
     let mut ids = Vec::new();
     for user in ["first", "second"] {

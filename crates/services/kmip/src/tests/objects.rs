@@ -109,7 +109,7 @@ async fn one_of_several_concurrent_calls_gets_a_name() {
 async fn locate_filters_and_pages_from_the_newest_object() {
     let bench = Bench::new().await;
     let client = bench.client("a").await;
-    let start = bench.kms.env.clock.now().seconds();
+    let start = bench.core.env.clock.now().seconds();
     let date = |name, offset: i64| attribute(name, Scalar::DateTime(start + offset));
     let pair = |first, second| {
         attribute(
@@ -182,17 +182,17 @@ async fn a_destroyed_object_can_be_restored_for_30_days() {
     client.create(vec![named("k")]).await.unwrap();
 
     bench.run(DAY * 29).await;
-    delete_due(&bench.kms).await.unwrap();
+    delete_due(&bench.core).await.unwrap();
     assert_eq!(restore(&kept, None).await, Err("InvalidField"));
     restore(&kept, Some("restored")).await.unwrap();
     bench.run(DAY * 2).await;
     assert_eq!(restore(&lost, None).await, Err("ItemNotFound"));
-    delete_due(&bench.kms).await.unwrap();
+    delete_due(&bench.core).await.unwrap();
     assert_eq!(client.with("Get", &kept, json!({})).await, Ok(material));
     assert!(client.has_state(&kept, 2).await);
     let listed = administrator.call("ListObjects", json!({})).await.unwrap();
     assert_eq!(listed["Objects"].as_array().unwrap().len(), 2);
-    assert!(!bench.kms.records.has_any(tables::DELETIONS, &[]).unwrap());
+    assert!(!bench.core.records.has_any(tables::DELETIONS, &[]).unwrap());
 }
 
 #[tokio::test]
@@ -268,7 +268,7 @@ async fn nobody_can_lift_the_protection_that_an_object_was_created_with() {
 #[tokio::test]
 async fn objects_that_older_programs_misread_wait_for_finalizing() {
     let bench = Bench::new().await;
-    let (client, records) = (bench.client("a").await, &bench.kms.records);
+    let (client, records) = (bench.client("a").await, &bench.core.records);
     let register = async |object: &Json| {
         let input = json!({"Object": object, "Attributes": []});
         client.call("Register", input).await.map(drop)

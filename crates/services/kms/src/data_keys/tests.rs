@@ -33,7 +33,7 @@ async fn whoever_waited_for_a_pair_is_decided_on_again() {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let key = &made["KeyMetadata"]["KeyId"];
-    let turns = fill(&bench.kms.queues.rsa_generation);
+    let turns = fill(&bench.core.queues.rsa_generation);
     let input = json!({"KeyId": key, "KeyPairSpec": "RSA_2048"});
     let mut pair = pin!(bench.call("GenerateDataKeyPair", &input));
     tokio::select! {

@@ -136,7 +136,7 @@ async fn only_symmetric_material_is_on_the_trail() {
         let input = json!({"KeyId": key, "Plaintext": "QUJD", "EncryptionAlgorithm": algorithm});
         let call = bench.prepare("us-east-1", "Encrypt", &input);
         bench.answer(&call).await.unwrap();
-        let record = call.record(bench.kms.env.clock.now(), Outcome::Success);
+        let record = call.record(bench.core.env.clock.now(), Outcome::Success);
         assert_eq!(record.resources.len(), 1);
         assert!(record.resources[0].arn.ends_with(key.as_str().unwrap()));
         assert_eq!(record.resources[0].material_id.is_some(), shows_material);
@@ -214,7 +214,7 @@ async fn what_was_once_encrypted_with_an_empty_value_opens() {
         region: "us-east-1".parse().unwrap(),
         id: id.parse().unwrap(),
     };
-    let record = bench.kms.records.key(&name).unwrap().unwrap();
+    let record = bench.core.records.key(&name).unwrap().unwrap();
     let (_, token) = record.material_in_use().unwrap();
     let command = hsm::Encrypt {
         token,
@@ -222,7 +222,7 @@ async fn what_was_once_encrypted_with_an_empty_value_opens() {
         context: &canonical([("a", "")].into_iter()),
         plaintext: b"ABC",
     };
-    let old = bench.kms.key_process.call(&command).await.unwrap();
+    let old = bench.core.key_process.call(&command).await.unwrap();
     let old = STANDARD.encode(old.ciphertext);
     let context = json!({"a": ""});
     for named in [Value::Null, json!(id)] {

@@ -3,10 +3,10 @@
 
 use strongroom_aws::error::KmsException;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::key_stores::{TokenKey, TokenSettings};
 use strongroom_core::storage::records::{KeyRecord, MaterialRecord};
 use strongroom_core::storage::repository::KeyStore;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::slot::split_destroyable;
 use strongroom_key_protocol::status::SealKind;
@@ -18,29 +18,29 @@ use super::token::{Token, TokenError};
 
 /// Tests the key that is offered as `id`, and adds its material to `record`.
 pub(super) async fn adopt(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &TokenSettings,
     id: &str,
     record: &mut KeyRecord,
 ) -> Result<TokenKey, Failure> {
-    if kms.records.version()? < StoreVersion::V2 {
+    if core.records.version()? < StoreVersion::V2 {
         return Err(refuse_with(
             KmsException::UnsupportedOperation,
             "The previous release cannot manage an adopted key. Ask the operator to run \
              `strongroom upgrade finalize`.",
         ));
     }
-    if kms.records.is_external_key_in_use(&store.name, id)? {
+    if core.records.is_external_key_in_use(&store.name, id)? {
         return Err(refuse_with(
             KmsException::XksKeyAlreadyInUse,
             "Another KMS key in this custom key store has adopted this key.",
         ));
     }
-    let token = Token::of(kms, store, settings).map_err(TokenError::in_store)?;
+    let token = Token::of(core, store, settings).map_err(TokenError::in_store)?;
     // INVARIANT: the caller chooses only the last part, which cannot contain a slash.
     let offer = format!("{}/{}/{id}", store.name.account, store.name.region);
-    refuse_sealing_key(kms, &token, &offer).await?;
+    refuse_sealing_key(core, &token, &offer).await?;
     let key = token
         .adopt_key(&offer)
         .await
@@ -55,7 +55,7 @@ pub(super) async fn adopt(
     }
     record.materials.push(MaterialRecord {
         token: None,
-        ..MaterialRecord::new(kms.env.random_bytes(), Vec::new())
+        ..MaterialRecord::new(core.env.random_bytes(), Vec::new())
     });
     Ok(TokenKey {
         name: key.name,
@@ -66,8 +66,8 @@ pub(super) async fn adopt(
 
 /// Refuses to adopt the key of an unseal slot. A slot can use any key of the token, and only the
 /// server knows its slots.
-async fn refuse_sealing_key(kms: &Kms, token: &Token, offer: &str) -> Result<(), Failure> {
-    for slot in kms.key_process.call(&GetStatus {}).await?.slots.0 {
+async fn refuse_sealing_key(core: &Core, token: &Token, offer: &str) -> Result<(), Failure> {
+    for slot in core.key_process.call(&GetStatus {}).await?.slots.0 {
         if slot.info.kind != SealKind::Pkcs11 {
             continue;
         }

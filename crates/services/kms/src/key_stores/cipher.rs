@@ -64,7 +64,7 @@ impl<'k> StoreKey<'k> {
         let Some(link) = &key.record.key_store else {
             return Ok(None);
         };
-        let store = store_of(call.kms, key, link)?;
+        let store = store_of(call.core, key, link)?;
         require_available_in(key, &store)?;
         let material = key
             .current_material()
@@ -102,7 +102,7 @@ impl<'k> StoreKey<'k> {
                         context,
                         plaintext,
                     };
-                    let inner = await_reply(self.call.kms.key_process.call(&command)).await?;
+                    let inner = await_reply(self.call.core.key_process.call(&command)).await?;
                     self.wrap(&external, Maker::Encrypt, context, &inner.ciphertext)
                         .await
                 }
@@ -140,7 +140,7 @@ impl<'k> StoreKey<'k> {
                         ciphertext: inner.expose(),
                         recipient,
                     };
-                    match self.call.kms.key_process.call(&command).await {
+                    match self.call.core.key_process.call(&command).await {
                         Ok(opened) => Ok(opened.plaintext),
                         Err(CallError::Refused(Code::CiphertextRefused)) => {
                             Err(ProxyError::Altered.in_use())
@@ -184,7 +184,7 @@ impl<'k> StoreKey<'k> {
                         length,
                         recipient,
                     };
-                    let inner = await_reply(self.call.kms.key_process.call(&command)).await?;
+                    let inner = await_reply(self.call.core.key_process.call(&command)).await?;
                     let blob = self
                         .wrap(&external, Maker::DataKey, context, &inner.ciphertext)
                         .await?;
@@ -217,7 +217,7 @@ impl<'k> StoreKey<'k> {
             &self.material.token,
         ) {
             (Backend::Cluster(settings), BackingKey::Handle(key), None) => Ok(Engine::Cluster(
-                Cluster::of(call.kms, store, settings),
+                Cluster::of(call.core, store, settings),
                 *key,
             )),
             (Backend::Proxy(settings), BackingKey::External(id), Some(token)) => Ok(Engine::Proxy(
@@ -230,7 +230,7 @@ impl<'k> StoreKey<'k> {
                 token,
             )),
             (Backend::Token(settings), BackingKey::Token(object), None) => {
-                let token = Token::of(call.kms, store, settings).map_err(TokenError::in_use)?;
+                let token = Token::of(call.core, store, settings).map_err(TokenError::in_use)?;
                 Ok(Engine::Token(token, object.name))
             }
             _ => Err(
@@ -246,7 +246,7 @@ impl<'k> StoreKey<'k> {
         context: &[u8],
         plaintext: &[u8],
     ) -> Result<Vec<u8>, Failure> {
-        let iv = &self.call.kms.env.random_bytes();
+        let iv = &self.call.core.env.random_bytes();
         let mut blob = ClusterCiphertext::header(maker, &self.material.id, iv);
         let associated = &[blob.as_slice(), context].concat();
         let data = cluster.encrypt(key, iv, associated, plaintext).await;
@@ -334,7 +334,7 @@ pub(crate) fn generate_random<'f>(
         let random = match &store.record.backend {
             Backend::Cluster(settings) => {
                 connected?;
-                let random = Cluster::of(call.kms, &store, settings)
+                let random = Cluster::of(call.core, &store, settings)
                     .generate_random(length)
                     .await;
                 random.map_err(|error| {
@@ -343,7 +343,7 @@ pub(crate) fn generate_random<'f>(
             }
             Backend::Token(settings) => {
                 connected?;
-                let token = Token::of(call.kms, &store, settings).map_err(TokenError::in_store)?;
+                let token = Token::of(call.core, &store, settings).map_err(TokenError::in_store)?;
                 token
                     .generate_random(length)
                     .await

@@ -8,13 +8,13 @@ use strongroom_aws::text;
 use strongroom_base::Secret;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::SecretText;
 use strongroom_core::storage::records::key_stores::{
     ClusterSettings, ConnectionState, PasswordState,
 };
 use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::application::{self as api, Role};
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet, class, key_type};
 use strongroom_key_protocol::key::MaterialId;
@@ -30,7 +30,7 @@ const USER: &str = "kmsuser";
 
 /// The cluster of a store, with a login that all users of this version of the store share.
 pub(super) struct Cluster<'c> {
-    kms: &'c Kms,
+    core: &'c Core,
     user: Arc<CryptoUser>,
 }
 
@@ -39,27 +39,27 @@ pub(super) struct Cluster<'c> {
 struct Logins(Mutex<BTreeMap<KeyStoreName, Arc<CryptoUser>>>);
 
 impl<'c> Cluster<'c> {
-    pub(super) fn of(kms: &'c Kms, store: &KeyStore, settings: &ClusterSettings) -> Self {
-        let create = || shared_user(kms, store, settings);
+    pub(super) fn of(core: &'c Core, store: &KeyStore, settings: &ClusterSettings) -> Self {
+        let create = || shared_user(core, store, settings);
         let user = Arc::clone(&*store.clients.get_or_insert_with(create));
-        Self { kms, user }
+        Self { core, user }
     }
 
     /// Returns a client with its own login, for a password that the cluster may have adopted.
     pub(super) fn with_password(
-        kms: &'c Kms,
+        core: &'c Core,
         store: &KeyStore,
         settings: &ClusterSettings,
         password: &SecretText,
     ) -> Self {
         let user = Arc::new(user(store, settings, password));
-        Self { kms, user }
+        Self { core, user }
     }
 
     /// Checks that `kmsuser` can use an HSM now.
     pub(super) async fn check_login(&self) -> Result<(), UserError> {
         self.user
-            .call(self.kms, &api::CountLogins {})
+            .call(self.core, &api::CountLogins {})
             .await
             .map(drop)
     }
@@ -69,12 +69,12 @@ impl<'c> Cluster<'c> {
             user: USER.as_bytes(),
             admin: &[],
         };
-        Ok(self.user.call(self.kms, &query).await?.user_attempts)
+        Ok(self.user.call(self.core, &query).await?.user_attempts)
     }
 
     /// Returns whether anybody else is logged in as `kmsuser` on any HSM.
     pub(super) async fn has_other_logins(&self) -> Result<bool, UserError> {
-        let counts = self.user.call_each(self.kms, &api::CountLogins {}).await?;
+        let counts = self.user.call_each(self.core, &api::CountLogins {}).await?;
         Ok(counts.iter().any(|count| *count > 0))
     }
 
@@ -89,7 +89,7 @@ impl<'c> Cluster<'c> {
             current: current.expose().as_bytes(),
             password: next.expose().as_bytes(),
         };
-        self.user.call(self.kms, &command).await
+        self.user.call(self.core, &command).await
     }
 
     /// Generates a non-extractable AES-256 key, and returns its handle. As with AWS, its label is
@@ -116,18 +116,18 @@ impl<'c> Cluster<'c> {
         }
         let template = template.encode();
         let command = aes::generate_key(&template);
-        Ok(self.user.call(self.kms, &command).await?.handle)
+        Ok(self.user.call(self.core, &command).await?.handle)
     }
 
     pub(super) async fn destroy_key(&self, object: u64) -> Result<(), UserError> {
         let command = api::DestroyObject { object };
-        self.user.call(self.kms, &command).await
+        self.user.call(self.core, &command).await
     }
 
     pub(super) async fn generate_random(&self, length: u16) -> Result<Secret<Vec<u8>>, UserError> {
         Ok(self
             .user
-            .call(self.kms, &api::GenerateRandom { length })
+            .call(self.core, &api::GenerateRandom { length })
             .await?
             .data)
     }
@@ -141,7 +141,7 @@ impl<'c> Cluster<'c> {
         data: &[u8],
     ) -> Result<Secret<Vec<u8>>, UserError> {
         let command = aes::encrypt(key, Some(iv), associated, data);
-        Ok(self.user.call(self.kms, &command).await?.data)
+        Ok(self.user.call(self.core, &command).await?.data)
     }
 
     pub(super) async fn decrypt(
@@ -152,24 +152,24 @@ impl<'c> Cluster<'c> {
         data: &[u8],
     ) -> Result<Secret<Vec<u8>>, UserError> {
         let command = aes::decrypt(key, iv, associated, data);
-        Ok(self.user.call(self.kms, &command).await?.data)
+        Ok(self.user.call(self.core, &command).await?.data)
     }
 }
 
 /// Logs out of the clusters of stores that are no longer connected.
-pub(super) fn close_unused_logins(kms: &Kms) {
-    locked(&kms.extensions.get::<Logins>().0).retain(|name, _| {
-        let store = kms.records.key_store(name).ok().flatten();
+pub(super) fn close_unused_logins(core: &Core) {
+    locked(&core.extensions.get::<Logins>().0).retain(|name, _| {
+        let store = core.records.key_store(name).ok().flatten();
         store.is_some_and(|store| store.record.state == ConnectionState::Connected)
     });
 }
 
-fn shared_user(kms: &Kms, store: &KeyStore, settings: &ClusterSettings) -> Arc<CryptoUser> {
+fn shared_user(core: &Core, store: &KeyStore, settings: &ClusterSettings) -> Arc<CryptoUser> {
     let new = Arc::new(user(store, settings, &settings.password));
     if store.record.state != ConnectionState::Connected {
         return new;
     }
-    let logins = kms.extensions.get::<Logins>();
+    let logins = core.extensions.get::<Logins>();
     let mut logins = locked(&logins.0);
     if let Some(old) = logins.get(&store.name).filter(|old| old.can_replace(&new)) {
         return Arc::clone(old);
@@ -210,11 +210,11 @@ pub(super) fn active_cluster(call: &Call<'_>, id: &str) -> Result<HsmClusterReco
         region: call.region.clone(),
         id: id.to_owned(),
     };
-    let Some(stored) = call.kms.records.hsm_cluster(&name)? else {
+    let Some(stored) = call.core.records.hsm_cluster(&name)? else {
         let text = text::key_store_cluster_not_found(id);
         return Err(refuse_with(KmsException::CloudHsmClusterNotFound, text));
     };
-    if !cloudhsm::is_active(call.kms, &stored.record)? {
+    if !cloudhsm::is_active(call.core, &stored.record)? {
         let text = text::key_store_cluster_not_active(id);
         return Err(refuse_with(KmsException::CloudHsmClusterNotActive, text));
     }
@@ -223,10 +223,10 @@ pub(super) fn active_cluster(call: &Call<'_>, id: &str) -> Result<HsmClusterReco
 
 /// KMS API, CreateCustomKeyStore: the cluster needs two active HSMs in different Availability Zones.
 pub(super) async fn require_redundancy(
-    kms: &Kms,
+    core: &Core,
     cluster: &HsmClusterRecord,
 ) -> Result<(), Failure> {
-    if health::serving_zones(kms, cluster).await >= 2 {
+    if health::serving_zones(core, cluster).await >= 2 {
         return Ok(());
     }
     let text = text::key_store_cluster_too_small(&cluster.id);

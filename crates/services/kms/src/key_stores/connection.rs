@@ -33,7 +33,7 @@ impl Operation for ConnectCustomKeyStore {
         if !matches!(store.record.state, Connecting | Connected) {
             require_state(&store, &[Disconnected])?;
             request.commit(change_state(&store, Connecting)).await?;
-            monitor::wake(request.kms());
+            monitor::wake(request.core());
         }
         Ok(ConnectCustomKeyStoreResponse::default())
     }
@@ -59,7 +59,7 @@ impl Operation for DisconnectCustomKeyStore {
             _ => Disconnected,
         };
         request.commit(change_state(&store, next)).await?;
-        monitor::wake(request.kms());
+        monitor::wake(request.core());
         Ok(DisconnectCustomKeyStoreResponse::default())
     }
 }

@@ -17,10 +17,10 @@ use strongroom_aws::text;
 use strongroom_base::Secret;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, wire_date};
 use strongroom_core::storage::records::key_stores::{Backend, KeyStoreRecord, ProxySettings};
 use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas::KEY_STORES_MAX;
 
 use super::rules::{is_unavailable, not_found, store_of, wire_state};
@@ -57,7 +57,7 @@ impl Operation for DescribeCustomKeyStores {
             .custom_key_store_name
             .as_ref()
             .map(|name| name.as_str());
-        let mut stores = (call.kms.records).key_stores(&call.caller.account, &call.region)?;
+        let mut stores = (call.core.records).key_stores(&call.caller.account, &call.region)?;
         stores.retain(|it| {
             id.is_none_or(|id| it.id == id) && name.is_none_or(|name| it.name == name)
         });
@@ -73,9 +73,9 @@ impl Operation for DescribeCustomKeyStores {
         let (page, next_marker) = list.page(&stores, |it| &it.id, input.marker.as_ref(), limit)?;
         let mut entries = Vec::with_capacity(page.len());
         for listed in &page {
-            let store = call.kms.records.key_store(&KeyStoreName::of(listed))?;
+            let store = call.core.records.key_store(&KeyStoreName::of(listed))?;
             let store = store.ok_or(Failure::Conflict)?;
-            call.kms.records.propagate(&store.propagation).await;
+            call.core.records.propagate(&store.propagation).await;
             entries.push(entry(&store.record));
         }
         Ok(DescribeCustomKeyStoresResponse {
@@ -87,22 +87,25 @@ impl Operation for DescribeCustomKeyStores {
 }
 
 /// Returns the metadata of any key, including the members that depend on its store.
-pub fn key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure> {
-    Ok(metadata_in(key, optional_store(kms, key)?.as_deref()))
+pub fn key_metadata(core: &Core, key: &Key) -> Result<KeyMetadata, Failure> {
+    Ok(metadata_in(key, optional_store(core, key)?.as_deref()))
 }
 
 /// As [`key_metadata`], once every node has the reported state of the key's store.
-pub(crate) async fn propagated_key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure> {
-    let store = optional_store(kms, key)?;
+pub(crate) async fn propagated_key_metadata(
+    core: &Core,
+    key: &Key,
+) -> Result<KeyMetadata, Failure> {
+    let store = optional_store(core, key)?;
     if let Some(store) = &store {
-        kms.records.propagate(&store.propagation).await;
+        core.records.propagate(&store.propagation).await;
     }
     Ok(metadata_in(key, store.as_deref()))
 }
 
-fn optional_store(kms: &Kms, key: &Key) -> Result<Option<Arc<KeyStore>>, Failure> {
+fn optional_store(core: &Core, key: &Key) -> Result<Option<Arc<KeyStore>>, Failure> {
     let link = key.record.key_store.as_ref();
-    link.map(|link| store_of(kms, key, link)).transpose()
+    link.map(|link| store_of(core, key, link)).transpose()
 }
 
 fn metadata_in(key: &Key, store: Option<&KeyStore>) -> KeyMetadata {

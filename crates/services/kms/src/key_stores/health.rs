@@ -7,10 +7,10 @@ use std::time::Duration;
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::key_stores::{Backend, ConnectionState, KeyStoreRecord};
 use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Board, Condition, Finding};
 
 use super::proxy;
@@ -27,14 +27,14 @@ const PERIODIC_CHECK: &str = "KmsHealthCheck";
 struct FailedChecks(Mutex<Option<(u8, Code)>>);
 
 /// Returns the conditions of all stores.
-pub(crate) fn findings(kms: &Kms) -> Result<Vec<Finding>, Failure> {
+pub(crate) fn findings(core: &Core) -> Result<Vec<Finding>, Failure> {
     let mut findings = Vec::new();
-    for record in kms.records.all_key_stores()? {
-        let finding = inspect(kms, &record)?;
+    for record in core.records.all_key_stores()? {
+        let finding = inspect(core, &record)?;
         findings.extend(finding.map(|finding| finding.in_account(record.account)));
         // Only the leader destroys material.
-        if kms.lead().is_some()
-            && let Some(store) = kms.records.key_store(&KeyStoreName::of(&record))?
+        if core.lead().is_some()
+            && let Some(store) = core.records.key_store(&KeyStoreName::of(&record))?
         {
             findings.extend(store.clients.get::<Board>().findings());
         }
@@ -43,10 +43,10 @@ pub(crate) fn findings(kms: &Kms) -> Result<Vec<Finding>, Failure> {
 }
 
 /// Probes each connected store in a task of its own, so that a slow one delays nothing else.
-pub(crate) fn start_probes(kms: &Arc<Kms>) -> Result<(), Failure> {
-    for record in kms.records.all_key_stores()? {
+pub(crate) fn start_probes(core: &Arc<Core>) -> Result<(), Failure> {
+    for record in core.records.all_key_stores()? {
         if record.state == ConnectionState::Connected {
-            strongroom_workers::spawn(probe(Arc::downgrade(kms), KeyStoreName::of(&record)));
+            strongroom_workers::spawn(probe(Arc::downgrade(core), KeyStoreName::of(&record)));
         }
     }
     Ok(())
@@ -74,7 +74,7 @@ pub(super) fn record_destruction(store: &KeyStore, refused: Option<String>) {
     board.record_attempt("destruction", finding);
 }
 
-fn inspect(kms: &Kms, record: &KeyStoreRecord) -> Result<Option<Finding>, Failure> {
+fn inspect(core: &Core, record: &KeyStoreRecord) -> Result<Option<Finding>, Failure> {
     let name = KeyStoreName::of(record);
     let subject = format!(
         "the custom key store {} of account {} in {}",
@@ -88,7 +88,7 @@ fn inspect(kms: &Kms, record: &KeyStoreRecord) -> Result<Option<Finding>, Failur
                 "fix that error, then disconnect the store and connect it again",
             ))
         }
-        ConnectionState::Disconnected if kms.records.key_store_has_keys(&name)? => {
+        ConnectionState::Disconnected if core.records.key_store_has_keys(&name)? => {
             Some(Condition::KeyStoreDisconnected.found(
                 format!("{subject} is disconnected, so its keys are unusable"),
                 "run `aws kms connect-custom-key-store`",
@@ -96,12 +96,12 @@ fn inspect(kms: &Kms, record: &KeyStoreRecord) -> Result<Option<Finding>, Failur
         }
         // A former leader's last check of a cluster is out of date.
         ConnectionState::Connected
-            if matches!(record.backend, Backend::Cluster(_)) && kms.lead().is_none() =>
+            if matches!(record.backend, Backend::Cluster(_)) && core.lead().is_none() =>
         {
             None
         }
         ConnectionState::Connected => {
-            let store = kms.records.key_store(&name)?;
+            let store = core.records.key_store(&name)?;
             store.and_then(|store| lasting_error(&store)).map(|code| {
                 Condition::KeyStoreFailing.found(
                     format!("{subject} fails its checks with {}", code.as_str()),
@@ -120,19 +120,19 @@ fn lasting_error(store: &KeyStore) -> Option<Code> {
 }
 
 /// Repeats a failed check until it succeeds or is reported.
-async fn probe(service: Weak<Kms>, name: KeyStoreName) {
+async fn probe(service: Weak<Core>, name: KeyStoreName) {
     for _ in 0..FAILURES_REPORTED {
-        let Some(kms) = service.upgrade() else {
+        let Some(core) = service.upgrade() else {
             return;
         };
-        let Ok(Some(store)) = kms.records.key_store(&name) else {
+        let Ok(Some(store)) = core.records.key_store(&name) else {
             return;
         };
         if store.record.state != ConnectionState::Connected {
             return;
         }
-        let error = check(&kms, &store).await;
-        drop(kms);
+        let error = check(&core, &store).await;
+        drop(core);
         if error.is_none() || lasting_error(&store).is_some() {
             return;
         }
@@ -141,17 +141,17 @@ async fn probe(service: Weak<Kms>, name: KeyStoreName) {
 }
 
 /// Checks a proxy or a token. `strongroom-token` never repeats a rejected PIN.
-async fn check(kms: &Kms, store: &KeyStore) -> Option<Code> {
+async fn check(core: &Core, store: &KeyStore) -> Option<Code> {
     let error = match &store.record.backend {
         Backend::Cluster(_) => return None,
         Backend::Proxy(settings) => {
-            let request_id = uuid(&*kms.env.random);
+            let request_id = uuid(&*core.env.random);
             let cause = (PERIODIC_CHECK, request_id.as_str());
-            let checked = proxy::check_health(kms, settings, &store.name.region, cause).await;
+            let checked = proxy::check_health(core, settings, &store.name.region, cause).await;
             checked.err().map(|error| error.connection_error())
         }
         Backend::Token(settings) => {
-            let checked = async { Token::of(kms, store, settings)?.check().await };
+            let checked = async { Token::of(core, store, settings)?.check().await };
             checked.await.err().map(|error| error.connection_error())
         }
     };

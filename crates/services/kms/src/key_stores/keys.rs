@@ -8,7 +8,6 @@ use strongroom_aws::text;
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::key_stores::{
@@ -16,6 +15,7 @@ use strongroom_core::storage::records::key_stores::{
 };
 use strongroom_core::storage::records::{KeyOrigin, KeyRecord, KeySpec, KeyUsage, MaterialRecord};
 use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_service_cloudhsm::queries::HsmQueries;
@@ -85,21 +85,21 @@ impl NewKey {
             "a custom key store",
         )?;
         // Check this first, so that the store does not generate a key that must be destroyed again.
-        call.kms.records.check(Activity::AddMaterial)?;
+        call.core.records.check(Activity::AddMaterial)?;
         let backing_key = match (&store.record.backend, record.origin, &input.xks_key_id) {
             (Backend::Cluster(settings), KeyOrigin::CloudHsm, _) => {
                 require_state(&store, &[ConnectionState::Connected])?;
-                BackingKey::Handle(generate(call.kms, &store, settings, record).await?)
+                BackingKey::Handle(generate(call.core, &store, settings, record).await?)
             }
             (Backend::Token(settings), KeyOrigin::CloudHsm, Some(id)) => {
                 require_state(&store, &[ConnectionState::Connected])?;
                 let object =
-                    adoption::adopt(call.kms, &store, settings, id.as_str(), record).await?;
+                    adoption::adopt(call.core, &store, settings, id.as_str(), record).await?;
                 BackingKey::Token(Box::new(object))
             }
             (Backend::Token(settings), KeyOrigin::CloudHsm, None) => {
                 require_state(&store, &[ConnectionState::Connected])?;
-                let object = generate_in_token(call.kms, &store, settings, record).await;
+                let object = generate_in_token(call.core, &store, settings, record).await;
                 BackingKey::Token(Box::new(object.map_err(TokenError::in_store)?))
             }
             (Backend::Proxy(settings), KeyOrigin::ExternalKeyStore, Some(id)) => {
@@ -135,11 +135,11 @@ impl NewKey {
     }
 
     /// Destroys the HSM key of a KMS key whose commit has certainly failed.
-    pub(crate) async fn abandon(&self, kms: &Kms, record: &KeyRecord) {
+    pub(crate) async fn abandon(&self, core: &Core, record: &KeyRecord) {
         let backing_key = record.key_store.as_ref().map(|link| &link.backing_key);
         if let Backend::Cluster(settings) = &self.0.record.backend
             && let Some(BackingKey::Handle(handle)) = backing_key
-            && let Err(error) = Cluster::of(kms, &self.0, settings)
+            && let Err(error) = Cluster::of(core, &self.0, settings)
                 .destroy_key(*handle)
                 .await
         {
@@ -149,7 +149,7 @@ impl NewKey {
         if let Backend::Token(settings) = &self.0.record.backend
             && let Some(BackingKey::Token(object)) = backing_key
             && object.offer.is_none()
-            && let Ok(token) = Token::of(kms, &self.0, settings)
+            && let Ok(token) = Token::of(core, &self.0, settings)
             && let Err(error) = token.destroy_key(object.name).await
         {
             let (cluster, label) = (&settings.cluster, KeyName::of(record).arn());
@@ -168,13 +168,13 @@ fn require_symmetric(spec: KeySpec, origin: OriginType) -> Result<(), Refusal> {
 
 /// Generates the key in the token, and adds its material to `record`.
 async fn generate_in_token(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &TokenSettings,
     record: &mut KeyRecord,
 ) -> Result<TokenKey, TokenError> {
-    let token = Token::of(kms, store, settings)?;
-    let (label, name) = (KeyName::of(record).arn(), kms.env.random_bytes());
+    let token = Token::of(core, store, settings)?;
+    let (label, name) = (KeyName::of(record).arn(), core.env.random_bytes());
     let generated = token.generate_key(name, record.spec.token(), &label).await;
     if let Err(TokenError::Closed) = generated {
         let cluster = &settings.cluster;
@@ -186,7 +186,7 @@ async fn generate_in_token(
     }
     record.materials.push(MaterialRecord {
         token: None,
-        ..MaterialRecord::new(kms.env.random_bytes(), Vec::new())
+        ..MaterialRecord::new(core.env.random_bytes(), Vec::new())
     });
     Ok(TokenKey {
         name,
@@ -197,7 +197,7 @@ async fn generate_in_token(
 
 /// Generates the HSM key, adds its material to `record`, and returns its handle.
 async fn generate(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &ClusterSettings,
     record: &mut KeyRecord,
@@ -208,11 +208,11 @@ async fn generate(
         }
         _ => cluster::failure(KmsException::CustomKeyStoreInvalidState, error),
     };
-    let stored = kms.records.hsm_cluster(&cluster_name(store, settings))?;
+    let stored = core.records.hsm_cluster(&cluster_name(store, settings))?;
     let stored = stored.ok_or_else(|| failure(UserError::ClusterNotFound))?;
-    require_redundancy(kms, &stored.record).await?;
-    let (arn, id) = (KeyName::of(record).arn(), kms.env.random_bytes());
-    let handle = Cluster::of(kms, store, settings)
+    require_redundancy(core, &stored.record).await?;
+    let (arn, id) = (KeyName::of(record).arn(), core.env.random_bytes());
+    let handle = Cluster::of(core, store, settings)
         .generate_key(&arn, &id)
         .await;
     record.materials.push(MaterialRecord {
@@ -221,7 +221,7 @@ async fn generate(
     });
     if handle.is_err() {
         // The HSM does not learn why the server refused its change, so look for that cause here.
-        kms.records.check(Activity::AddMaterial)?;
+        core.records.check(Activity::AddMaterial)?;
     }
     handle.map_err(failure)
 }
@@ -235,7 +235,7 @@ async fn check_external_key(key: &ExternalKey<'_>) -> Result<(), Failure> {
     }
     if key
         .call
-        .kms
+        .core
         .records
         .is_external_key_in_use(&key.store.name, key.id)?
     {

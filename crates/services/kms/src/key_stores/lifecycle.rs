@@ -11,10 +11,10 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::key_stores::ConnectionState::{Connected, Disconnected};
 use strongroom_core::storage::records::key_stores::KeyStoreRecord;
 use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas;
 use strongroom_store::Expect;
 
@@ -52,23 +52,25 @@ async fn new_record(
     call: &Call<'_>,
     input: &CreateCustomKeyStoreRequest,
 ) -> Result<KeyStoreRecord, Failure> {
-    let kms = call.kms;
-    let others = kms.records.key_stores(&call.caller.account, &call.region)?;
+    let core = call.core;
+    let others = core
+        .records
+        .key_stores(&call.caller.account, &call.region)?;
     let name = unique_name(&others, input.custom_key_store_name.as_str())?;
-    let quota = quotas::key_stores(kms.quotas().as_deref());
+    let quota = quotas::key_stores(core.quotas().as_deref());
     if others.len() >= quota {
         let text = text::too_many_custom_key_stores(quota);
         return Err(refuse_with(KmsException::LimitExceeded, text));
     }
     let backend = settings::create(call, input, &others).await?;
-    let mut digits = hex::encode(&kms.env.random_bytes::<16>());
+    let mut digits = hex::encode(&core.env.random_bytes::<16>());
     digits.truncate(ID_DIGITS);
     Ok(KeyStoreRecord {
         account: call.caller.account,
         region: call.region.clone(),
         id: format!("cks-{digits}"),
         name,
-        created: kms.env.clock.now().into(),
+        created: core.env.clock.now().into(),
         state: Disconnected,
         error_code: None,
         backend,
@@ -91,7 +93,7 @@ impl Operation for UpdateCustomKeyStore {
         let (call, input) = (request.call(), request.input());
         let store = find(call, &input.custom_key_store_id)?;
         require_state(&store, &[Disconnected, Connected])?;
-        let mut others = (call.kms.records).key_stores(&call.caller.account, &call.region)?;
+        let mut others = (call.core.records).key_stores(&call.caller.account, &call.region)?;
         others.retain(|other| other.id != store.name.id);
         let mut record = store.record.clone();
         if let Some(name) = &input.new_custom_key_store_name {
@@ -116,16 +118,16 @@ impl Operation for DeleteCustomKeyStore {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
-        let kms = request.kms();
+        let core = request.core();
         let store = find(request.call(), &request.input().custom_key_store_id)?;
         // No key can be added meanwhile, because CreateKey's commit requires a version of the store
         // that is connected.
-        if kms.records.key_store_has_keys(&store.name)? {
+        if core.records.key_store_has_keys(&store.name)? {
             let text = text::custom_key_store_has_keys(&store.name.id);
             return Err(refuse_with(KmsException::CustomKeyStoreHasCmks, text));
         }
         require_state(&store, &[Disconnected])?;
-        abandon_discarded_keys(kms, &store).await?;
+        abandon_discarded_keys(core, &store).await?;
         request
             .commit(Changes::default().delete_key_store(&store))
             .await?;
@@ -135,9 +137,9 @@ impl Operation for DeleteCustomKeyStore {
 
 /// Deletes the records of the HSM keys that the store could not destroy. The keys stay in the
 /// cluster.
-async fn abandon_discarded_keys(kms: &Kms, store: &KeyStore) -> Result<(), Failure> {
+async fn abandon_discarded_keys(core: &Core, store: &KeyStore) -> Result<(), Failure> {
     loop {
-        let page = kms.records.discarded_hsm_keys(&store.name)?;
+        let page = core.records.discarded_hsm_keys(&store.name)?;
         if page.is_empty() {
             return Ok(());
         }
@@ -147,7 +149,7 @@ async fn abandon_discarded_keys(kms: &Kms, store: &KeyStore) -> Result<(), Failu
             tracing::warn!(store = store_id, %key, "the material of a deleted key stays in its cluster");
             changes = changes.delete_discarded_hsm_key(&store.name, discarded);
         }
-        kms.records.commit(changes).await?;
+        core.records.commit(changes).await?;
     }
 }
 

@@ -9,11 +9,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_core::failure::{Failure, skip_damage};
-use strongroom_core::kms::Kms;
 use strongroom_core::runner::{Next, Routine, release};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::key_stores::{Backend, BackingKey, ConnectionState};
 use strongroom_core::storage::repository::KeyStoreName;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
 use strongroom_store::Cursor;
 use strongroom_token_api::protocol::KeyName as ObjectName;
@@ -50,21 +50,22 @@ struct Batch {
 pub(crate) struct Watch(BTreeMap<KeyStoreName, Inventory>);
 
 impl Routine for Watch {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        let (service, inventories) = (release(kms), &mut self.0);
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let (service, inventories) = (release(core), &mut self.0);
         let result = round(&service, inventories).await;
-        let Some(kms) = service.upgrade() else {
+        let Some(core) = service.upgrade() else {
             return Next::Stop;
         };
-        kms.record_job(JOB, result.as_ref().err());
+        core.record_job(JOB, result.as_ref().err());
         let missing = inventories
             .values()
             .flat_map(|inventory| &inventory.missing);
-        kms.health.post("missing token keys", missing.map(finding));
+        core.health.post("missing token keys", missing.map(finding));
         let unchecked = inventories
             .values()
             .find_map(|inventory| inventory.unchecked.values().next().cloned());
-        kms.health.record_attempt("unchecked token keys", unchecked);
+        core.health
+            .record_attempt("unchecked token keys", unchecked);
         match inventories.values_mut().fold(false, |any, inventory| {
             any | take(&mut inventory.is_in_first_pass)
         }) {
@@ -77,12 +78,12 @@ impl Routine for Watch {
 /// Checks one page of each store. It holds no strong reference to `service` while it waits for a
 /// token, because sealing would wait for that.
 async fn round(
-    service: &Weak<Kms>,
+    service: &Weak<Core>,
     inventories: &mut BTreeMap<KeyStoreName, Inventory>,
 ) -> Result<(), Failure> {
     let stores = match service.upgrade() {
-        Some(kms) if kms.is_current() && !kms.settings.tokens.is_empty() => {
-            kms.records.all_key_stores()?
+        Some(core) if core.is_current() && !core.settings.tokens.is_empty() => {
+            core.records.all_key_stores()?
         }
         _ => return Ok(()),
     };
@@ -91,7 +92,7 @@ async fn round(
         let mut inventory = previous.remove(&name).unwrap_or_default();
         let batch = service
             .upgrade()
-            .map_or(Ok(None), |kms| inventory.next_batch(&kms, &name));
+            .map_or(Ok(None), |core| inventory.next_batch(&core, &name));
         match batch {
             Ok(Some(batch)) => inventory.check(batch).await,
             Ok(None) => inventory.unchecked.clear(),
@@ -104,11 +105,11 @@ async fn round(
 
 impl Inventory {
     /// Returns the reported keys and the next page, if the store is connected to a token.
-    fn next_batch(&mut self, kms: &Kms, name: &KeyStoreName) -> Result<Option<Batch>, Failure> {
-        let is_needed = |key: &KeyName| !matches!(needed_object(kms, key), Ok(None));
+    fn next_batch(&mut self, core: &Core, name: &KeyStoreName) -> Result<Option<Batch>, Failure> {
+        let is_needed = |key: &KeyName| !matches!(needed_object(core, key), Ok(None));
         self.missing.retain(is_needed);
         self.unchecked.retain(|key, _| is_needed(key));
-        let Some(store) = kms.records.key_store(name)? else {
+        let Some(store) = core.records.key_store(name)? else {
             return Ok(None);
         };
         let (ConnectionState::Connected, Backend::Token(settings)) =
@@ -117,10 +118,12 @@ impl Inventory {
             return Ok(None);
         };
         // The condition `key_store_failing` reports a token that is not configured or fails.
-        let Ok(token) = Token::of(kms, &store, settings) else {
+        let Ok(token) = Token::of(core, &store, settings) else {
             return Ok(None);
         };
-        let page = kms.records.list_key_store_keys(name, self.after.as_ref())?;
+        let page = core
+            .records
+            .list_key_store_keys(name, self.after.as_ref())?;
         let listed = page.records.into_iter().map(|member| KeyName {
             account: name.account,
             region: name.region.clone(),
@@ -129,7 +132,7 @@ impl Inventory {
         let mut keys = BTreeMap::new();
         let reported = self.missing.iter().chain(self.unchecked.keys());
         for key in listed.chain(reported.cloned()) {
-            let object = skip_damage(needed_object(kms, &key))?.flatten();
+            let object = skip_damage(needed_object(core, &key))?.flatten();
             keys.extend(object.map(|object| (key, object)));
         }
         Ok(Some(Batch {
@@ -168,8 +171,8 @@ impl Inventory {
 }
 
 /// Returns the name of a key in its token, unless the key is deleted or pending deletion.
-fn needed_object(kms: &Kms, name: &KeyName) -> Result<Option<ObjectName>, Failure> {
-    let key = kms
+fn needed_object(core: &Core, name: &KeyName) -> Result<Option<ObjectName>, Failure> {
+    let key = core
         .records
         .key(name)?
         .filter(|key| key.record.deletion.is_none());

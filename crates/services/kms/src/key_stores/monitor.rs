@@ -14,13 +14,13 @@ use std::time::Duration;
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::key_stores::{
     Backend, ConnectionState, KeyStoreRecord, PasswordState,
 };
 use strongroom_core::storage::repository::{Changes, KeyStore, KeyStoreName};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_store::{Expect, StoreError};
 use tokio::time::Instant;
@@ -45,23 +45,23 @@ struct Progress {
 }
 
 /// Makes the next tick begin a round over all stores.
-pub(super) fn wake(kms: &Kms) {
-    locked(&kms.extensions.get::<Monitor>().0).last_round = None;
+pub(super) fn wake(core: &Core) {
+    locked(&core.extensions.get::<Monitor>().0).last_round = None;
 }
 
 /// Starts a task for each store that needs one, so that a slow store delays nothing else.
-pub(crate) fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
-    cluster::close_unused_logins(kms);
-    let monitor = kms.extensions.get::<Monitor>();
+pub(crate) fn tick(core: &Arc<Core>) -> Result<(), Failure> {
+    cluster::close_unused_logins(core);
+    let monitor = core.extensions.get::<Monitor>();
     let mut progress = locked(&monitor.0);
     let is_recent = progress
         .last_round
         .is_some_and(|time| time.elapsed() < ROUND_INTERVAL);
-    if is_recent || kms.lead().is_none() {
+    if is_recent || core.lead().is_none() {
         return Ok(());
     }
     progress.last_round = Some(Instant::now());
-    for record in kms.records.all_key_stores()? {
+    for record in core.records.all_key_stores()? {
         match (record.state, &record.backend) {
             (ConnectionState::Connecting | ConnectionState::Disconnecting, _) => {
                 progress.last_round = None
@@ -71,52 +71,52 @@ pub(crate) fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
         }
         let name = KeyStoreName::of(&record);
         if progress.busy.insert(name.clone()) {
-            strongroom_workers::spawn(run(Arc::clone(kms), name));
+            strongroom_workers::spawn(run(Arc::clone(core), name));
         }
     }
     Ok(())
 }
 
-async fn run(kms: Arc<Kms>, name: KeyStoreName) {
-    match step(&kms, &name).await {
+async fn run(core: Arc<Core>, name: KeyStoreName) {
+    match step(&core, &name).await {
         // After a conflict, the next round tries again.
         Ok(()) | Err(Failure::Conflict) => {}
         Err(failure) => {
             tracing::warn!(store = name.id, %failure, "cannot update a custom key store")
         }
     }
-    locked(&kms.extensions.get::<Monitor>().0)
+    locked(&core.extensions.get::<Monitor>().0)
         .busy
         .remove(&name);
 }
 
-async fn step(kms: &Kms, name: &KeyStoreName) -> Result<(), Failure> {
-    let Some(store) = kms.records.key_store(name)? else {
+async fn step(core: &Core, name: &KeyStoreName) -> Result<(), Failure> {
+    let Some(store) = core.records.key_store(name)? else {
         return Ok(());
     };
     match (store.record.state, &store.record.backend) {
         (ConnectionState::Connecting, Backend::Cluster(settings)) => {
-            connect_cluster(kms, &store, settings).await
+            connect_cluster(core, &store, settings).await
         }
         (ConnectionState::Connecting, Backend::Proxy(settings)) => {
-            let request_id = uuid(&*kms.env.random);
+            let request_id = uuid(&*core.env.random);
             let cause = ("ConnectCustomKeyStore", request_id.as_str());
-            match proxy::check_health(kms, settings, &name.region, cause).await {
-                Ok(()) => set_state(kms, &store, ConnectionState::Connected).await,
-                Err(error) => fail(kms, &store, error.connection_error()).await,
+            match proxy::check_health(core, settings, &name.region, cause).await {
+                Ok(()) => set_state(core, &store, ConnectionState::Connected).await,
+                Err(error) => fail(core, &store, error.connection_error()).await,
             }
         }
         (ConnectionState::Connected, Backend::Cluster(settings)) => {
-            watch_cluster(kms, &store, settings).await
+            watch_cluster(core, &store, settings).await
         }
         (ConnectionState::Connecting, Backend::Token(settings)) => {
-            connect_token(kms, &store, settings).await
+            connect_token(core, &store, settings).await
         }
-        (ConnectionState::Connected, Backend::Token(settings)) if kms.may(Activity::Destroy) => {
-            destroy_token_keys(kms, &store, settings).await
+        (ConnectionState::Connected, Backend::Token(settings)) if core.may(Activity::Destroy) => {
+            destroy_token_keys(core, &store, settings).await
         }
         (ConnectionState::Disconnecting, _) => {
-            set_state(kms, &store, ConnectionState::Disconnected).await
+            set_state(core, &store, ConnectionState::Disconnected).await
         }
         _ => Ok(()),
     }
@@ -133,14 +133,14 @@ fn lasting_error(error: UserError) -> Option<Code> {
     }
 }
 
-async fn fail(kms: &Kms, store: &KeyStore, code: Code) -> Result<(), Failure> {
+async fn fail(core: &Core, store: &KeyStore, code: Code) -> Result<(), Failure> {
     let mut record = store.record.clone();
     record.state = ConnectionState::Failed;
     record.error_code = Some(code.as_str().to_owned());
     if let (Backend::Cluster(settings), Code::InvalidCredentials) = (&mut record.backend, code) {
         settings.password_state = PasswordState::Rejected;
     }
-    save(kms, store.version, &record).await?;
+    save(core, store.version, &record).await?;
     let code = code.as_str();
     tracing::warn!(
         store = record.id,
@@ -150,17 +150,17 @@ async fn fail(kms: &Kms, store: &KeyStore, code: Code) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn set_state(kms: &Kms, store: &KeyStore, state: ConnectionState) -> Result<(), Failure> {
+async fn set_state(core: &Core, store: &KeyStore, state: ConnectionState) -> Result<(), Failure> {
     let record = KeyStoreRecord {
         state,
         ..store.record.clone()
     };
-    save(kms, store.version, &record).await
+    save(core, store.version, &record).await
 }
 
-async fn save(kms: &Kms, version: u64, record: &KeyStoreRecord) -> Result<(), Failure> {
+async fn save(core: &Core, version: u64, record: &KeyStoreRecord) -> Result<(), Failure> {
     commit(
-        kms,
+        core,
         Changes::default().put_key_store(Expect::At(version), record),
     )
     .await
@@ -168,7 +168,7 @@ async fn save(kms: &Kms, version: u64, record: &KeyStoreRecord) -> Result<(), Fa
 
 /// Commits `changes` if this node leads. The lead is not held while waiting for an HSM, because
 /// that would delay an election, so only the record's version protects the change.
-async fn commit(kms: &Kms, changes: Changes) -> Result<(), Failure> {
-    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
-    kms.records.commit(changes).await
+async fn commit(core: &Core, changes: Changes) -> Result<(), Failure> {
+    let _lead = core.lead().ok_or(StoreError::NotLeader)?;
+    core.records.commit(changes).await
 }

@@ -15,10 +15,10 @@ use strongroom_aws::sigv4::{Credentials, sign};
 use strongroom_base::Secret;
 use strongroom_base::id::Region;
 use strongroom_core::call::Call;
-use strongroom_core::kms::{Kms, XksEndpoint};
 use strongroom_core::storage::records::key_stores::ProxySettings;
 use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::threads::log_limit::LogLimit;
+use strongroom_core::unsealed::{Core, XksEndpoint};
 use strongroom_crypto::digest::sha256;
 use strongroom_xks::{
     self as xks, Action, Ciphertext, Decrypted, Encrypted, ErrorName, ErrorResponse, Health,
@@ -112,8 +112,8 @@ impl ExternalKey<'_> {
     }
 
     async fn send(&self, key_arn: Option<&str>, action: Action) -> Result<Bytes, ProxyError> {
-        let (kms, region) = (self.call.kms, &self.store.name.region);
-        let endpoint = endpoint(kms, self.settings).map_err(|error| self.log(error))?;
+        let (core, region) = (self.call.core, &self.store.name.region);
+        let endpoint = endpoint(core, self.settings).map_err(|error| self.log(error))?;
         let metadata = self.metadata(key_arn);
         let request = Request { metadata, action };
         let state = self.state();
@@ -122,7 +122,7 @@ impl ExternalKey<'_> {
             attempts += 1;
             let exchange = async {
                 let _probe = state.stalls.admit(self.id).await;
-                exchange(kms, endpoint, self.settings, region, self.id, &request).await
+                exchange(core, endpoint, self.settings, region, self.id, &request).await
             };
             let (error, is_transient) = match timeout(REQUEST_TIMEOUT, exchange).await {
                 Ok(result) => {
@@ -178,10 +178,10 @@ impl ExternalKey<'_> {
 
 /// Returns the configured endpoint that `settings` name.
 pub(super) fn endpoint<'k>(
-    kms: &'k Kms,
+    core: &'k Core,
     settings: &ProxySettings,
 ) -> Result<&'k Arc<XksEndpoint>, ProxyError> {
-    let endpoints = &kms.settings.xks_endpoints;
+    let endpoints = &core.settings.xks_endpoints;
     let found = endpoints.find(&settings.endpoint);
     let Some(service) = &settings.vpc_service else {
         return found.ok_or(ProxyError::NotListed);
@@ -196,7 +196,7 @@ pub(super) fn endpoint<'k>(
 /// Checks that the proxy accepts the settings and has a key manager that can serve. `cause` is the
 /// KMS operation and its request id.
 pub(super) async fn check_health(
-    kms: &Kms,
+    core: &Core,
     settings: &ProxySettings,
     region: &Region,
     (operation, request_id): (&str, &str),
@@ -210,9 +210,9 @@ pub(super) async fn check_health(
         action: Action::GetHealthStatus,
     };
     let checked = async {
-        let endpoint = endpoint(kms, settings)?;
+        let endpoint = endpoint(core, settings)?;
         endpoint.connect().await?;
-        let exchange = exchange(kms, endpoint, settings, region, "", &request);
+        let exchange = exchange(core, endpoint, settings, region, "", &request);
         let status = HealthStatus::decode(&timeout(REQUEST_TIMEOUT, exchange).await??)?;
         match status
             .key_managers
@@ -231,7 +231,7 @@ pub(super) async fn check_health(
 
 /// Sends a signed request, and returns the body of a successful response.
 async fn exchange(
-    kms: &Kms,
+    core: &Core,
     endpoint: &Arc<XksEndpoint>,
     settings: &ProxySettings,
     region: &Region,
@@ -255,7 +255,7 @@ async fn exchange(
     };
     let (scope, now) = (
         (region.as_str(), xks::SERVICE),
-        kms.env.clock.now().seconds(),
+        core.env.clock.now().seconds(),
     );
     let signed = sign(
         &parts.method,

@@ -8,13 +8,13 @@ use strongroom_aws::text;
 use strongroom_core::access::authorize::{Authorized, Operation};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyState;
 use strongroom_core::storage::records::key_stores::{Backend, ConnectionState, KeyStoreLink};
 use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
+use strongroom_core::unsealed::Core;
 
 /// Locks the stores of an account in a Region, whose names, clusters and URIs must differ.
 const STORES_LOCK: LockClass = LockClass("kms:key-stores");
@@ -36,7 +36,7 @@ pub(super) fn lookup(
     call: &Call<'_>,
     id: &CustomKeyStoreIdType,
 ) -> Result<Option<Arc<KeyStore>>, Failure> {
-    call.kms.records.key_store(&KeyStoreName {
+    call.core.records.key_store(&KeyStoreName {
         account: call.caller.account,
         region: call.region.clone(),
         id: id.as_str().to_owned(),
@@ -50,12 +50,12 @@ pub(super) fn not_found(store: &str) -> Failure {
 
 /// Reads the store of a key. A store cannot be deleted before its keys.
 pub(super) fn store_of(
-    kms: &Kms,
+    core: &Core,
     key: &Key,
     link: &KeyStoreLink,
 ) -> Result<Arc<KeyStore>, Failure> {
     let name = KeyStoreName::of_key(&key.record, link);
-    Ok(kms
+    Ok(core
         .records
         .key_store(&name)?
         .ok_or(Cause::Inconsistent("a key's custom key store is missing"))?)
@@ -80,9 +80,9 @@ pub(super) fn is_unavailable(key: &Key, store: &KeyStore) -> bool {
 }
 
 /// Refuses a key whose state is Unavailable. Errors: KMSInvalidStateException.
-pub(crate) fn require_available(kms: &Kms, key: &Key) -> Result<(), Failure> {
+pub(crate) fn require_available(core: &Core, key: &Key) -> Result<(), Failure> {
     match &key.record.key_store {
-        Some(link) => require_available_in(key, &*store_of(kms, key, link)?),
+        Some(link) => require_available_in(key, &*store_of(core, key, link)?),
         None => Ok(()),
     }
 }

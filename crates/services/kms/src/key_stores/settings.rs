@@ -67,7 +67,7 @@ pub(super) async fn create(
         None | Some(CustomKeyStoreType::AwsCloudHsm) => {
             require_absent(&proxy_members!(input), CLUSTER_STORE)?;
             let id = required(input.cloud_hsm_cluster_id.as_ref(), "cloudHsmClusterId")?.as_str();
-            match token::configured(call.kms, call.caller.account, id) {
+            match token::configured(call.core, call.caller.account, id) {
                 Some(_) => Backend::Token(create_for_token(id, input, others)?),
                 None => Backend::Cluster(create_for_cluster(call, id, input, others).await?),
             }
@@ -176,7 +176,7 @@ async fn create_for_cluster(
         let text = text::key_store_cluster_in_use(id);
         return Err(refuse_with(KmsException::CloudHsmClusterInUse, text));
     }
-    require_redundancy(call.kms, &cluster).await?;
+    require_redundancy(call.core, &cluster).await?;
     Ok(ClusterSettings {
         cluster: id.to_owned(),
         cluster_key: identity.public_key.clone(),
@@ -200,7 +200,7 @@ async fn update_for_cluster(
             let text = text::key_store_cluster_not_related(id.as_str());
             return Err(refuse_with(KmsException::CloudHsmClusterNotRelated, text));
         }
-        require_redundancy(call.kms, &cluster).await?;
+        require_redundancy(call.core, &cluster).await?;
         settings.cluster = cluster.id;
     }
     if let Some(password) = &input.key_store_password {
@@ -309,10 +309,10 @@ async fn check_proxy(
         }
     }
     let checked = match settings.vpc_service.is_some() && state == ConnectionState::Disconnected {
-        true => proxy::endpoint(call.kms, settings).map(drop),
+        true => proxy::endpoint(call.core, settings).map(drop),
         false => {
             let cause = (call.op.name, call.request_id);
-            proxy::check_health(call.kms, settings, &call.region, cause).await
+            proxy::check_health(call.core, settings, &call.region, cause).await
         }
     };
     checked.map_err(ProxyError::in_settings)

@@ -6,11 +6,11 @@ use strongroom_audit::Value;
 use strongroom_aws::error::KmsException;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::key_stores::{Backend, BackingKey, TokenKey};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::repository::KeyStore;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::hash;
 use strongroom_crypto::signature::{self, Curve, Hash, Input, RsaPadding, Scheme};
 use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
@@ -22,7 +22,7 @@ use super::token::{Token, TokenError};
 
 /// A signing key in the token of a connected store.
 pub struct TokenSigner<'k> {
-    kms: &'k Kms,
+    core: &'k Core,
     spec: KeySpec,
     object: &'k TokenKey,
     store: Arc<KeyStore>,
@@ -31,14 +31,14 @@ pub struct TokenSigner<'k> {
 impl<'k> TokenSigner<'k> {
     /// Returns `None` unless `key` is a signing key in a token. The caller checks the key's state.
     /// Errors: KMSInvalidStateException.
-    pub fn of(kms: &'k Kms, key: &'k Key) -> Result<Option<Self>, Failure> {
+    pub fn of(core: &'k Core, key: &'k Key) -> Result<Option<Self>, Failure> {
         let (Some(link), Some(object)) = (&key.record.key_store, signing_key(key)) else {
             return Ok(None);
         };
-        let store = store_of(kms, key, link)?;
+        let store = store_of(core, key, link)?;
         require_available_in(key, &store)?;
         Ok(Some(Self {
-            kms,
+            core,
             spec: key.record.spec,
             object,
             store,
@@ -62,7 +62,7 @@ impl<'k> TokenSigner<'k> {
                 (SignatureInput::Message, Hash::Sha512) => hash::Hash::Sha512.digest(message),
                 _ => message.to_vec(),
             };
-            let token = Token::of(self.kms, &self.store, settings).map_err(TokenError::in_use)?;
+            let token = Token::of(self.core, &self.store, settings).map_err(TokenError::in_use)?;
             let signature = token.sign(self.object.name, scheme, &digest).await;
             let signature = signature.map_err(TokenError::in_use)?;
             // The owner of an adopted key can replace it at any moment, so verify the signature.

@@ -14,12 +14,12 @@ use std::time::Duration;
 
 use strongroom_base::Secret;
 use strongroom_base::id::AccountId;
-use strongroom_core::kms::{Kms, TokenSocket};
 use strongroom_core::storage::records::key_stores::TokenSettings;
 use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::queue::{Queue as Turns, Resource};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::{Core, TokenSocket};
 use strongroom_key_protocol::key::Spec;
 use strongroom_key_protocol::scheme::SignatureScheme;
 use strongroom_key_protocol::wire::Field;
@@ -72,23 +72,23 @@ struct Tokens(Mutex<BTreeMap<String, Arc<Token>>>);
 
 /// Returns the token that has this cluster ID for an account.
 pub(super) fn configured<'k>(
-    kms: &'k Kms,
+    core: &'k Core,
     account: AccountId,
     cluster: &str,
 ) -> Option<&'k TokenSocket> {
-    let mut tokens = kms.settings.tokens.iter();
+    let mut tokens = core.settings.tokens.iter();
     tokens.find(|token| token.cluster == cluster && token.account.is_none_or(|own| own == account))
 }
 
 impl Token {
     pub(super) fn of(
-        kms: &Kms,
+        core: &Core,
         store: &KeyStore,
         settings: &TokenSettings,
     ) -> Result<Arc<Self>, TokenError> {
         let shared = || {
-            let configured = configured(kms, store.name.account, &settings.cluster)?;
-            let tokens = kms.extensions.get::<Tokens>();
+            let configured = configured(core, store.name.account, &settings.cluster)?;
+            let tokens = core.extensions.get::<Tokens>();
             let mut tokens = locked(&tokens.0);
             let token = tokens.entry(configured.cluster.clone());
             Some(Arc::clone(

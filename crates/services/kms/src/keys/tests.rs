@@ -11,7 +11,7 @@ use crate::workbench::Bench;
 #[tokio::test]
 async fn no_key_that_takes_long_is_made_for_who_has_gone() {
     let bench = Arc::new(Bench::new().await);
-    let turns = fill(&bench.kms.queues.rsa_generation);
+    let turns = fill(&bench.core.queues.rsa_generation);
     let (told, is_told) = oneshot::channel();
     let calling = Arc::clone(&bench);
     let mut call = Unbroken::new(async move {

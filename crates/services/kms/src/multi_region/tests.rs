@@ -92,13 +92,13 @@ impl<'b> Family<'b> {
     }
 
     fn record(&self, region: &str) -> KeyRecord {
-        let key = self.bench.kms.records.key(&self.name(region)).unwrap();
+        let key = self.bench.core.records.key(&self.name(region)).unwrap();
         key.unwrap().record.clone()
     }
 
     /// Changes a record without any operation.
     async fn edit(&self, region: &str, change: impl FnOnce(&mut KeyRecord)) {
-        let records = &self.bench.kms.records;
+        let records = &self.bench.core.records;
         let key = records.key(&self.name(region)).unwrap().unwrap();
         let mut record = key.record.clone();
         change(&mut record);
@@ -150,8 +150,8 @@ impl<'b> Family<'b> {
 }
 
 fn waiting(bench: &Bench, kind: TimerKind) -> usize {
-    let timers = &bench.kms.records.timers;
-    timers.refresh(&bench.kms.records).unwrap();
+    let timers = &bench.core.records.timers;
+    timers.refresh(&bench.core.records).unwrap();
     timers.count(kind)
 }
 
@@ -735,7 +735,7 @@ async fn imported_material_stays_where_it_was_imported() {
     for (material, id) in far.materials.iter().zip([[1; 32], [2; 32]]) {
         assert_eq!(material.id, id);
         assert_eq!((&material.token, material.expires), (&None, None));
-        let owner = bench.kms.records.material_owner(&far.region, &id).unwrap();
+        let owner = bench.core.records.material_owner(&far.region, &id).unwrap();
         assert_eq!(*owner.unwrap(), family.name(EUROPE));
     }
     let roles = [
@@ -792,7 +792,7 @@ async fn changes_at_one_time_are_all_made_or_refused() {
 async fn a_stale_view_of_any_related_key_is_no_ground_for_a_change() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let primary = records.key(&family.name(HOME)).unwrap().unwrap();
     let keys = strongroom_core::keys::multi_region::related(records, &primary).unwrap();
     family
@@ -824,7 +824,7 @@ async fn both_regions_have_an_event_of_what_concerns_both() {
             json!({"PrimaryRegion": EUROPE}),
         )
         .await;
-    let outbox = bench.kms.records.outbox(None, 100).unwrap().entries;
+    let outbox = bench.core.records.outbox(None, 100).unwrap().entries;
     let mut events: Vec<_> = outbox
         .iter()
         .map(|entry| strongroom_audit::Record::decode(&entry.payload).unwrap())

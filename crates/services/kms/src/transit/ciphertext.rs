@@ -10,7 +10,7 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::EncryptionContextType;
 use strongroom_base::Secret;
 use strongroom_core::failure::{Cause, Failure, refuse};
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::aead;
 use strongroom_key_protocol::command as hsm;
 use strongroom_key_protocol::scheme::EncryptionScheme;
@@ -58,7 +58,7 @@ impl<'c> Parts<'c> {
     /// Decrypts. Errors: InvalidCiphertextException.
     pub(super) async fn open(
         &self,
-        kms: &Kms,
+        core: &Core,
         cipher: &Cipher<'_>,
         context: Option<&EncryptionContextType>,
     ) -> Result<Secret<Vec<u8>>, Failure> {
@@ -78,7 +78,9 @@ impl<'c> Parts<'c> {
                     ciphertext: self.wrapped,
                     recipient: &[],
                 };
-                await_reply(kms.key_process.call(&command)).await?.plaintext
+                await_reply(core.key_process.call(&command))
+                    .await?
+                    .plaintext
             }
         };
         let Some(content) = self.content else {
@@ -91,14 +93,14 @@ impl<'c> Parts<'c> {
 
 /// Encrypts a plaintext of any length.
 pub(super) async fn seal(
-    kms: &Kms,
+    core: &Core,
     cipher: &Cipher<'_>,
     context: Option<&EncryptionContextType>,
     plaintext: &[u8],
 ) -> Result<Vec<u8>, Failure> {
     if !(1..=hsm::PLAINTEXT_LENGTH_MAX).contains(&plaintext.len()) {
         let context = labelled(context, ENVELOPE_LABEL);
-        let (data_key, wrapped) = new_data_key(kms, cipher, &context, 32).await?;
+        let (data_key, wrapped) = new_data_key(core, cipher, &context, 32).await?;
         let data_key = Secret::from_slice(data_key.expose());
         let data_key = data_key.ok_or(Cause::Reply("a data key of another length"))?;
         let length = u16::try_from(wrapped.len()).map_err(|_| Cause::Reply("a long data key"))?;
@@ -118,7 +120,7 @@ pub(super) async fn seal(
                 context,
                 plaintext,
             };
-            Ok(await_reply(kms.key_process.call(&command))
+            Ok(await_reply(core.key_process.call(&command))
                 .await?
                 .ciphertext)
         }
@@ -127,16 +129,16 @@ pub(super) async fn seal(
 
 /// Returns `length` random bytes, and their ciphertext.
 pub(super) async fn seal_random(
-    kms: &Kms,
+    core: &Core,
     cipher: &Cipher<'_>,
     context: Option<&EncryptionContextType>,
     length: u16,
 ) -> Result<(Secret<Vec<u8>>, Vec<u8>), Failure> {
-    new_data_key(kms, cipher, &labelled(context, DIRECT_LABEL), length).await
+    new_data_key(core, cipher, &labelled(context, DIRECT_LABEL), length).await
 }
 
 async fn new_data_key(
-    kms: &Kms,
+    core: &Core,
     cipher: &Cipher<'_>,
     context: &[u8],
     length: u16,
@@ -150,7 +152,7 @@ async fn new_data_key(
                 length,
                 recipient: &[],
             };
-            let made = await_reply(kms.key_process.call(&command)).await?;
+            let made = await_reply(core.key_process.call(&command)).await?;
             Ok((made.plaintext, made.ciphertext))
         }
     }

@@ -136,7 +136,8 @@ impl Operation for GenerateDataKey {
         let version = note_current_version(&request, key);
         let (_, cipher) = cipher_in_use(&request, key)?;
         let (plaintext, ciphertext) =
-            ciphertext::seal_random(request.kms(), &cipher, input.context.as_ref(), length).await?;
+            ciphertext::seal_random(request.core(), &cipher, input.context.as_ref(), length)
+                .await?;
         turns::confirm_output(&request, key).await?;
         let is_shown = request.call().op.name == "GenerateDataKey";
         Ok(CipherResponse {
@@ -153,7 +154,7 @@ async fn encrypt<O: Operation<Input = CipherRequest>>(
     let (key, context) = (symmetric_key(request)?, request.input().context.as_ref());
     let version = note_current_version(request, key);
     let (_, cipher) = cipher_in_use(request, key)?;
-    let ciphertext = ciphertext::seal(request.kms(), &cipher, context, plaintext).await?;
+    let ciphertext = ciphertext::seal(request.core(), &cipher, context, plaintext).await?;
     turns::confirm_output(request, key).await?;
     Ok(encrypted(version, ciphertext))
 }
@@ -168,13 +169,13 @@ async fn decrypt<O: Operation<Input = CipherRequest>>(
         Some((parts, material))
     });
     let Some((parts, named)) = own else {
-        let material = material(&request.kms().records, key, input.version)?;
+        let material = material(&request.core().records, key, input.version)?;
         return decrypt_imported(request, material, ciphertext).await;
     };
     require_material(key, named, input.version)?;
     let (_, cipher) = named_material(request, key, parts.wrapped)?;
     parts
-        .open(request.kms(), &cipher, input.context.as_ref())
+        .open(request.core(), &cipher, input.context.as_ref())
         .await
 }
 
@@ -209,14 +210,14 @@ async fn decrypt_imported<O: Operation<Input = CipherRequest>>(
         ));
     }
     note_material(request, key, &material.id);
-    Ok(await_reply(request.kms().key_process.call(&command))
+    Ok(await_reply(request.core().key_process.call(&command))
         .await?
         .plaintext)
 }
 
 fn symmetric_key<'r, O: Operation>(request: &'r Authorized<'_, O>) -> Result<&'r Key, Failure> {
     let key = request.key()?;
-    require_usable(request.kms(), key)?;
+    require_usable(request.core(), key)?;
     key.require_usage(KeyUsage::EncryptDecrypt, request.call().op.name)?;
     match key.record.spec {
         KeySpec::SymmetricDefault => Ok(key),

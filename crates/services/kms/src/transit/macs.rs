@@ -60,7 +60,7 @@ impl Operation for Mac {
                 let (_, token) = material_in_use(&request, key)?;
                 let message = message(input, hsm::MESSAGE_LENGTH_MAX)?;
                 let command = hsm::GenerateMac { token, message };
-                await_reply(request.kms().key_process.call(&command))
+                await_reply(request.core().key_process.call(&command))
                     .await?
                     .mac
             }
@@ -82,7 +82,7 @@ impl Operation for Mac {
 
 async fn with_symmetric_key(request: &Authorized<'_, Mac>, key: &Key) -> Result<Vec<u8>, Failure> {
     let input = request.input();
-    let material = material(&request.kms().records, key, input.version)?;
+    let material = material(&request.core().records, key, input.version)?;
     note_material(request, key, &material.id);
     let spec = KeySpec::ALL
         .iter()
@@ -94,7 +94,7 @@ async fn with_symmetric_key(request: &Authorized<'_, Mac>, key: &Key) -> Result<
         spec: spec.token(),
         message: message(input, hsm::TRANSIT_INPUT_LENGTH_MAX)?,
     };
-    Ok(await_reply(request.kms().key_process.call(&command))
+    Ok(await_reply(request.core().key_process.call(&command))
         .await?
         .mac)
 }

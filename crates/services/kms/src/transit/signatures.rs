@@ -48,7 +48,7 @@ impl Operation for VerifyPss {
             None => {
                 let (_, token) = material_in_use(&request, key)?;
                 let command = hsm::GetPublicKey { token };
-                await_reply(request.kms().key_process.call(&command))
+                await_reply(request.core().key_process.call(&command))
                     .await?
                     .der
             }

@@ -2,12 +2,12 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use strongroom_core::kms::TokenSocket;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::key_stores::{
     Backend, BackingKey, ConnectionState, KeyStoreLink, KeyStoreRecord, TokenKey, TokenSettings,
 };
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::TokenSocket;
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_store::Expect;
 use strongroom_token_api::protocol::{Ciphertext, VERSION, append_reply};
@@ -34,14 +34,14 @@ async fn with_token() -> (Bench, Value, UnixListener) {
         account: None,
         socket,
     };
-    Arc::get_mut(&mut bench.kms).unwrap().settings.tokens = [token].into();
+    Arc::get_mut(&mut bench.core).unwrap().settings.tokens = [token].into();
     let id = create_key(&bench, json!({})).await;
     let name = KeyName {
         account: bench.root().account,
         region: "us-east-1".parse().unwrap(),
         id: id.as_str().unwrap().parse().unwrap(),
     };
-    let key = bench.kms.records.key(&name).unwrap().unwrap();
+    let key = bench.core.records.key(&name).unwrap().unwrap();
     let store = KeyStoreRecord {
         account: name.account,
         region: name.region,
@@ -68,7 +68,7 @@ async fn with_token() -> (Bench, Value, UnixListener) {
     let changes = Changes::default()
         .put_key_store(Expect::Absent, &store)
         .put_key(Expect::At(key.version), &record);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
     (bench, id, listener)
 }
 
@@ -107,7 +107,7 @@ async fn re_encrypt_has_a_turn_in_the_key_process_and_none_at_a_stalled_store() 
         "SourceEncryptionAlgorithm": algorithm,
         "DestinationKeyId": destination,
     });
-    let free = || fill(&bench.kms.queues.private_keys).len();
+    let free = || fill(&bench.core.queues.private_keys).len();
     let slots = free();
     let mut call = pin!(bench.call("ReEncrypt", &input));
     assert!(waits(call.as_mut()));
@@ -144,7 +144,7 @@ async fn a_call_is_refused_if_access_ended_while_it_waited_for_a_store() {
 #[tokio::test]
 async fn a_rotation_of_the_domain_key_and_new_keys_do_not_wait_for_each_other() {
     let bench = Bench::new().await;
-    let turns = fill(&bench.kms.queues.rsa_generation);
+    let turns = fill(&bench.core.queues.rsa_generation);
     let mut queued = pin!(create_key(
         &bench,
         json!({"KeySpec": "RSA_2048", "KeyUsage": "SIGN_VERIFY"})
@@ -152,14 +152,14 @@ async fn a_rotation_of_the_domain_key_and_new_keys_do_not_wait_for_each_other() 
     assert!(waits(queued.as_mut()));
     let epoch = async || {
         bench
-            .kms
+            .core
             .key_process
             .call(&GetStatus {})
             .await
             .unwrap()
             .epoch
     };
-    let (before, unfinished) = (epoch().await, bench.kms.making_token());
+    let (before, unfinished) = (epoch().await, bench.core.making_token());
     let creating = async {
         while epoch().await == before {}
         create_key(&bench, json!({})).await;
@@ -175,12 +175,12 @@ async fn a_revocation_passes_full_queues_and_stops_a_waiting_signature() {
     let bench = Bench::new().await;
     let input = json!({"KeySpec": "ML_DSA_44", "KeyUsage": "SIGN_VERIFY"});
     let made = bench.call("CreateKey", &input).await.unwrap();
-    let (key, queues) = (&made["KeyMetadata"]["KeyId"], &bench.kms.queues);
+    let (key, queues) = (&made["KeyMetadata"]["KeyId"], &bench.core.queues);
     let mut turns = fill(&queues.private_keys);
     let input = json!({"KeyId": key, "Message": "AA==", "SigningAlgorithm": "ML_DSA_SHAKE_256"});
     let mut signing = pin!(bench.call("Sign", &input));
     assert!(waits(signing.as_mut()));
-    for queue in [queues.workers.here(), &bench.kms.records.commits] {
+    for queue in [queues.workers.here(), &bench.core.records.commits] {
         turns.extend(fill(queue));
     }
     bench
@@ -197,7 +197,7 @@ async fn import_parameters_are_refused_if_deletion_was_scheduled_during_the_wait
     let input = json!({"Origin": "EXTERNAL"});
     let made = bench.call("CreateKey", &input).await.unwrap();
     let key = &made["KeyMetadata"]["KeyId"];
-    let turns = fill(&bench.kms.queues.rsa_generation);
+    let turns = fill(&bench.core.queues.rsa_generation);
     let input = json!({"KeyId": key, "WrappingAlgorithm": "RSAES_OAEP_SHA_256", "WrappingKeySpec": "RSA_2048"});
     let mut asking = pin!(bench.call("GetParametersForImport", &input));
     assert!(waits(asking.as_mut()));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strongroom_base::id::uuid;
 use strongroom_base::{Env, Instant, UnixMillis};
-use strongroom_core::kms::Notification;
+use strongroom_core::unsealed::Notification;
 use strongroom_health::{Condition, Severity};
 
 use super::claims::Role;

@@ -8,11 +8,11 @@ use std::time::Duration;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::{DeliveryError, Flush, Kms};
 use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan::{self, Listed};
+use strongroom_core::unsealed::{Core, DeliveryError, Flush};
 use strongroom_health::Finding;
 use strongroom_store::{Cursor, Expect, StoreError};
 use tokio::time::timeout;
@@ -50,19 +50,19 @@ struct Lane {
 }
 
 impl Routine for Delivery {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        let (flushed, delivered) = (flush(&kms).await, self.deliver(&kms).await);
-        kms.record_job(JOB, flushed.and(delivered).as_ref().err());
-        let (now, webhooks) = (kms.env.clock.monotonic(), &kms.settings.webhooks);
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let (flushed, delivered) = (flush(&core).await, self.deliver(&core).await);
+        core.record_job(JOB, flushed.and(delivered).as_ref().err());
+        let (now, webhooks) = (core.env.clock.monotonic(), &core.settings.webhooks);
         let findings = self.0.iter().flat_map(|(topic, lane)| {
             let failure = lane.courier.finding(now, webhooks, "events", topic);
             let abandoned = lane.abandoned.as_ref();
             failure
                 .into_iter()
-                .chain(abandoned.map(|stored| abandonment(&kms, &stored.record)))
+                .chain(abandoned.map(|stored| abandonment(&core, &stored.record)))
         });
-        kms.health.post("webhook events", findings);
-        match kms.settings.audit_watcher.is_none() && self.0.is_empty() {
+        core.health.post("webhook events", findings);
+        match core.settings.audit_watcher.is_none() && self.0.is_empty() {
             true => Next::After(IDLE_PAUSE),
             false => Next::After(PAUSE),
         }
@@ -70,13 +70,13 @@ impl Routine for Delivery {
 }
 
 impl Delivery {
-    async fn deliver(&mut self, kms: &Kms) -> Result<(), Failure> {
-        let Some(_lead) = kms.lead() else {
+    async fn deliver(&mut self, core: &Core) -> Result<(), Failure> {
+        let Some(_lead) = core.lead() else {
             self.0.clear();
             return Ok(());
         };
         let read = |after: Option<&Cursor>, limit| {
-            let page = kms
+            let page = core
                 .records
                 .list_readable::<EventRecord>(EVENTS, &[], after, limit)?;
             Ok(Listed {
@@ -91,7 +91,7 @@ impl Delivery {
                 .or_default()
                 .push(stored);
         }
-        let is_configured = |topic: &str| kms.settings.webhooks.account(topic).is_some();
+        let is_configured = |topic: &str| core.settings.webhooks.account(topic).is_some();
         self.0
             .retain(|topic, _| is_configured(topic) || waiting.contains_key(topic));
         let mut result = Ok(());
@@ -102,10 +102,10 @@ impl Delivery {
             let lane = self.0.entry(topic.clone()).or_default();
             let rejected = events.iter().position(|one| one.record.rejection.is_some());
             lane.abandoned = rejected.map(|index| events.remove(index));
-            result = result.and(lane.advance(kms, &events).await);
-            result = result.and(lane.expire_abandoned(kms).await);
+            result = result.and(lane.advance(core, &events).await);
+            result = result.and(lane.expire_abandoned(core).await);
             if !is_configured(&topic) {
-                result = result.and(expire(kms, &events).await);
+                result = result.and(expire(core, &events).await);
             }
         }
         result
@@ -113,8 +113,12 @@ impl Delivery {
 }
 
 impl Lane {
-    async fn advance(&mut self, kms: &Kms, waiting: &[Stored<EventRecord>]) -> Result<(), Failure> {
-        let now = kms.env.clock.monotonic();
+    async fn advance(
+        &mut self,
+        core: &Core,
+        waiting: &[Stored<EventRecord>],
+    ) -> Result<(), Failure> {
+        let now = core.env.clock.monotonic();
         let by_id = BTreeMap::from_iter(
             waiting
                 .iter()
@@ -128,9 +132,9 @@ impl Lane {
         {
             let mut changes = deletion([*stored]);
             if let Some(error) = rejection {
-                changes = self.abandon(kms, changes, &stored.record, *error);
+                changes = self.abandon(core, changes, &stored.record, *error);
             }
-            kms.records.commit(changes).await?;
+            core.records.commit(changes).await?;
             self.windows.count_sent(now, &stored.record);
         }
         let (sent, in_flight) = (self.sent.take().map(|(id, _)| id), self.courier.in_flight());
@@ -138,10 +142,10 @@ impl Lane {
             .iter()
             .map(|stored| &stored.record)
             .filter(|event| ![sent.as_deref(), in_flight].contains(&Some(event.id.as_str())));
-        let plan = self.windows.plan((now, kms.env.clock.now()), unsent);
+        let plan = self.windows.plan((now, core.env.clock.now()), unsent);
         if let Some(event) = plan.next.filter(|_| self.courier.is_ready(now)) {
             self.courier
-                .send(&kms.settings.webhooks, notification(event));
+                .send(&core.settings.webhooks, notification(event));
         }
         for events in &plan.merges {
             for part in events.chunks(DELETIONS_PER_COMMIT) {
@@ -149,7 +153,7 @@ impl Lane {
                     part.iter()
                         .filter_map(|event| by_id.get(event.id.as_str()).copied()),
                 );
-                merge(kms, &stored).await?;
+                merge(core, &stored).await?;
             }
         }
         Ok(())
@@ -158,7 +162,7 @@ impl Lane {
     /// Adds `event` to the stored summary of the rejected events, whose last time is now.
     fn abandon(
         &self,
-        kms: &Kms,
+        core: &Core,
         changes: Changes,
         event: &EventRecord,
         error: DeliveryError,
@@ -174,42 +178,42 @@ impl Lane {
             summary.absorb(&earlier.record);
             expect = Expect::At(earlier.version);
         }
-        summary.last_time = kms.env.clock.now().into();
+        summary.last_time = core.env.clock.now().into();
         changes.put(summary.store_name(), expect, &summary)
     }
 
-    async fn expire_abandoned(&self, kms: &Kms) -> Result<(), Failure> {
-        let now = kms.env.clock.now();
+    async fn expire_abandoned(&self, core: &Core) -> Result<(), Failure> {
+        let now = core.env.clock.now();
         let is_over = |stored: &&Stored<EventRecord>| {
             let last = UnixMillis::from(stored.record.last_time);
             now.since(last).max(last.since(now)) >= REPORT_TIME_MAX
         };
         match self.abandoned.as_ref().filter(is_over) {
-            Some(stored) => kms.records.commit(deletion([stored])).await,
+            Some(stored) => core.records.commit(deletion([stored])).await,
             None => Ok(()),
         }
     }
 }
 
-fn abandonment(kms: &Kms, summary: &EventRecord) -> Finding {
+fn abandonment(core: &Core, summary: &EventRecord) -> Finding {
     let (topic, error) = (
         &summary.topic,
         summary.rejection.as_deref().unwrap_or_default(),
     );
     failing(
-        &kms.settings.webhooks,
+        &core.settings.webhooks,
         topic,
         format!("an event for {topic} was abandoned within the last day: {error}"),
         &format!("read the events with `{}`; then {REPAIR}", search(summary)),
     )
 }
 
-async fn flush(kms: &Kms) -> Result<(), Failure> {
-    let Some(watcher) = &kms.settings.audit_watcher else {
+async fn flush(core: &Core) -> Result<(), Failure> {
+    let Some(watcher) = &core.settings.audit_watcher else {
         return Ok(());
     };
-    let flushed = watcher.flush(kms, Flush::Due);
-    match kms.nodes() {
+    let flushed = watcher.flush(core, Flush::Due);
+    match core.nodes() {
         None => flushed.await,
         Some(_) => timeout(FLUSH_TIME_MAX, flushed)
             .await
@@ -218,13 +222,13 @@ async fn flush(kms: &Kms) -> Result<(), Failure> {
 }
 
 /// Replaces `events` by their summary.
-async fn merge(kms: &Kms, events: &[&Stored<EventRecord>]) -> Result<(), Failure> {
+async fn merge(core: &Core, events: &[&Stored<EventRecord>]) -> Result<(), Failure> {
     let [first, others @ ..] = events else {
         return Ok(());
     };
     // A receiver that has seen the earlier ID would drop it as a repeat.
     let mut summary = EventRecord {
-        id: uuid(&*kms.env.random),
+        id: uuid(&*core.env.random),
         ..first.record.clone()
     };
     others
@@ -232,11 +236,11 @@ async fn merge(kms: &Kms, events: &[&Stored<EventRecord>]) -> Result<(), Failure
         .for_each(|other| summary.absorb(&other.record));
     let changes =
         deletion(events.iter().copied()).put(summary.store_name(), Expect::Absent, &summary);
-    kms.records.commit(changes).await
+    core.records.commit(changes).await
 }
 
-async fn expire(kms: &Kms, events: &[Stored<EventRecord>]) -> Result<(), Failure> {
-    let now = kms.env.clock.now();
+async fn expire(core: &Core, events: &[Stored<EventRecord>]) -> Result<(), Failure> {
+    let now = core.env.clock.now();
     let is_old = |stored: &&Stored<EventRecord>| {
         now.since(UnixMillis::from(stored.record.last_time)) > UNCONFIGURED_AGE_MAX
     };
@@ -248,7 +252,7 @@ async fn expire(kms: &Kms, events: &[Stored<EventRecord>]) -> Result<(), Failure
         count = old.len(),
         "dropping the events of a webhook that is no longer configured"
     );
-    kms.records.commit(deletion(old)).await
+    core.records.commit(deletion(old)).await
 }
 
 /// It frees space, and so works on a full disk.

@@ -14,9 +14,9 @@ use strongroom_core::audit::log::Arrival;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::Failure;
 use strongroom_core::harm::{Declaration, Search, Subject, Urgency};
-use strongroom_core::kms::{AuditWatcher, Flush, Kms};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::{AuditWatcher, Core, Flush};
 use strongroom_store::Expect;
 
 use super::flood::{SINGLES_MAX, WINDOW};
@@ -146,15 +146,20 @@ impl Watcher {
     }
 
     /// Adds the aliases and the server, which the audit record lacks.
-    fn complete(&self, kms: &Kms, event: &EventRecord) -> EventRecord {
+    fn complete(&self, core: &Core, event: &EventRecord) -> EventRecord {
         let mut subscriptions = self.subscriptions.iter();
         // As for conditions, an account learns no host of the server.
         let is_for_operators = subscriptions.any(|subscription| {
             subscription.topic == event.topic && subscription.scope == Scope::Server
         });
-        let server = kms.nodes().map_or(self.host.as_str(), |nodes| nodes.name());
+        let server = core
+            .nodes()
+            .map_or(self.host.as_str(), |nodes| nodes.name());
         EventRecord {
-            names: event.names.as_deref().map(|names| with_aliases(kms, names)),
+            names: event
+                .names
+                .as_deref()
+                .map(|names| with_aliases(core, names)),
             server: is_for_operators.then(|| server.to_owned()),
             ..event.clone()
         }
@@ -163,7 +168,7 @@ impl Watcher {
     /// Returns the events of a record that is about to be committed with `changes`.
     async fn of_change(
         &self,
-        kms: &Kms,
+        core: &Core,
         mut record: Record,
         parameters: Option<&Value>,
         changes: &Changes,
@@ -173,7 +178,7 @@ impl Watcher {
         }
         let subject = Subject {
             record: &record,
-            kms: Some(kms),
+            core: Some(core),
             changes: Some(changes),
             found: None,
         };
@@ -204,7 +209,7 @@ impl Watcher {
         };
         let subject = Subject {
             record: &record,
-            kms: None,
+            core: None,
             changes: None,
             found: None,
         };
@@ -237,7 +242,7 @@ impl Watcher {
         is_due
     }
 
-    async fn store(&self, kms: &Kms, scope: Flush) -> Result<(), Failure> {
+    async fn store(&self, core: &Core, scope: Flush) -> Result<(), Failure> {
         locked(&self.collected).close_windows(self.env.clock.monotonic(), scope);
         loop {
             let page = Vec::from_iter(
@@ -256,12 +261,12 @@ impl Watcher {
                 .filter(|event| seen.insert((&event.topic, &event.id)))
             {
                 // A commit whose outcome was uncertain may have stored it.
-                let (expect, _) = kms
+                let (expect, _) = core
                     .records
                     .read_replaceable::<EventRecord>(&event.store_name())?;
-                changes = changes.put(event.store_name(), expect, &self.complete(kms, event));
+                changes = changes.put(event.store_name(), expect, &self.complete(core, event));
             }
-            kms.records.commit_from_any_node(changes).await?;
+            core.records.commit_from_any_node(changes).await?;
             locked(&self.collected)
                 .ready
                 .retain(|event| !page.contains(event));
@@ -272,7 +277,7 @@ impl Watcher {
 impl AuditWatcher for Watcher {
     fn stage<'w>(
         &'w self,
-        kms: &'w Kms,
+        core: &'w Core,
         record: &'w [u8],
         parameters: Option<&'w Value>,
         changes: Changes,
@@ -282,12 +287,12 @@ impl AuditWatcher for Watcher {
             return Box::pin(future::ready(changes));
         };
         Box::pin(async move {
-            let events = self.of_change(kms, record, parameters, &changes).await;
+            let events = self.of_change(core, record, parameters, &changes).await;
             events.iter().fold(changes, |changes, event| {
                 changes.put(
                     event.store_name(),
                     Expect::Absent,
-                    &self.complete(kms, event),
+                    &self.complete(core, event),
                 )
             })
         })
@@ -314,8 +319,8 @@ impl AuditWatcher for Watcher {
         }
     }
 
-    fn flush<'w>(&'w self, kms: &'w Kms, scope: Flush) -> Task<'w, Result<(), Failure>> {
-        Box::pin(self.store(kms, scope))
+    fn flush<'w>(&'w self, core: &'w Core, scope: Flush) -> Task<'w, Result<(), Failure>> {
+        Box::pin(self.store(core, scope))
     }
 }
 

@@ -8,7 +8,7 @@ use strongroom_audit::{IdentityKind, Record};
 use strongroom_aws::time::iso8601;
 use strongroom_base::id::AccountId;
 use strongroom_core::harm::{Declaration, Description};
-use strongroom_core::kms::Notification;
+use strongroom_core::unsealed::Notification;
 
 use crate::message::Message;
 use crate::names::{key_id, short_names};

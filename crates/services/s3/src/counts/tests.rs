@@ -23,7 +23,7 @@ impl Bench {
             region: "us-east-1".to_owned(),
             versioning: Versioning::Never,
         };
-        assert!(adopt(&bench.kms, adoption).await.is_ok());
+        assert!(adopt(&bench.core, adoption).await.is_ok());
         bench
     }
 
@@ -31,7 +31,7 @@ impl Bench {
         let created = self.call_in(region, "CreateKey", &json!({})).await.unwrap();
         let arn = created["KeyMetadata"]["Arn"].as_str().unwrap();
         let region = region.parse().unwrap();
-        let key = dependents::resolve_key(&self.kms, self.root().account, &region, arn);
+        let key = dependents::resolve_key(&self.core, self.root().account, &region, arn);
         key.unwrap().unwrap()
     }
 
@@ -41,16 +41,16 @@ impl Bench {
             running: BTreeSet::new(),
             finished,
         };
-        exchange(&self.kms, "folder", report).await
+        exchange(&self.core, "folder", report).await
     }
 }
 
 #[tokio::test]
 async fn an_adopted_bucket_is_counted_once_under_each_key_of_its_region() {
     let bench = Bench::with_adopted_bucket().await;
-    let bucket = bench.kms.records.bucket("orders").unwrap().unwrap();
+    let bucket = bench.core.records.bucket("orders").unwrap().unwrap();
     let check = async |keys: &[Arc<Key>], expected: &[usize]| {
-        let found = dependents::find(&bench.kms, None, keys).await.unwrap();
+        let found = dependents::find(&bench.core, None, keys).await.unwrap();
         let count = |key: &Arc<Key>| found[&key.arn].groups.iter().map(|it| it.count).sum();
         assert_eq!(keys.iter().map(count).collect::<Vec<usize>>(), expected);
     };
@@ -59,7 +59,7 @@ async fn an_adopted_bucket_is_counted_once_under_each_key_of_its_region() {
         keys.push(bench.new_key(region).await);
     }
     let used = crate::dependents::used_key(&bucket.record, keys[0].arn.clone());
-    used.remember(&bench.kms).await;
+    used.remember(&bench.core).await;
     for (key, expected) in keys.chunks(1).zip([1, 1, 1, 0]) {
         check(key, &[expected]).await;
     }
@@ -67,21 +67,21 @@ async fn an_adopted_bucket_is_counted_once_under_each_key_of_its_region() {
     // A search for many keys counts only under those that are known, or are no longer enabled.
     let input = json!({"KeyId": keys[1].arn});
     bench.call("ScheduleKeyDeletion", &input).await.unwrap();
-    keys[1] = bench.kms.records.key(&keys[1].name).unwrap().unwrap();
+    keys[1] = bench.core.records.key(&keys[1].name).unwrap().unwrap();
     check(&keys, &[1, 1, 0, 0]).await;
 }
 
 #[tokio::test]
 async fn the_end_of_a_move_discards_the_last_count_even_if_nothing_has_moved() {
     let bench = Bench::with_adopted_bucket().await;
-    let kms = &bench.kms;
-    let bucket = to_gateway_bucket(&kms.records.bucket("orders").unwrap().unwrap());
+    let core = &bench.core;
+    let bucket = to_gateway_bucket(&core.records.bucket("orders").unwrap().unwrap());
     let questions = [Question {
         bucket: bucket.clone(),
         key_arn: "old".to_owned(),
         phase: Phase::Unscheduled,
     }];
-    let answer = async || ask(kms, Purpose::Watch, &questions).await[0];
+    let answer = async || ask(core, Purpose::Watch, &questions).await[0];
     answer().await;
     let id = bench.report(BTreeMap::new()).await.counts.remove(0).id;
     let counts = ObjectCounts {
@@ -101,8 +101,8 @@ async fn the_end_of_a_move_discards_the_last_count_even_if_nothing_has_moved() {
         caller: bench.root(),
         source: strongroom_core::request::nested::source(strongroom_aws::s3::PRINCIPAL),
     };
-    let now = kms.env.clock.monotonic();
-    let id = with_moves(kms, |moves| moves.renew(now, task, (String::new(), mover)));
-    report_move(kms, &id.unwrap(), 0, Some(MoveEnd::default()));
+    let now = core.env.clock.monotonic();
+    let id = with_moves(core, |moves| moves.renew(now, task, (String::new(), mover)));
+    report_move(core, &id.unwrap(), 0, Some(MoveEnd::default()));
     assert_eq!(answer().await, Answer::Counting);
 }

@@ -66,7 +66,7 @@ async fn change_default_key(work: Move<'_>) -> Result<(), Failure> {
     .await?;
     let key_id = bucket.record.encryption.kms_key.as_deref();
     if key_id.is_none_or(|id| id.contains("alias/"))
-        || default_key(work.call.kms, &bucket.record)?.is_none_or(|key| key.arn != work.source.arn)
+        || default_key(work.call.core, &bucket.record)?.is_none_or(|key| key.arn != work.source.arn)
     {
         return Ok(());
     }

@@ -30,31 +30,31 @@ const TOO_MANY: &str = "The account is moving too many buckets at once. Try agai
 
 /// Begins or continues the move, and returns its progress.
 pub(super) async fn transfer(work: Move<'_>) -> Result<Progress, Failure> {
-    let (call, kms) = (work.call, work.call.kms);
+    let (call, core) = (work.call, work.call.core);
     let Some(bucket) = bucket_of(work)? else {
         return Ok(Progress::finished(0));
     };
     // A bucket is also listed if only its policy names the key.
-    if !may_have_objects(kms, &bucket.record, work.source)? {
+    if !may_have_objects(core, &bucket.record, work.source)? {
         return Ok(Progress::finished(0));
     }
-    settled(&kms.records, || require_listing(call, &bucket)).await?;
+    settled(&core.records, || require_listing(call, &bucket)).await?;
     let mover = Mover {
         caller: call.caller.clone(),
         source: call.source.clone(),
     };
     let task = MoveTask {
-        id: hex::encode(&kms.env.id::<16>()),
+        id: hex::encode(&core.env.id::<16>()),
         bucket: to_gateway_bucket(&bucket),
         source: work.source.arn.clone(),
         destination: work.destination.arn.clone(),
     };
     if work.is_rehearsal {
-        versions::rehearse(kms, &task, &mover, &bucket).await?;
+        versions::rehearse(core, &task, &mover, &bucket).await?;
     }
     // A new leader learns of the gateways within a second.
     let mut waits = 0..WAITS_MAX;
-    while !counts::has_gateway(kms) {
+    while !counts::has_gateway(core) {
         if waits.next().is_none() {
             return Err(refuse_with(Code::InvalidRequest, NO_GATEWAY));
         }
@@ -65,13 +65,13 @@ pub(super) async fn transfer(work: Move<'_>) -> Result<Progress, Failure> {
     }
     let caller = &call.caller;
     let credentials = format!("{} {}", caller.user_id, caller.access_key_id);
-    let now = kms.env.clock.monotonic();
-    let id = counts::with_moves(kms, |moves| moves.renew(now, task, (credentials, mover)));
+    let now = core.env.clock.monotonic();
+    let id = counts::with_moves(core, |moves| moves.renew(now, task, (credentials, mover)));
     let id = id.map_err(|TooMany| refuse_with(KmsException::Throttling, TOO_MANY))?;
-    while !counts::with_moves(kms, |moves| moves.has_ended(&id)) && waits.next().is_some() {
+    while !counts::with_moves(core, |moves| moves.has_ended(&id)) && waits.next().is_some() {
         tokio::time::sleep(WAIT).await;
     }
-    let (moved, end) = counts::with_moves(kms, |moves| moves.collect(&id));
+    let (moved, end) = counts::with_moves(core, |moves| moves.collect(&id));
     let is_finished = end.is_some();
     match end.as_ref().and_then(describe_failures) {
         Some(text) => Err(refuse_with(Code::InvalidRequest, text)),
@@ -80,12 +80,12 @@ pub(super) async fn transfer(work: Move<'_>) -> Result<Progress, Failure> {
 }
 
 fn require_listing(call: &Call<'_>, bucket: &Bucket) -> Result<(), Failure> {
-    let caller = call.caller.now(&call.kms.records)?;
+    let caller = call.caller.now(&call.core.records)?;
     let requester = Requester {
-        kms: call.kms,
+        core: call.core,
         region: &bucket.record.region,
         source: &call.source,
-        policies: policies_of(&call.kms.records, &caller)?,
+        policies: policies_of(&call.core.records, &caller)?,
         caller,
         shown: &[],
         stated: None,

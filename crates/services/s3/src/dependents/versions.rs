@@ -19,11 +19,11 @@ use strongroom_aws::text::NO_LEADER;
 use strongroom_base::id::uuid;
 use strongroom_base::{Secret, percent};
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes;
 use strongroom_core::request::settled;
 use strongroom_core::storage::buckets::Bucket;
 use strongroom_core::threads::join::join_all;
+use strongroom_core::unsealed::Core;
 use zeroize::{Zeroize, ZeroizeOnDrop};
 
 use super::{bucket_name, used_key};
@@ -69,7 +69,7 @@ struct DataKey {
 
 /// The versions of one [`AdmitMoves`].
 struct Batch<'b> {
-    kms: &'b Kms,
+    core: &'b Core,
     task: &'b MoveTask,
     mover: &'b Mover,
     bucket: &'b Bucket,
@@ -81,9 +81,9 @@ struct Batch<'b> {
 type BucketKeyName<'n> = (Option<&'n str>, &'n BTreeMap<String, String>);
 
 /// Handles the messages of other nodes. Does nothing on a single machine.
-pub(crate) fn serve(kms: &Arc<Kms>) {
-    kms.handle(|kms, message: MoveMessage| async move {
-        Some(match answer(&kms, &message).await {
+pub(crate) fn serve(core: &Arc<Core>) {
+    core.handle(|core, message: MoveMessage| async move {
+        Some(match answer(&core, &message).await {
             Ok(reply) => (true, reply),
             Err(error) => (false, serde_json::to_string(&error).ok()?),
         })
@@ -91,9 +91,9 @@ pub(crate) fn serve(kms: &Arc<Kms>) {
 }
 
 /// Has the leader answer a gateway's message, and returns the reply in JSON.
-pub(crate) async fn send(kms: &Kms, message: MoveMessage) -> Result<Vec<u8>, Error> {
-    let Some(nodes) = kms.nodes() else {
-        return answer(kms, &message).await.map(String::into_bytes);
+pub(crate) async fn send(core: &Core, message: MoveMessage) -> Result<Vec<u8>, Error> {
+    let Some(nodes) = core.nodes() else {
+        return answer(core, &message).await.map(String::into_bytes);
     };
     let no_leader = || Error::new(Code::ServiceUnavailable, NO_LEADER);
     let leader = nodes.leader().ok_or_else(no_leader)?;
@@ -106,7 +106,7 @@ pub(crate) async fn send(kms: &Kms, message: MoveMessage) -> Result<Vec<u8>, Err
 
 /// Checks the permissions for an object whose key is `*`, which only a Deny of all objects matches.
 pub(super) async fn rehearse(
-    kms: &Kms,
+    core: &Core,
     task: &MoveTask,
     mover: &Mover,
     bucket: &Bucket,
@@ -127,19 +127,19 @@ pub(super) async fn rehearse(
         ciphertext: String::new(),
     };
     // The policies that name the former key have not been extended yet.
-    let update = Update::new(kms, (task, mover), &version, &task.source);
+    let update = Update::new(core, (task, mover), &version, &task.source);
     let update = update.map_err(|_| Cause::Encoding("an object request"))?;
-    let request = update.request(kms, mover, bucket);
-    settled(&kms.records, || decision::decide(&request)).await?;
-    let caller = kms_caller(kms, mover, bucket);
+    let request = update.request(core, mover, bucket);
+    settled(&core.records, || decision::decide(&request)).await?;
+    let caller = kms_caller(core, mover, bucket);
     keys::rehearse_move(&caller, &version.kms_key, &key(&task.destination)).await
 }
 
-async fn answer(kms: &Kms, message: &MoveMessage) -> Result<String, Error> {
+async fn answer(core: &Core, message: &MoveMessage) -> Result<String, Error> {
     let invalid = |_| Error::from(Code::InvalidRequest);
     let reply = match message {
         MoveMessage::Admit(body) => {
-            let mut results = admit(kms, &serde_json::from_slice(body).map_err(invalid)?).await?;
+            let mut results = admit(core, &serde_json::from_slice(body).map_err(invalid)?).await?;
             let reply = serde_json::to_string(&results);
             for admitted in results.iter_mut().flatten() {
                 admitted.former.zeroize();
@@ -148,33 +148,36 @@ async fn answer(kms: &Kms, message: &MoveMessage) -> Result<String, Error> {
             reply
         }
         MoveMessage::Report(body) => {
-            report(kms, serde_json::from_slice(body).map_err(invalid)?).await;
+            report(core, serde_json::from_slice(body).map_err(invalid)?).await;
             serde_json::to_string(&Done {})
         }
     };
     reply.map_err(|_| s3_error(&Cause::Encoding("a reply to the gateway").into()))
 }
 
-async fn admit(kms: &Kms, message: &AdmitMoves) -> Result<Vec<Result<AdmittedMove, Error>>, Error> {
+async fn admit(
+    core: &Core,
+    message: &AdmitMoves,
+) -> Result<Vec<Result<AdmittedMove, Error>>, Error> {
     if message.versions.len() > VERSIONS_MAX {
         return Err(Code::InvalidRequest.into());
     }
-    let now = kms.env.clock.monotonic();
-    let found = counts::with_moves(kms, |moves| moves.find(now, &message.task));
+    let now = core.env.clock.monotonic();
+    let found = counts::with_moves(core, |moves| moves.find(now, &message.task));
     let (task, mover) = found.ok_or_else(|| Error::new(Code::AccessDenied, ENDED))?;
     let session = mover.caller.session.as_ref();
-    if session.is_some_and(|session| kms.has_expired(&session.record)) {
+    if session.is_some_and(|session| core.has_expired(&session.record)) {
         return Err(Code::ExpiredToken.into());
     }
-    let bucket = kms.records.bucket(&task.bucket.name);
+    let bucket = core.records.bucket(&task.bucket.name);
     let bucket = bucket.map_err(|failure| s3_error(&failure))?;
     let bucket = bucket.filter(|bucket| bucket.record.id == task.bucket.id);
     let bucket = bucket.ok_or(Code::NoSuchBucket)?;
     // The new key must know this dependent before it has an object.
     let used = used_key(&bucket.record, task.destination.clone());
-    used.remember(kms).await;
+    used.remember(core).await;
     let batch = Batch {
-        kms,
+        core,
         task: &task,
         mover: &mover,
         bucket: &bucket,
@@ -188,11 +191,11 @@ async fn admit(kms: &Kms, message: &AdmitMoves) -> Result<Vec<Result<AdmittedMov
     Ok(results)
 }
 
-async fn report(kms: &Kms, report: ReportMoves) {
+async fn report(core: &Core, report: ReportMoves) {
     // An event that is no longer pending has been written as `OutcomeUnknown`, and `finish` logs
     // any other cause.
-    join_all(report.outcomes.iter().map(|it| events::finish(kms, it))).await;
-    counts::report_move(kms, &report.task, report.moved, report.end);
+    join_all(report.outcomes.iter().map(|it| events::finish(core, it))).await;
+    counts::report_move(core, &report.task, report.moved, report.end);
 }
 
 impl<'b> Batch<'b> {
@@ -203,8 +206,8 @@ impl<'b> Batch<'b> {
         if from.id != task.source || bucket != Some(&task.bucket.name) {
             return Err(Code::InvalidRequest.into());
         }
-        let update = Update::new(self.kms, (task, self.mover), version, &task.destination)?;
-        let request = update.request(self.kms, self.mover, self.bucket);
+        let update = Update::new(self.core, (task, self.mover), version, &task.destination)?;
+        let request = update.request(self.core, self.mover, self.bucket);
         let admitted = self.authorize(&request, version).await;
         if let Err(error) = &admitted {
             events::record_refusal(&request, error).await?;
@@ -217,7 +220,7 @@ impl<'b> Batch<'b> {
         request: &ObjectRequest<'_>,
         version: &'b VersionToMove,
     ) -> Result<AdmittedMove, Error> {
-        let allowed = settled(&self.kms.records, || decision::decide(request)).await;
+        let allowed = settled(&self.core.records, || decision::decide(request)).await;
         allowed.map_err(|failure| s3_error(&failure))?;
         let former = self.data_key(version, Some(&version.ciphertext)).await?;
         let new = self.data_key(version, None).await?;
@@ -261,7 +264,7 @@ impl<'b> Batch<'b> {
             id: id.clone(),
             context: context.clone(),
         };
-        let caller = kms_caller(self.kms, self.mover, self.bucket);
+        let caller = kms_caller(self.core, self.mover, self.bucket);
         // Boxed, so that it does not enlarge the future of every version.
         let body = Box::pin(keys::send(&caller, operation, &key, member)).await;
         let body = Secret::new(body.map_err(|failure| kms_error(&failure))?);
@@ -270,9 +273,9 @@ impl<'b> Batch<'b> {
     }
 }
 
-fn kms_caller<'c>(kms: &'c Kms, mover: &'c Mover, bucket: &'c Bucket) -> KmsCaller<'c> {
+fn kms_caller<'c>(core: &'c Core, mover: &'c Mover, bucket: &'c Bucket) -> KmsCaller<'c> {
     KmsCaller {
-        kms,
+        core,
         caller: &mover.caller,
         region: &bucket.record.region,
     }
@@ -288,7 +291,7 @@ struct Update {
 
 impl Update {
     fn new(
-        kms: &Kms,
+        core: &Core,
         (task, mover): (&MoveTask, &Mover),
         version: &VersionToMove,
         key_arn: &str,
@@ -321,7 +324,7 @@ impl Update {
             admission: Admit {
                 head: Cow::Owned(head),
                 object: Some(version.state.clone()),
-                request_id: Cow::Owned(uuid(&*kms.env.random)),
+                request_id: Cow::Owned(uuid(&*core.env.random)),
                 details: Details::KeyChange { from, to },
             },
             auth: Authentication::of_caller(mover.caller.clone()),
@@ -329,9 +332,14 @@ impl Update {
         })
     }
 
-    fn request<'r>(&'r self, kms: &'r Kms, mover: &Mover, bucket: &'r Bucket) -> ObjectRequest<'r> {
+    fn request<'r>(
+        &'r self,
+        core: &'r Core,
+        mover: &Mover,
+        bucket: &'r Bucket,
+    ) -> ObjectRequest<'r> {
         ObjectRequest {
-            kms,
+            core,
             admission: &self.admission,
             parsed: &self.parsed,
             auth: &self.auth,

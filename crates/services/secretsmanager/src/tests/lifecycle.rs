@@ -57,18 +57,18 @@ async fn a_deleted_secret_can_be_restored_until_its_window_ends() {
         Err("InvalidRequestException")
     );
     bench.clock.run(6 * DAY);
-    timers::tick(&bench.kms).await.unwrap();
+    timers::tick(&bench.core).await.unwrap();
     bench
         .secrets("RestoreSecret", json!({"SecretId": "s"}))
         .await
         .unwrap();
     bench.clock.run(2 * DAY);
-    timers::tick(&bench.kms).await.unwrap();
+    timers::tick(&bench.core).await.unwrap();
     assert_eq!(read(&bench, "AWSCURRENT").await.unwrap(), "one");
     bench.secrets("DeleteSecret", delete).await.unwrap();
     bench.restart().await;
     bench.clock.run(7 * DAY);
-    timers::tick(&bench.kms).await.unwrap();
+    timers::tick(&bench.core).await.unwrap();
     assert_eq!(
         read(&bench, "AWSCURRENT").await,
         Err("ResourceNotFoundException")
@@ -76,7 +76,7 @@ async fn a_deleted_secret_can_be_restored_until_its_window_ends() {
     assert_eq!(stored_values(&bench), 0);
     assert!(
         bench
-            .kms
+            .core
             .records
             .list_secret_timers(None, 10)
             .unwrap()
@@ -124,7 +124,7 @@ async fn no_record_holds_a_value() {
     }
     assert!(!audit.contains(CANARY));
     let values = bench
-        .kms
+        .core
         .records
         .list::<SecretValueRecord>(Table::SecretValues, &[], None, 10);
     let stored = values.unwrap().records[0].to_bytes();
@@ -155,7 +155,7 @@ async fn a_full_store_extends_the_recovery_window_by_a_day() {
     bench.clock.run(10 * DAY);
     for full in [true, false] {
         is_full.store(full, Ordering::Relaxed);
-        timers::run_due(&bench.kms).await.unwrap();
+        timers::run_due(&bench.core).await.unwrap();
     }
     let restore = async |name| {
         bench
@@ -164,7 +164,7 @@ async fn a_full_store_extends_the_recovery_window_by_a_day() {
     };
     restore("s").await.unwrap();
     bench.clock.run(DAY);
-    timers::run_due(&bench.kms).await.unwrap();
+    timers::run_due(&bench.core).await.unwrap();
     assert_eq!(read(&bench, "AWSCURRENT").await.unwrap(), "one");
     assert_eq!(restore("other").await, Err("ResourceNotFoundException"));
 }

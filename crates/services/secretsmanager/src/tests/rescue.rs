@@ -17,7 +17,7 @@ async fn with_stored(earlier: [Option<i64>; 2]) -> Bench {
     let bench = Bench::new().await;
     let arn = bench.create_secret("s", "one").await;
     put(&bench, 2, "two", Value::Null).await.unwrap();
-    let (records, now) = (&bench.kms.records, bench.kms.env.clock.now());
+    let (records, now) = (&bench.core.records, bench.core.env.clock.now());
     let secret = records.secret_with_arn(&arn).unwrap().unwrap();
     let mut record = secret.record.clone();
     let (requested, due): (Millis, _) = (now.into(), now.plus(30 * DAY).into());
@@ -44,7 +44,7 @@ async fn the_date_destroys_only_a_secret_whose_deletion_was_asked_for() {
         let bench = with_stored(earlier).await;
         bench.clock.run(31 * DAY);
         for _ in 0..2 {
-            timers::run_due(&bench.kms).await.unwrap();
+            timers::run_due(&bench.core).await.unwrap();
         }
         assert_eq!(stored_values(&bench), kept, "{earlier:?}");
     }
@@ -53,7 +53,7 @@ async fn the_date_destroys_only_a_secret_whose_deletion_was_asked_for() {
 #[tokio::test]
 async fn a_rescued_secret_is_listed_before_its_date_and_stays_unreadable() {
     let bench = with_stored([Some(5), Some(0)]).await;
-    timers::tick(&bench.kms).await.unwrap();
+    timers::tick(&bench.core).await.unwrap();
     assert_eq!(describe(&bench).await["DeletedDate"], Value::Null);
     let listed = bench.secrets("ListSecrets", json!({})).await.unwrap();
     assert_eq!(listed["SecretList"][0]["Name"], "s");

@@ -30,7 +30,7 @@ const CHANGES: [Change; 7] = [
 ];
 
 async fn finalize(bench: &Bench, version: StoreVersion) {
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let changes = records.setting_marker(Marker::Finalized(version)).unwrap();
     records.commit(changes).await.unwrap();
 }
@@ -54,7 +54,7 @@ async fn change(
 
 fn stored(bench: &Bench, region: &str, name: &str) -> SecretRecord {
     let place = (bench.root().account, region.parse().unwrap());
-    let secret = bench.kms.records.secret(&SecretName::at(&place, name));
+    let secret = bench.core.records.secret(&SecretName::at(&place, name));
     secret.unwrap().unwrap().record.clone()
 }
 
@@ -207,7 +207,7 @@ async fn a_setting_that_would_not_be_honoured_is_refused() {
 #[tokio::test]
 async fn a_secret_that_an_older_program_has_filled_is_reported_without_a_write() {
     let bench = Bench::new().await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let mut full = Vec::new();
     // More secrets than one round reads.
     for index in 0..70 {
@@ -234,7 +234,7 @@ async fn a_secret_that_an_older_program_has_filled_is_reported_without_a_write()
         full.push(record.full_name());
     }
     for _ in 0..2 {
-        crate::timers::tick(&bench.kms).await.unwrap();
+        crate::timers::tick(&bench.core).await.unwrap();
     }
     for name in full {
         let timer = records.secret_timer(&name).unwrap().unwrap();

@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 use strongroom_aws::json::parse;
 use strongroom_base::Secret;
 use strongroom_core::call::{Call, Source};
-use strongroom_core::kms::{FunctionOptions, RotationFunctions};
 use strongroom_core::operation::Input;
 use strongroom_core::request;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::{FunctionOptions, RotationFunctions};
 use strongroom_http_client::Endpoint;
 use strongroom_store::{Expect, Marker, Name, StoreVersion, Table};
 use strongroom_workbench::{DAY, unreadable_record};
@@ -57,7 +57,7 @@ impl Function {
             timeout: Some(TIMEOUT),
         };
         functions.add(options).unwrap();
-        Arc::get_mut(&mut bench.kms)
+        Arc::get_mut(&mut bench.core)
             .unwrap()
             .settings
             .rotation_functions = Arc::new(functions);
@@ -65,7 +65,7 @@ impl Function {
 
     /// Lets the timers work, and receives the invocation of `step`.
     async fn expect(&self, bench: &Bench, step: &str) -> Invocation {
-        timers::tick(&bench.kms).await.unwrap();
+        timers::tick(&bench.core).await.unwrap();
         let (mut stream, mut request) = (self.listener.accept().await.unwrap().0, Vec::new());
         while !request.ends_with(b"}") {
             assert_ne!(stream.read_buf(&mut request).await.unwrap(), 0);
@@ -127,7 +127,7 @@ impl Invocation {
 
 /// Waits until no function is being invoked.
 async fn idle(bench: &Bench) {
-    while invocations::count(&bench.kms) > 0 {
+    while invocations::count(&bench.core) > 0 {
         tokio::task::yield_now().await;
     }
 }
@@ -170,8 +170,8 @@ async fn a_secret_rotates_at_once_and_then_by_its_schedule() {
             Err("ResourceNotFoundException")
         );
         bench.clock.run(29 * DAY);
-        timers::tick(&bench.kms).await.unwrap();
-        assert_eq!(invocations::count(&bench.kms), 0);
+        timers::tick(&bench.core).await.unwrap();
+        assert_eq!(invocations::count(&bench.core), 0);
         bench.clock.run(DAY);
     }
     assert_eq!(
@@ -185,8 +185,8 @@ async fn a_secret_rotates_at_once_and_then_by_its_schedule() {
         .secrets("CancelRotateSecret", json!({"SecretId": "s"}))
         .await
         .unwrap();
-    timers::tick(&bench.kms).await.unwrap();
-    assert_eq!(invocations::count(&bench.kms), 0);
+    timers::tick(&bench.core).await.unwrap();
+    assert_eq!(invocations::count(&bench.core), 0);
 }
 
 #[tokio::test]
@@ -248,8 +248,8 @@ async fn a_failed_rotation_starts_again_while_its_window_is_open() {
         bench.clock.run(Duration::from_secs(600));
     }
     assert_eq!(count_events(&bench, "RotationFailed"), 1);
-    timers::tick(&bench.kms).await.unwrap();
-    assert_eq!(invocations::count(&bench.kms), 0);
+    timers::tick(&bench.core).await.unwrap();
+    assert_eq!(invocations::count(&bench.core), 0);
     bench.clock.run(Duration::from_secs(1200));
     function.perform(&bench, &STEPS, "three").await;
     idle(&bench).await;
@@ -263,11 +263,11 @@ async fn a_clock_that_is_briefly_ahead_does_not_move_the_schedule() {
     function.perform(&bench, &STEPS, "two").await;
     idle(&bench).await;
     bench.clock.jump(400 * DAY);
-    timers::run_due(&bench.kms).await.unwrap();
+    timers::run_due(&bench.core).await.unwrap();
     assert_eq!(count_events(&bench, "RotationStarted"), 1);
     bench.clock.jump_back(400 * DAY);
     bench.clock.run(31 * DAY);
-    timers::run_due(&bench.kms).await.unwrap();
+    timers::run_due(&bench.core).await.unwrap();
     assert_eq!(count_events(&bench, "RotationStarted"), 2);
 }
 
@@ -301,8 +301,8 @@ async fn after_a_restart_an_open_step_is_repeated_at_its_deadline() {
         function.configure(&mut bench);
         drop(lost);
         bench.clock.run(TIMEOUT);
-        timers::tick(&bench.kms).await.unwrap();
-        assert_eq!(invocations::count(&bench.kms), 0);
+        timers::tick(&bench.core).await.unwrap();
+        assert_eq!(invocations::count(&bench.core), 0);
         bench.clock.run(Duration::from_secs(1));
         function.perform(&bench, &STEPS[open..], "two").await;
         idle(&bench).await;
@@ -337,7 +337,7 @@ async fn a_test_runs_on_a_copy_that_is_then_removed() {
 async fn a_test_copies_no_deleted_version() {
     let mut bench = Bench::new().await;
     let function = Function::start(&mut bench).await;
-    let (arn, records) = (bench.create_secret("s", "one").await, &bench.kms.records);
+    let (arn, records) = (bench.create_secret("s", "one").await, &bench.core.records);
     let secret = records.secret_with_arn(&arn).unwrap().unwrap();
     let mut record = secret.record.clone();
     record.versions[0].deleted = Some(record.created);
@@ -356,7 +356,7 @@ async fn a_test_copies_no_deleted_version() {
 async fn the_copy_of_a_test_does_not_outlive_its_version() {
     let (bench, function) = rotating(json!({"RotateImmediately": false})).await;
     let _invocation = function.expect(&bench, "testSecret").await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V3));
     records.commit(finalized.unwrap()).await.unwrap();
     let input = json!({"SecretId": "s", "SecretString": "two"});
@@ -364,8 +364,13 @@ async fn the_copy_of_a_test_does_not_outlive_its_version() {
     assert_eq!(read(&bench, "AWSPENDING").await.unwrap(), "one");
     let input = parse(br#"{"SecretId": "s", "Versions": [1]}"#).ok();
     let call = Call::new(
-        &bench.kms,
-        &bench.kms.catalog.find(&SERVICE, "DeleteSecret").unwrap().op,
+        &bench.core,
+        &bench
+            .core
+            .catalog
+            .find(&SERVICE, "DeleteSecret")
+            .unwrap()
+            .op,
         bench.root(),
         HOME.parse().unwrap(),
         "00000000-0000-4000-8000-000000000000",
@@ -432,9 +437,9 @@ async fn the_backlog_of_a_function_is_apart_from_other_timers() {
         .await
         .unwrap();
     bench.clock.run(30 * DAY);
-    let timers = bench.kms.records.view::<SecretTimers>(&()).await.unwrap();
-    assert_eq!(timers.due(bench.kms.domain_time(), 1)[0].name, "s");
-    assert_eq!(timers.due_steps(bench.kms.domain_time(), 8).len(), 8);
+    let timers = bench.core.records.view::<SecretTimers>(&()).await.unwrap();
+    assert_eq!(timers.due(bench.core.domain_time(), 1)[0].name, "s");
+    assert_eq!(timers.due_steps(bench.core.domain_time(), 8).len(), 8);
 }
 
 #[tokio::test]
@@ -454,12 +459,12 @@ async fn a_delayed_deletion_holds_back_no_rotation() {
     // Domain time follows small steps, but they stay unproven.
     for _ in 0..800 {
         bench.clock.jump(step);
-        bench.kms.domain_time();
+        bench.core.domain_time();
     }
-    timers::run_first_due(&bench.kms, 1).await.unwrap();
-    let timers = bench.kms.records.view::<SecretTimers>(&()).await.unwrap();
-    assert_eq!(timers.due(bench.kms.domain_time(), 1)[0].name, "old");
-    assert_eq!(timers.due_steps(bench.kms.domain_time(), 1).len(), 1);
+    timers::run_first_due(&bench.core, 1).await.unwrap();
+    let timers = bench.core.records.view::<SecretTimers>(&()).await.unwrap();
+    assert_eq!(timers.due(bench.core.domain_time(), 1)[0].name, "old");
+    assert_eq!(timers.due_steps(bench.core.domain_time(), 1).len(), 1);
 }
 
 #[tokio::test]
@@ -468,13 +473,13 @@ async fn a_damaged_secret_holds_back_no_other_rotation() {
     let arn = bench.create_secret("a", "one").await;
     let input = json!({"SecretId": arn, "RotationLambdaARN": function.arn});
     bench.secrets("RotateSecret", input).await.unwrap();
-    let secret = bench.kms.records.secret_with_arn(&arn).unwrap().unwrap();
+    let secret = bench.core.records.secret_with_arn(&arn).unwrap().unwrap();
     let components = ["000000000000", HOME, "a"].map(str::as_bytes);
     let row = Name::new(Table::Secrets, &components);
     let changes = Changes::default().put(row, Expect::At(secret.version), &unreadable_record());
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
     bench.restart().await;
     function.configure(&mut bench);
-    timers::tick(&bench.kms).await.unwrap_err();
-    assert_eq!(invocations::count(&bench.kms), 1);
+    timers::tick(&bench.core).await.unwrap_err();
+    assert_eq!(invocations::count(&bench.core), 1);
 }

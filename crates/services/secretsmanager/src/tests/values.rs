@@ -187,7 +187,7 @@ async fn old_versions_are_deleted_after_a_day_unless_they_are_kept() {
         assert_eq!(stored_values(&bench), 120);
         bench.clock.run(DAY);
         put(&bench, 120, "a", Value::Null).await.unwrap();
-        super::super::timers::tick(&bench.kms).await.unwrap();
+        super::super::timers::tick(&bench.core).await.unwrap();
         assert_eq!(stored_values(&bench), remaining);
         assert_eq!(read(&bench, "blue").await.unwrap(), "first");
     }

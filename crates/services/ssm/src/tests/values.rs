@@ -14,10 +14,10 @@ use crate::records::{HistoryRecord, Kind, ParameterRecord, Tier, Version};
 impl Bench {
     fn saved(&self, path: &str) -> SavedParameter {
         let name = ParameterName::at(&(self.root().account, "us-east-1".parse().unwrap()), path);
-        let found = queries::parameter(&self.kms.records, &name)
+        let found = queries::parameter(&self.core.records, &name)
             .unwrap()
             .unwrap();
-        SavedParameter::read(&self.kms.records, found.record.clone()).unwrap()
+        SavedParameter::read(&self.core.records, found.record.clone()).unwrap()
     }
 }
 
@@ -41,7 +41,7 @@ async fn a_history_keeps_its_last_hundred_versions_and_every_labelled_one() {
     );
     assert_eq!(bench.get("a:11").await, Err("ParameterVersionNotFound"));
     let pages = bench
-        .kms
+        .core
         .records
         .all_readable::<HistoryRecord>(HISTORY)
         .unwrap();
@@ -87,15 +87,20 @@ async fn one_call_deletes_ten_full_histories() {
         bench.saved("0"),
         Vec::from_iter((0..10).map(|it| it.to_string())),
     );
-    assert!(saved.recover(&bench.kms, Changes::default()).await.is_err());
+    assert!(
+        saved
+            .recover(&bench.core, Changes::default())
+            .await
+            .is_err()
+    );
     for name in &names[1..] {
         saved.record.name.path.clone_from(name);
-        assert!(saved.recover(&bench.kms, Changes::default()).await.is_ok());
+        assert!(saved.recover(&bench.core, Changes::default()).await.is_ok());
         assert_eq!(bench.get(&format!("{name}:6")).await, Ok(json!("value")));
     }
     let output = bench.ssm("DeleteParameters", json!({"Names": names})).await;
     assert_eq!(output.unwrap()["DeletedParameters"], json!(names));
-    assert!(!bench.kms.records.has_any(HISTORY, &[]).unwrap());
+    assert!(!bench.core.records.has_any(HISTORY, &[]).unwrap());
     assert_eq!(bench.get("9").await, Err("ParameterNotFound"));
     assert_eq!(bench.put("9", json!({})).await, Ok(json!(1)));
     let output = bench
@@ -123,13 +128,13 @@ async fn a_large_history_is_recovered_whole_after_an_interruption() {
     };
     delete().await.unwrap();
     let conflicting = Changes::default().relying_on(Name::new(HISTORY, &[b"absent"]), 1);
-    assert!(saved[1].recover(&bench.kms, conflicting).await.is_err());
-    assert!(bench.kms.records.has_any(HISTORY, &[]).unwrap());
+    assert!(saved[1].recover(&bench.core, conflicting).await.is_err());
+    assert!(bench.core.records.has_any(HISTORY, &[]).unwrap());
     assert_eq!(bench.get("a").await, Err("ParameterNotFound"));
 
     // The pages that are left do not enter the history from an earlier backup.
     saved[0]
-        .recover(&bench.kms, Changes::default())
+        .recover(&bench.core, Changes::default())
         .await
         .unwrap();
     for number in 6..=12 {
@@ -140,12 +145,12 @@ async fn a_large_history_is_recovered_whole_after_an_interruption() {
     delete().await.unwrap();
 
     saved[1]
-        .recover(&bench.kms, Changes::default())
+        .recover(&bench.core, Changes::default())
         .await
         .unwrap();
     assert!(values().await == json!(Vec::from_iter((1..=59).map(value))));
     delete().await.unwrap();
-    assert!(!bench.kms.records.has_any(HISTORY, &[]).unwrap());
+    assert!(!bench.core.records.has_any(HISTORY, &[]).unwrap());
 }
 
 #[tokio::test]
@@ -273,7 +278,7 @@ async fn a_comparison_names_exactly_the_values_that_would_be_lost() {
         .ssm("DeleteParameter", json!({"Name": "a"}))
         .await
         .unwrap();
-    assert!(base.recover(&bench.kms, Changes::default()).await.is_ok());
+    assert!(base.recover(&bench.core, Changes::default()).await.is_ok());
     let (right, longer) = (write().await, write().await);
     let arn = base.record.name.arn();
     let [base, left, right, longer] = [base, left, right, longer].map(|it| it.record.to_bytes());

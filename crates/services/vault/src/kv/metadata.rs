@@ -71,7 +71,7 @@ pub(super) fn recent_numbers(record: &SecretRecord) -> RangeInclusive<u32> {
 /// Reads a secret without authorization. Use it only to prepare a call, or after one was authorized.
 pub(super) fn peek(client: &Client<'_>, name: &str) -> Result<Option<Arc<Secret>>, Failure> {
     let place = (client.caller.account, client.region.clone());
-    client.kms.records.secret(&SecretName::at(&place, name))
+    client.core.records.secret(&SecretName::at(&place, name))
 }
 
 /// Returns the version that a call's `output` names.

@@ -14,8 +14,8 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::identity::oidc::discovery::token_review::Review;
 use strongroom_core::identity::oidc::{host_of, issuer_url};
-use strongroom_core::kms::Kms;
 use strongroom_core::request::{Running, query};
+use strongroom_core::unsealed::Core;
 
 use crate::client::{member, run_own};
 use crate::error::Error;
@@ -62,7 +62,7 @@ impl Claims {
     /// Adds the wanted audience to the error for a wrong one, which only a verified token gets.
     pub(super) fn explain(
         &self,
-        kms: &Kms,
+        core: &Core,
         account: AccountId,
         further: &[String],
         error: Error,
@@ -73,7 +73,7 @@ impl Claims {
         if refusal.message.as_deref() != Some(WRONG_AUDIENCE) {
             return error;
         }
-        let wanted = match kms.records.oidc_provider(&account, host_of(&self.issuer)) {
+        let wanted = match core.records.oidc_provider(&account, host_of(&self.issuer)) {
             Ok(Some(provider)) => format!("[{}]", provider.record.client_ids.join(", ")),
             Ok(None) => format!(
                 "the provider's audiences, usually sts.amazonaws.com, or of `audiences` in the \
@@ -123,14 +123,14 @@ impl Operation for RequirePod {
 
     async fn prepare(call: &Call<'_>, input: &Self::Input) -> Result<(), Failure> {
         let token = input.web_identity_token.0.expose();
-        call.kms.refresh_provider_of(token).await
+        call.core.refresh_provider_of(token).await
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let token = request.input().web_identity_token.0.expose();
         let who = request.call().web_identity.get();
         let who = who.ok_or(Cause::Invariant("an authorized token is not verified"))?;
-        let providers = request.kms().providers_for(Some(&who.issuer))?;
+        let providers = request.core().providers_for(Some(&who.issuer))?;
         let review = match providers.discovery(&who.issuer) {
             Some(discovery) => discovery.review(token, &who.audience).await,
             None => Review::Unavailable,

@@ -12,7 +12,7 @@ use super::Program;
 /// Gives `db/a`, which has version 1, the versions up to `last`. They have no values, to be quick.
 async fn fill(client: &Program, last: u32) {
     let place = (client.bench.root().account, "us-east-1".parse().unwrap());
-    let records = &client.bench.kms.records;
+    let records = &client.bench.core.records;
     let secret = records
         .secret(&SecretName::at(&place, "db/a"))
         .unwrap()

@@ -19,7 +19,7 @@ async fn with_deleted_path() -> Program {
 /// Returns whether the path is listed, and can be undeleted, after the longest recovery window.
 async fn survives(client: &Program) -> bool {
     client.bench.clock.run(400 * DAY);
-    run_due(&client.bench.kms).await.unwrap();
+    run_due(&client.bench.core).await.unwrap();
     assert_eq!(client.get("db/data/a").await, Err(404));
     let is_listed = client.get("db/metadata/?list=true").await.is_ok();
     let first = json!({"versions": [1]});

@@ -201,7 +201,7 @@ async fn versions_keep_their_numbers_in_the_order_that_a_recovery_stores() {
         client.post("transit/hmac/k", body).await.unwrap()
     };
     let before = mac().await;
-    let (records, root) = (&client.bench.kms.records, client.bench.root());
+    let (records, root) = (&client.bench.core.records, client.bench.root());
     let region = "us-east-1".parse().unwrap();
     let reference = Reference::parse("alias/k", Naming::KeyOrAlias, &root, &region).unwrap();
     let key = resolve::key(records, &reference).unwrap();

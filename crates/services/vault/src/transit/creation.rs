@@ -92,12 +92,12 @@ pub(super) async fn create_to_encrypt<'k>(
     plaintext(first)?;
     let is_derived = first.base64("context")?.is_some();
     let lead = client
-        .kms
+        .core
         .lead()
         .ok_or(Failure::from(StoreError::NotLeader))?;
     create_missing(client, alias, kind, is_derived, |_| false).await?;
     drop(lead);
-    if let Some(nodes) = client.kms.nodes() {
+    if let Some(nodes) = client.core.nodes() {
         nodes.settle().await;
     }
     TransitKey::peek(client, alias)?.ok_or_else(not_found)
@@ -152,7 +152,7 @@ async fn create_missing<'k>(
     may_replace: fn(&TransitKey<'k>) -> bool,
 ) -> Result<(), Error> {
     let name = (client.caller.account, client.region.as_str(), alias);
-    let _guard = client.kms.locks.write(CREATION_LOCK, &name).await;
+    let _guard = client.core.locks.write(CREATION_LOCK, &name).await;
     if TransitKey::peek(client, alias)?.is_some_and(|old| !may_replace(&old)) {
         return Ok(());
     }

@@ -30,7 +30,7 @@ impl<'k> TransitKey<'k> {
             region: client.region.clone(),
             name: alias.to_owned(),
         });
-        match resolve::key(&client.kms.records, &reference) {
+        match resolve::key(&client.core.records, &reference) {
             Ok(key) => Ok(Some(Self {
                 alias,
                 settings: Settings::of(&key),

@@ -14,9 +14,9 @@ use strongroom_core::audit::log::{AuditLog, AuditOptions};
 use strongroom_core::domain::{self, NewSeal};
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
 use strongroom_core::key_process::{Client, KeyProcesses};
-use strongroom_core::kms::Settings;
 use strongroom_core::state::AccountRule;
 use strongroom_core::threads::workers::Workers;
+use strongroom_core::unsealed::Settings;
 use strongroom_server::accounts;
 use strongroom_server::protocol::{self, Reply, Request};
 use strongroom_server::server::tamper::TamperOptions;
@@ -191,10 +191,10 @@ impl Life {
     /// Makes an account: the access key of its root.
     pub(super) fn create_account(&self, id: &str) -> (String, String) {
         let id: AccountId = id.parse().expect("an account id");
-        let kms = self.service.kms().expect("an open service");
+        let core = self.service.core().expect("an open service");
         let making = self
             .runtime
-            .spawn(async move { accounts::create(&kms, id).await });
+            .spawn(async move { accounts::create(&core, id).await });
         let made = self.runtime.block_on(async {
             self.settle().await;
             with_threads(&self.pool, &self.audit, making)

@@ -44,9 +44,9 @@ pub(in crate::socket) async fn list(
     context: &Context<'_>,
     request: request::ListAccounts,
 ) -> Outcome<Accounts> {
-    let kms = context.kms()?;
+    let core = context.core()?;
     let cursor = parse_cursor(request.after.as_deref());
-    let page = kms
+    let page = core
         .records
         .list_accounts(cursor.as_ref(), ACCOUNTS_PER_ANSWER);
     let page = page.map_err(Refusal::failed)?;
@@ -60,8 +60,8 @@ pub(in crate::socket) async fn set_guardrail(
     context: &Context<'_>,
     request: request::SetGuardrail,
 ) -> Outcome<()> {
-    let kms = context.kms()?;
-    guardrails::change(&kms, &request.account, Some(&request.document))
+    let core = context.core()?;
+    guardrails::change(&core, &request.account, Some(&request.document))
         .await
         .map_err(Refusal::unchanged)
 }
@@ -70,8 +70,8 @@ pub(in crate::socket) async fn get_guardrail(
     context: &Context<'_>,
     request: request::GetGuardrail,
 ) -> Outcome<Guardrail> {
-    let kms = context.kms()?;
-    let document = guardrails::document(&kms, &request.account).map_err(Refusal::unchanged)?;
+    let core = context.core()?;
+    let document = guardrails::document(&core, &request.account).map_err(Refusal::unchanged)?;
     Ok(Guardrail { document })
 }
 
@@ -79,8 +79,8 @@ pub(in crate::socket) async fn remove_guardrail(
     context: &Context<'_>,
     request: request::RemoveGuardrail,
 ) -> Outcome<()> {
-    let kms = context.kms()?;
-    guardrails::change(&kms, &request.account, None)
+    let core = context.core()?;
+    guardrails::change(&core, &request.account, None)
         .await
         .map_err(Refusal::unchanged)
 }
@@ -89,8 +89,8 @@ pub(in crate::socket) async fn add_provider(
     context: &Context<'_>,
     request: request::AddProvider,
 ) -> Outcome<Trusted> {
-    let kms = context.kms()?;
-    providers::add(&kms, request.0)
+    let core = context.core()?;
+    providers::add(&core, request.0)
         .await
         .map_err(Refusal::unchanged)
 }
@@ -99,8 +99,8 @@ pub(in crate::socket) async fn list_providers(
     context: &Context<'_>,
     _: request::ListProviders,
 ) -> Outcome<Providers> {
-    let kms = context.kms()?;
-    let providers = kms.listed_providers().map_err(Refusal::failed)?;
+    let core = context.core()?;
+    let providers = core.listed_providers().map_err(Refusal::failed)?;
     Ok(Providers { providers })
 }
 
@@ -108,8 +108,8 @@ pub(in crate::socket) async fn remove_provider(
     context: &Context<'_>,
     request: request::RemoveProvider,
 ) -> Outcome<Option<SessionsEnded>> {
-    let kms = context.kms()?;
-    providers::remove(&kms, &request.issuer)
+    let core = context.core()?;
+    providers::remove(&core, &request.issuer)
         .await
         .map_err(Refusal::unchanged)
 }
@@ -118,10 +118,10 @@ pub(in crate::socket) async fn explain(
     context: &Context<'_>,
     request: request::Explain,
 ) -> Outcome<Box<Explanation>> {
-    let kms = context.kms()?;
+    let core = context.core()?;
     let mut question = request.0;
-    let resolved = explain::resolve_name(&kms, &mut question).await;
-    match resolved.and_then(|()| explain::explain(&kms, &question)) {
+    let resolved = explain::resolve_name(&core, &mut question).await;
+    match resolved.and_then(|()| explain::explain(&core, &question)) {
         Ok(explanation) => Ok(Box::new(explanation)),
         Err(Unexplained::Question(reason)) => Err(Refusal::Refused(reason)),
         Err(Unexplained::Refused(refusal)) => {
@@ -142,21 +142,21 @@ pub(in crate::socket) async fn draft(
     administrator: Option<String>,
 ) -> Outcome<NewAccount> {
     let sealed = || Refusal::because("the server is sealed; run `strongroom unseal` first");
-    let kms = server.kms().ok_or_else(sealed)?;
+    let core = server.core().ok_or_else(sealed)?;
     let id = id.unwrap_or_else(|| random_account(server)).parse();
     let id = id.map_err(|_| Refusal::because("an account ID must have 12 digits"))?;
     let administrator = administrator.as_deref().map(accounts::parse_user_name);
     let administrator = administrator.transpose().map_err(Refusal::because)?;
-    let mut account = accounts::draft(&kms, id).await.map_err(not_created)?;
+    let mut account = accounts::draft(&core, id).await.map_err(not_created)?;
     account.administrator = administrator;
     Ok(account)
 }
 
 pub(in crate::socket) async fn store(server: &Server, account: &NewAccount) -> Outcome<()> {
-    let kms = unsealed(server)?;
-    match kms.nodes() {
+    let core = unsealed(server)?;
+    match core.nodes() {
         Some(nodes) => Answer::relayed(nodes.ask_leader(&account.drafted()).await).into_reply(),
-        None => accounts::store(&kms, account).await.map_err(not_created),
+        None => accounts::store(&core, account).await.map_err(not_created),
     }
 }
 

@@ -15,8 +15,8 @@ pub(in crate::socket) async fn set_strict(
     context: &Context<'_>,
     request: request::SetStrictAudit,
 ) -> Outcome<()> {
-    let kms = context.kms()?;
-    strictness::change(&kms, &request.account, request.strict.into())
+    let core = context.core()?;
+    strictness::change(&core, &request.account, request.strict.into())
         .await
         .map_err(Refusal::unchanged)
 }
@@ -42,8 +42,8 @@ pub(in crate::socket) async fn accept_silent_standby(
         .accept_silent_standby(&request.name)
         .await
         .map_err(Refusal::Refused)?;
-    let (kms, details) = (context.kms()?, [("standby", request.name.as_str())]);
-    let recorded = nodes::audit(&kms, "AcceptSilentStandby", details).await;
+    let (core, details) = (context.core()?, [("standby", request.name.as_str())]);
+    let recorded = nodes::audit(&core, "AcceptSilentStandby", details).await;
     recorded.map_err(Refusal::Refused)?;
     Ok(AuditGapsAccepted { gaps })
 }

@@ -91,8 +91,8 @@ pub(in crate::socket) async fn finalize_upgrade(
     context: &Context<'_>,
     request: request::FinalizeUpgrade,
 ) -> Outcome<UpgradeStatus> {
-    let kms = context.kms()?;
-    upgrade::finalize(&kms, request.version)
+    let core = context.core()?;
+    upgrade::finalize(&core, request.version)
         .await
         .map_err(Refusal::unchanged)
 }

@@ -14,9 +14,9 @@ pub(in crate::socket) async fn list_keys(
     context: &Context<'_>,
     request: request::ListKeys,
 ) -> Outcome<Keys> {
-    let kms = context.kms()?;
+    let core = context.core()?;
     let cursor = parse_cursor(request.after.as_deref());
-    let page = kms.records.list_all_keys(cursor.as_ref(), KEYS_PER_ANSWER);
+    let page = core.records.list_all_keys(cursor.as_ref(), KEYS_PER_ANSWER);
     let page = page.map_err(Refusal::failed)?;
     let keys = page.records.iter();
     Ok(Keys {
@@ -29,8 +29,8 @@ pub(in crate::socket) async fn find_missing(
     context: &Context<'_>,
     request: request::FindMissing,
 ) -> Outcome<Missing> {
-    let kms = context.kms()?;
-    let arns = recovery::deleted::missing(&kms.records, request.arns).map_err(Refusal::Refused)?;
+    let core = context.core()?;
+    let arns = recovery::deleted::missing(&core.records, request.arns).map_err(Refusal::Refused)?;
     Ok(Missing { arns })
 }
 
@@ -38,8 +38,11 @@ pub(in crate::socket) async fn get_bucket_id(
     context: &Context<'_>,
     request: request::GetBucketId,
 ) -> Outcome<BucketId> {
-    let kms = context.kms()?;
-    let bucket = kms.records.bucket(&request.name).map_err(Refusal::failed)?;
+    let core = context.core()?;
+    let bucket = core
+        .records
+        .bucket(&request.name)
+        .map_err(Refusal::failed)?;
     Ok(BucketId {
         id: bucket.map(|bucket| bucket.record.id.clone()),
     })
@@ -49,8 +52,8 @@ pub(in crate::socket) async fn adopt_bucket(
     context: &Context<'_>,
     request: request::AdoptBucket,
 ) -> Outcome<()> {
-    let kms = context.kms()?;
-    adoption::adopt(&kms, request.0)
+    let core = context.core()?;
+    adoption::adopt(&core, request.0)
         .await
         .map_err(Refusal::unchanged)
 }
@@ -59,6 +62,8 @@ pub(in crate::socket) async fn forget_object_store(
     context: &Context<'_>,
     _: request::ForgetObjectStore,
 ) -> Outcome<()> {
-    let kms = context.kms()?;
-    object_store::forget(&kms).await.map_err(Refusal::unchanged)
+    let core = context.core()?;
+    object_store::forget(&core)
+        .await
+        .map_err(Refusal::unchanged)
 }

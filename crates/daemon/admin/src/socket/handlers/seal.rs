@@ -150,8 +150,8 @@ pub(in crate::socket) async fn confirm_clock(
     context: &Context<'_>,
     request: request::ConfirmClock,
 ) -> Outcome<ClockConfirmed> {
-    let kms = context.kms()?;
-    let before = clock::confirm(&kms, UnixMillis(request.now))
+    let core = context.core()?;
+    let before = clock::confirm(&core, UnixMillis(request.now))
         .await
         .map_err(Refusal::unchanged)?;
     Ok(ClockConfirmed { before })

@@ -45,33 +45,33 @@ pub(super) fn anchor_answer(found: &Mismatch) -> AnchorAnswer {
 
 async fn status(server: &Server) -> StatusAnswer {
     let probe = tokio::time::timeout(KEY_PROCESS_TIMEOUT, server.key_process_status()).await;
-    if server.kms().is_none()
+    if server.core().is_none()
         && matches!(probe, Ok(Ok(_)))
         && server.is_settled().await
         && let Err(error) = server.open_if_unsealed().await
     {
         tracing::error!(%error, "the records cannot be opened");
     }
-    if let Some(kms) = server.kms()
-        && let Err(failure) = kms.records.timers.refresh(&kms.records)
+    if let Some(core) = server.core()
+        && let Err(failure) = core.records.timers.refresh(&core.records)
     {
         tracing::warn!(%failure, "the count of keys pending deletion may be out of date");
     }
-    let upgrade = match server.kms() {
-        Some(kms) => upgrade::status(&kms).await.ok(),
+    let upgrade = match server.core() {
+        Some(core) => upgrade::status(&core).await.ok(),
         None => None,
     };
-    let store = server.kms().map(|kms| {
-        let health = kms.records.health();
+    let store = server.core().map(|core| {
+        let health = core.records.health();
         StoreAnswer {
             absence_proved: health.absence_proved,
             writable: health.writable,
             surveyed: health.surveyed,
-            keys_pending_deletion: kms.records.timers.count(TimerKind::Deletion),
-            deletion_held: kms.is_time_held() || kms.records.timers.is_incomplete(),
+            keys_pending_deletion: core.records.timers.count(TimerKind::Deletion),
+            deletion_held: core.is_time_held() || core.records.timers.is_incomplete(),
         }
     });
-    let clock = server.kms().and_then(|kms| ClockStatus::of(&kms));
+    let clock = server.core().and_then(|core| ClockStatus::of(&core));
     let audit = audit_answer(&server.audit_status());
     let mismatch = server.mismatch();
     let anchor = mismatch.as_ref().map(anchor_answer);

@@ -15,9 +15,9 @@ pub(in crate::socket) async fn back_up_hsms(
     context: &Context<'_>,
     request: request::BackUpHsms,
 ) -> Outcome<HsmBackup> {
-    let kms = context.kms()?;
+    let core = context.core()?;
     let cluster = &request.cluster;
-    let id = HsmRegistry::of(&kms).back_up(cluster).await;
+    let id = HsmRegistry::of(&core).back_up(cluster).await;
     let id =
         id.map_err(|cause| Refusal::Refused(format!("there is no backup of {cluster}: {cause}")))?;
     Ok(HsmBackup { id })

@@ -16,7 +16,7 @@ impl Asking<'_, '_> {
     /// Looks up and authorizes a bucket. Errors: NoSuchBucket, which any caller may learn, and
     /// AccessDenied.
     pub(super) fn bucket(&self, name: &str, owner: Option<&str>) -> Result<Arc<Bucket>, Failure> {
-        let bucket = self.call.kms.records.bucket(name)?;
+        let bucket = self.call.core.records.bucket(name)?;
         let absent = || refuse_with(Code::NoSuchBucket, Code::NoSuchBucket.message());
         let bucket = bucket.ok_or_else(absent)?;
         let arn = bucket.arn();

@@ -20,10 +20,10 @@ use crate::access::resolve::{self, Naming, Reference};
 use crate::call::Source;
 use crate::failure::Failure;
 use crate::identity::{Caller, Identity, managed_with_arn, principal_with_id};
-use crate::kms::Kms;
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{GrantTerms, KeyOrigin, KeyRecord, KeySpec, KeyUsage, TagRecord};
 use crate::storage::secrets::{DEFAULT_KEY, qualified_key_id};
+use crate::unsealed::Core;
 use crate::usage::last_use;
 use crate::usage::quotas::ALIASES_PER_KEY_MAX;
 
@@ -342,7 +342,7 @@ impl KeyTraits {
 /// Everything that the condition keys of one request are read from.
 pub struct RequestContext<'r, 'i> {
     /// The state of the unsealed server.
-    pub kms: &'r Kms,
+    pub core: &'r Core,
     /// The requested action, such as `kms:Encrypt`.
     pub action: &'r str,
     /// The principal.
@@ -418,7 +418,7 @@ impl Context for RequestContext<'_, '_> {
 /// Returns the name of the key that `target` refers to, if any. The key may be another account's,
 /// and need not exist.
 fn named(
-    kms: &Kms,
+    core: &Core,
     target: &Target<'_>,
     caller: &Caller,
     region: &Region,
@@ -430,7 +430,7 @@ fn named(
             ..
         } => reference,
         Target::Ciphertext { ciphertext, .. } => {
-            let found = resolve::key_of_ciphertext(&kms.records, ciphertext, region)?;
+            let found = resolve::key_of_ciphertext(&core.records, ciphertext, region)?;
             return Ok(found.map(|key| key.name.clone()));
         }
         _ => return Ok(None),
@@ -438,7 +438,7 @@ fn named(
     Ok(
         match Reference::parse(reference, Naming::KeyOrAlias, caller, region)? {
             Reference::Key(name) => Some(name),
-            Reference::Alias(name) => kms.records.alias(&name)?.map(|alias| KeyName {
+            Reference::Alias(name) => core.records.alias(&name)?.map(|alias| KeyName {
                 account: name.account,
                 region: name.region.clone(),
                 id: alias.record.target.clone(),
@@ -529,7 +529,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
     }
 
     fn now(&self) -> UnixMillis {
-        self.kms.access_time()
+        self.core.access_time()
     }
 
     /// Looks up a key that only temporary credentials have.
@@ -546,7 +546,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
             }
             "multifactorauthpresent" => Some(truth(second_factor.is_some())),
             "multifactorauthage" => {
-                let now = self.kms.session_time(session);
+                let now = self.core.session_time(session);
                 let age = second_factor.map(|verified| now.since(verified));
                 age.map(|age| one(age.as_secs().to_string()))
             }
@@ -594,7 +594,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
     /// Returns the tag that `key` names, if it has the prefix that the action's service declares.
     fn declared_tag<'k>(&self, key: &'k str) -> Option<&'k str> {
         let (prefix, tag) = key.split_at_checked(key.find('/')? + 1)?;
-        let declared = self.kms.catalog.condition_keys(self.action);
+        let declared = self.core.catalog.condition_keys(self.action);
         declared
             .iter()
             .any(|own| own.eq_ignore_ascii_case(prefix))
@@ -654,7 +654,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         let Some([source, destination]) = &self.keys().both_sides else {
             return Ok(Values::Absent);
         };
-        let named = |target| match named(self.kms, target, self.caller, self.region) {
+        let named = |target| match named(self.core, target, self.caller, self.region) {
             // An invalid reference is refused later, when its own target is authorized.
             Err(Failure::Refused(_)) => Ok(None),
             found => found.map_err(|_| Undetermined),
@@ -678,7 +678,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
             reference: &written,
             naming: Naming::KeyOrAlias,
         };
-        match named(self.kms, &target, self.caller, self.region) {
+        match named(self.core, &target, self.caller, self.region) {
             Ok(Some(key)) => Ok(one(key.arn())),
             // The AWS managed key may not exist yet.
             Ok(None) | Err(Failure::Refused(_)) => Ok(one(written.clone())),
@@ -700,7 +700,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
             return Ok(written);
         };
         let partition = self.region.partition();
-        let found = principal_with_id(&self.kms.records, &id, partition);
+        let found = principal_with_id(&self.core.records, &id, partition);
         Ok(found.map_err(|_| Undetermined)?.map_or(written, one))
     }
 
@@ -711,7 +711,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         let Values::One(text) = &written else {
             return Ok(written);
         };
-        let found = managed_with_arn(&self.kms.records, self.caller, text);
+        let found = managed_with_arn(&self.core.records, self.caller, text);
         let found = found.map_err(|_| Undetermined)?;
         Ok(found.map_or(written, |found| one(found.arn(self.caller.partition()))))
     }
@@ -720,7 +720,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
     /// are lowercase hexadecimal without a prefix.
     fn attested(&self, measured: &str) -> Values<'_> {
         let attestation = self.attested.get_or_init(|| {
-            let verified = attested(self.kms, self.keys().recipient)?;
+            let verified = attested(self.core, self.keys().recipient)?;
             // The operation itself refuses an invalid document.
             verified.ok()
         });
@@ -741,13 +741,13 @@ impl<'r, 'i> RequestContext<'r, 'i> {
     /// Whole days since the key was last used, or since it was created.
     fn idle_days(&self, key: &Key) -> Result<Values<'_>, Undetermined> {
         let used =
-            last_use::of(self.kms, &self.kms.last_uses, &key.name).map_err(|_| Undetermined)?;
+            last_use::of(self.core, &self.core.last_uses, &key.name).map_err(|_| Undetermined)?;
         let since = used.map_or(key.record.created, |used| used.time);
-        if self.kms.may_lack_use(Some(since)).unwrap_or(true) {
+        if self.core.may_lack_use(Some(since)).unwrap_or(true) {
             return Err(Undetermined);
         }
         // Uses are dated by the system clock, but its jump ahead must not make a key look idle.
-        let now = self.kms.env.clock.now().min(self.kms.domain_time());
+        let now = self.core.env.clock.now().min(self.core.domain_time());
         let idle = now.0.saturating_sub(UnixMillis::from(since).0);
         Ok(one((idle.max(0) / DAY_MILLIS).to_string()))
     }
@@ -766,7 +766,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
     /// Returns kms:ResourceAliases. It is undetermined for a key with more aliases than AWS allows
     /// (KMS quotas, "Aliases per KMS key").
     fn aliases(&self, key: &Key) -> Result<Values<'_>, Undetermined> {
-        let records = &self.kms.records;
+        let records = &self.core.records;
         let page = records.list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX + 1);
         let page = page.map_err(|_| Undetermined)?;
         if page.records.len() > ALIASES_PER_KEY_MAX {

@@ -19,10 +19,10 @@ use crate::access::grants;
 use crate::call::{Call, Source};
 use crate::failure::{Cause, Failure};
 use crate::identity::{Caller, CallerPolicies, Identity, Named, compile, policies_of};
-use crate::kms::Kms;
 use crate::storage::buckets::Bucket;
 use crate::storage::key::Key;
 use crate::storage::records::{GrantId, GrantRecord, PolicyKind, TagRecord};
+use crate::unsealed::Core;
 
 /// The actions that the bucket owner's root may always perform, regardless of the bucket policy.
 const OF_BUCKET_POLICIES: &[&str] = &[
@@ -34,7 +34,7 @@ const OF_BUCKET_POLICIES: &[&str] = &[
 /// A caller with its policies and the origin of its request.
 pub struct Requester<'r> {
     /// The state of the unsealed server.
-    pub kms: &'r Kms,
+    pub core: &'r Core,
     /// The principal.
     pub caller: Cow<'r, Caller>,
     /// The Region called.
@@ -123,12 +123,12 @@ impl Denied {
 impl<'r> Requester<'r> {
     /// Loads the current identity and policies of the caller of `call`.
     pub fn of_call(call: &'r Call<'r>) -> Result<Self, Failure> {
-        let caller = call.caller.now(&call.kms.records)?;
+        let caller = call.caller.now(&call.core.records)?;
         Ok(Self {
-            kms: call.kms,
+            core: call.core,
             region: &call.region,
             source: &call.source,
-            policies: policies_of(&call.kms.records, &caller)?,
+            policies: policies_of(&call.core.records, &caller)?,
             caller,
             shown: call.shown_grants(),
             stated: None,
@@ -166,7 +166,7 @@ impl<'r> Requester<'r> {
         }
         let context = self.context(action, thing, fill);
         let key_policy = match thing {
-            Thing::Key(key) => Some(self.kms.records.key_policy(key)?),
+            Thing::Key(key) => Some(self.core.records.key_policy(key)?),
             Thing::Own(..)
             | Thing::OwnIn(_)
             | Thing::Guarded(..)
@@ -202,7 +202,7 @@ impl<'r> Requester<'r> {
         select: fn(&Case<'_>) -> Vec<Applicable>,
     ) -> Result<Vec<Applicable>, Failure> {
         let key_policy = match thing {
-            Thing::Key(key) => Some(self.kms.records.key_policy(key)?),
+            Thing::Key(key) => Some(self.core.records.key_policy(key)?),
             _ => None,
         };
         let resource_policy = self.resource_policy(action, thing, key_policy.as_deref());
@@ -344,7 +344,7 @@ impl<'r> Requester<'r> {
             | Thing::Shared(..) => self.region,
         };
         RequestContext {
-            kms: self.kms,
+            core: self.core,
             action,
             caller: &self.caller,
             region,

@@ -5,9 +5,9 @@ use strongroom_policy::{Grammar, Policy, PolicyType, default_key_policy, stateme
 use super::{Requester, Thing, roles};
 use crate::failure::{Failure, Unreadable};
 use crate::identity::{Document, Holder, Identity, PolicyName, documents_of, show};
-use crate::kms::Kms;
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::PolicyKind;
+use crate::unsealed::Core;
 
 /// A policy as its owner would read it.
 pub struct PolicyDocument {
@@ -38,7 +38,7 @@ impl Requester<'_> {
         thing: &Thing<'_>,
         policy_type: PolicyType,
     ) -> Result<Vec<PolicyDocument>, Failure> {
-        let own = || documents_of(&self.kms.records, &self.caller);
+        let own = || documents_of(&self.core.records, &self.caller);
         let documents = match policy_type {
             PolicyType::Guardrail => return Ok(Vec::from_iter(self.guardrail_document()?)),
             PolicyType::Resource => return Ok(Vec::from_iter(self.resource_document(thing)?)),
@@ -59,7 +59,7 @@ impl Requester<'_> {
             return Ok(None);
         }
         let account = self.caller.account;
-        let stored = self.kms.records.account(&account)?;
+        let stored = self.core.records.account(&account)?;
         let text = stored.and_then(|stored| stored.record.guardrail);
         Ok(text.map(|text| PolicyDocument {
             name: format!("guardrail of account {account}"),
@@ -69,13 +69,13 @@ impl Requester<'_> {
     }
 
     fn resource_document(&self, thing: &Thing<'_>) -> Result<Option<PolicyDocument>, Failure> {
-        let records = &self.kms.records;
+        let records = &self.core.records;
         let (name, stored, grammar) = match *thing {
             Thing::Own(..) | Thing::OwnIn(_) | Thing::KeyUnder(..) => return Ok(None),
             Thing::Key(key) => {
                 return Ok(Some(PolicyDocument {
                     name: format!("key policy of {}", key.arn),
-                    text: key_policy_document(self.kms, key)?,
+                    text: key_policy_document(self.core, key)?,
                     grammar: Grammar::Key,
                 }));
             }
@@ -111,13 +111,13 @@ impl Requester<'_> {
 }
 
 /// Returns the policy of `key` as GetKeyPolicy shows it.
-pub fn key_policy_document(kms: &Kms, key: &Key) -> Result<String, Failure> {
-    let document = kms.records.key_policy_text(&key.record)?;
+pub fn key_policy_document(core: &Core, key: &Key) -> Result<String, Failure> {
+    let document = core.records.key_policy_text(&key.record)?;
     match key.record.policy {
         PolicyKind::Default | PolicyKind::AwsManaged => Ok(document),
         PolicyKind::EquivalentToDefault | PolicyKind::Custom => {
             let policy = Policy::parse_kept(&document, Grammar::Key).map_err(|_| Unreadable)?;
-            Ok(show(&kms.records, &policy, key.name.region.partition())?.to_pretty())
+            Ok(show(&core.records, &policy, key.name.region.partition())?.to_pretty())
         }
     }
 }

@@ -139,7 +139,7 @@ impl Known {
     ) -> Result<Option<String>, Failure> {
         let boundary = self.boundary.as_ref();
         let seen = boundary.filter(|_| ACTIONS_UNDER_BOUNDARY.contains(&action));
-        seen.map(|boundary| reference_arn(&call.kms.records, &call.caller, boundary))
+        seen.map(|boundary| reference_arn(&call.core.records, &call.caller, boundary))
             .transpose()
     }
 
@@ -176,7 +176,7 @@ impl Entity<'_> {
     /// Looks up the entity. One that does not exist gets the ARN that it would have under the
     /// default path.
     pub(super) fn look_up(&self, call: &Call<'_>) -> Result<Known, Failure> {
-        let records = &call.kms.records;
+        let records = &call.core.records;
         let place = |name| EntityName::new(call.caller.account, name);
         match *self {
             Self::Caller => caller(call),
@@ -284,7 +284,7 @@ fn federated_user(call: &Call<'_>, name: &str) -> Known {
 /// IAM API, GetUser: without a name the user is the one whose access key signed.
 fn caller(call: &Call<'_>) -> Result<Known, Failure> {
     // The user's tags and path may have changed since authentication.
-    match &call.caller.now(&call.kms.records)?.identity {
+    match &call.caller.now(&call.core.records)?.identity {
         Identity::Root => Ok(root(call)),
         Identity::User(user) => Ok(of_user(call, &user.record)),
         Identity::Role(..)
@@ -308,7 +308,7 @@ fn renamed(
     (new_path, new_name): (Option<&str>, Option<&str>),
 ) -> Result<Known, Failure> {
     let place = EntityName::new(call.caller.account, name);
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let entity = match kind {
         "user" => records.user(&place)?.map(|user| user.record.entity.clone()),
         _ => {
@@ -325,7 +325,7 @@ fn renamed(
 }
 
 fn owner(call: &Call<'_>, id: &str) -> Result<Known, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     // Verified on AWS: the error does not reveal whether an unknown key ever existed.
     let absent = || {
         let text = text::credentials::denied_access_key(&call.caller.arn, id);
@@ -346,7 +346,7 @@ fn mfa_device(call: &Call<'_>, serial_number: &str) -> Result<Known, Failure> {
     let Some(name) = DeviceName::with_serial_number(caller.account, serial_number) else {
         return Ok(Known::of_arn(serial_number.to_owned()));
     };
-    let device = call.kms.records.mfa_device(&name)?;
+    let device = call.core.records.mfa_device(&name)?;
     Ok(Known {
         arn: second_factors::serial_number(caller.partition(), &name),
         tags: device.map_or_else(Vec::new, |device| device.record.tags),
@@ -355,7 +355,7 @@ fn mfa_device(call: &Call<'_>, serial_number: &str) -> Result<Known, Failure> {
 }
 
 fn holder(call: &Call<'_>, serial_number: &str) -> Result<Known, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     let device = match DeviceName::with_serial_number(call.caller.account, serial_number) {
         Some(name) => records.mfa_device(&name)?,
         None => None,
@@ -375,7 +375,7 @@ fn trail(call: &Call<'_>, reference: &str) -> Result<Known, Failure> {
     let account = &call.caller.account;
     let name = TrailName::parse(reference, account, &call.region)?;
     let found = match name.account == *account {
-        true => call.kms.records.trail(&name)?,
+        true => call.core.records.trail(&name)?,
         false => None,
     };
     Ok(Known {
@@ -386,7 +386,7 @@ fn trail(call: &Call<'_>, reference: &str) -> Result<Known, Failure> {
 }
 
 fn oidc_provider(call: &Call<'_>, arn: &str) -> Result<Known, Failure> {
-    let provider = provider_with_arn(&call.kms.records, &call.caller, arn)?;
+    let provider = provider_with_arn(&call.core.records, &call.caller, arn)?;
     Ok(Known {
         arn: arn.to_owned(),
         tags: provider.map_or_else(Vec::new, |provider| provider.record.tags),
@@ -396,7 +396,7 @@ fn oidc_provider(call: &Call<'_>, arn: &str) -> Result<Known, Failure> {
 
 /// Looks up a managed policy. Its canonical ARN is used, regardless of the case of `arn`.
 fn policy(call: &Call<'_>, arn: &str) -> Result<Known, Failure> {
-    let (records, caller) = (&call.kms.records, &call.caller);
+    let (records, caller) = (&call.core.records, &call.caller);
     let found = managed_with_arn(records, caller, arn)?;
     let arn = found
         .as_ref()

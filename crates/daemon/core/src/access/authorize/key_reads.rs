@@ -194,7 +194,7 @@ impl<'r> KeyReader<'r> {
         if reads.allows(KeyRead::Metadata) || !facts.grantees.as_deref().is_none_or(is_named) {
             return Ok(reads);
         }
-        match requester.kms.records.key(&name)? {
+        match requester.core.records.key(&name)? {
             Some(key) => KeyReads::of(requester, &key),
             None => Ok(KeyReads::default()),
         }

@@ -32,7 +32,7 @@ impl<'r> Asking<'r, '_> {
         // STS API, AssumeRole, and IAM User Guide, "Compare AWS STS credentials": an account's root
         // cannot assume a role.
         if matches!(caller.identity, Identity::Root) {
-            let text = match self.call.kms.settings.development {
+            let text = match self.call.core.settings.development {
                 Some(_) => [text::sts::ROOT_ASSUMES_ROLE, text::sts::DEVELOPMENT_ROOT].join(" "),
                 None => text::sts::ROOT_ASSUMES_ROLE.to_owned(),
             };
@@ -40,7 +40,7 @@ impl<'r> Asking<'r, '_> {
         }
         // Same source: federated users can call no STS operation except GetCallerIdentity.
         let is_federated = matches!(caller.identity, Identity::FederatedUser(_));
-        let found = self.call.kms.records.role(&name)?;
+        let found = self.call.core.records.role(&name)?;
         let is_meant = |role: &Arc<Role>| role_arn(caller.partition(), &role.record.entity) == arn;
         let Some(role) = found.filter(is_meant).filter(|_| !is_federated) else {
             let missing = Denial::Missing(PolicyType::Resource);
@@ -68,7 +68,7 @@ impl<'r> Asking<'r, '_> {
             let text = text::sts::ROLE_NOT_NAMED;
             return Err(refuse_with(QueryException::InvalidIdentityToken, text));
         }
-        let found = self.call.kms.records.role(&name)?;
+        let found = self.call.core.records.role(&name)?;
         let partition = self.call.caller.partition();
         let is_meant = |role: &Arc<Role>| role_arn(partition, &role.record.entity) == arn;
         let role = found.filter(is_meant).ok_or_else(|| self.denied_token())?;
@@ -114,14 +114,14 @@ impl<'r> Asking<'r, '_> {
     /// Verifies the call's token for `account`. Each attempt repeats this, because the account's
     /// registration of the provider may have changed.
     fn identify(&self, account: &AccountId, token: &str) -> Result<&'r Arc<WebIdentity>, Failure> {
-        let (call, kms) = (self.call, self.call.kms);
+        let (call, core) = (self.call, self.call.core);
         let unverified = Unverified::read(token)?.with_vault_audiences(call.vault_audiences);
         let registration = match unverified.issuer() {
-            Some(issuer) => Registration::of(&kms.records, account, issuer)?,
+            Some(issuer) => Registration::of(&core.records, account, issuer)?,
             None => Registration::None,
         };
-        let now = kms.access_time().seconds();
-        let providers = kms.providers_for(unverified.issuer())?;
+        let now = core.access_time().seconds();
+        let providers = core.providers_for(unverified.issuer())?;
         let who = providers.verify(unverified, &registration, now)?;
         Ok(call.web_identity.get_or_init(|| who))
     }
@@ -131,11 +131,11 @@ impl<'r> Asking<'r, '_> {
         'r: 'c,
     {
         Ok(Requester {
-            kms: self.call.kms,
+            core: self.call.core,
             caller: Cow::Borrowed(caller),
             region: &self.call.region,
             source: &self.call.source,
-            policies: policies_of(&self.call.kms.records, caller)?,
+            policies: policies_of(&self.call.core.records, caller)?,
             shown: &[],
             stated: None,
         })

@@ -11,9 +11,9 @@ use strongroom_policy::{Case, Denial, Outcome, ResourcePolicy};
 use super::{Asking, Denied, Keys, Requester, Resource, Thing, Verdict};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
-use crate::kms::Kms;
 use crate::storage::records::TagRecord;
 use crate::storage::secrets::{Secret, SecretName};
+use crate::unsealed::Core;
 
 /// Stands for the suffix of a secret that does not exist. `*` and `??????` in a policy match it.
 pub const UNKNOWN_SUFFIX: &str = "??????";
@@ -24,7 +24,7 @@ impl<'r> Asking<'r, '_> {
         let call = self.call;
         let named = SecretName::of_partial_arn(reference);
         let is_own = named.is_none_or(|name| name.account == call.caller.account);
-        let Some(secret) = look_up(call.kms, (call.caller.account, &call.region), reference)?
+        let Some(secret) = look_up(call.core, (call.caller.account, &call.region), reference)?
         else {
             return match is_own {
                 true => self.absent_secret(reference),
@@ -202,21 +202,21 @@ pub fn policy_origins(secret: &Secret) -> impl Iterator<Item = &String> {
 /// Returns the secret that `reference` means to a caller of `account` in `region`. A complete ARN
 /// comes first, because a name may itself end like a suffix.
 pub fn look_up(
-    kms: &Kms,
+    core: &Core,
     (account, region): (AccountId, &Region),
     reference: &str,
 ) -> Result<Option<Arc<Secret>>, Failure> {
     let Some(name) = SecretName::of_partial_arn(reference) else {
-        return kms
+        return core
             .records
             .secret(&SecretName::at(&(account, region.clone()), reference));
     };
     if name.region != *region {
         return Ok(None);
     }
-    match kms.records.secret_with_arn(reference)? {
+    match core.records.secret_with_arn(reference)? {
         Some(secret) => Ok(Some(secret)),
-        None => kms.records.secret(&name),
+        None => core.records.secret(&name),
     }
 }
 

@@ -172,7 +172,7 @@ impl Requester<'_> {
 fn conditions(context: &RequestContext<'_, '_>) -> Vec<ConditionRecord> {
     let mut told: Vec<ConditionRecord> = REPORTED_KEYS
         .iter()
-        .chain(context.kms.catalog.condition_keys(context.action))
+        .chain(context.core.catalog.condition_keys(context.action))
         .filter_map(|key| condition(context, key))
         .collect();
     let one = |prefix: &str, key: &str, value: &str| ConditionRecord {

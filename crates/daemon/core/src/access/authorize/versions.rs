@@ -22,9 +22,9 @@ impl<'r> Asking<'r, '_> {
         alias: &str,
         version: u32,
     ) -> Result<Arc<Key>, Failure> {
-        let named = self.call.kms.as_of_now(named);
+        let named = self.call.core.as_of_now(named);
         named.require_state(USABLE)?;
-        let found = key_versions::find(&self.call.kms.records, &named, alias, version)?;
+        let found = key_versions::find(&self.call.core.records, &named, alias, version)?;
         let key = found.ok_or_else(|| {
             refuse_with(
                 KmsException::NotFound,

@@ -10,9 +10,9 @@ use super::constraints::Wanted;
 use crate::access::authorize::{RequestContext, Requester};
 use crate::failure::Failure;
 use crate::identity::{Caller, Identity, root_arn};
-use crate::kms::Kms;
 use crate::storage::key::Key;
 use crate::storage::records::{GrantId, GrantOperation, GrantParty, GrantRecord, GrantTerms};
+use crate::unsealed::Core;
 
 /// Returns the grants on `key` that apply to the caller and permit the request, the most specific
 /// grantee first.
@@ -43,7 +43,7 @@ pub(crate) fn matching(
     for (grantee, speaks) in names(&requester.caller) {
         let mut best = None;
         let look = |id: &GrantId, terms: &GrantTerms| {
-            let is_seen = requester.shown.contains(id) || !is_too_new(requester.kms, id);
+            let is_seen = requester.shown.contains(id) || !is_too_new(requester.core, id);
             if !is_seen || !wanted.is_permitted_by(terms) {
                 return ControlFlow::Continue(());
             }
@@ -56,7 +56,7 @@ pub(crate) fn matching(
                 false => ControlFlow::Continue(()),
             }
         };
-        let records = &requester.kms.records;
+        let records = &requester.core.records;
         records.look_at_grants_to(&key.name, &grantee, look)?;
         matches.extend(best);
     }
@@ -115,9 +115,9 @@ pub fn names(caller: &Caller) -> Vec<(GrantParty, Word)> {
 
 /// Returns whether a development server is delaying the grant, so that it applies only to requests
 /// that contain its token.
-fn is_too_new(kms: &Kms, grant: &GrantId) -> bool {
-    let hooks = kms.hooks();
-    hooks.is_some_and(|hooks| hooks.is_unseen_grant(kms.domain_time(), grant))
+fn is_too_new(core: &Core, grant: &GrantId) -> bool {
+    let hooks = core.hooks();
+    hooks.is_some_and(|hooks| hooks.is_unseen_grant(core.domain_time(), grant))
 }
 
 /// Returns the grant operation that permits `action`. Actions are case-insensitive.

@@ -9,7 +9,7 @@ async fn moved(bench: &Bench, input: &Value) -> Result<String, (&'static str, St
     let (development, body) = (Development::default(), input.to_string());
     let request = ControlRequest {
         server: None,
-        kms: &bench.kms,
+        core: &bench.core,
         development: &development,
         body: body.as_bytes(),
     };

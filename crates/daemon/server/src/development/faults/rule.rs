@@ -9,9 +9,9 @@ use strongroom_aws::text;
 use strongroom_base::id::{AccountId, KeyId};
 use strongroom_base::input;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::FaultSubject;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::repository::AliasName;
+use strongroom_core::unsealed::FaultSubject;
 use strongroom_service_kms as kms;
 
 use super::super::duration;
@@ -216,7 +216,7 @@ fn is_named(call: &FaultSubject<'_>, key: &KeyName, text: &str) -> Result<bool, 
         region: key.region.clone(),
         name: name.to_owned(),
     };
-    let alias = call.kms.records.alias(&alias)?;
+    let alias = call.core.records.alias(&alias)?;
     Ok(alias.is_some_and(|alias| alias.record.target == key.id))
 }
 

@@ -26,8 +26,8 @@ fn development(faults: Value) -> Result<Arc<Development>, String> {
 
 /// Has this go wrong on `bench`.
 fn break_it(bench: &mut Bench, faults: Value) {
-    let kms = Arc::get_mut(&mut bench.kms).unwrap();
-    kms.settings.development = Some(development(faults).unwrap());
+    let core = Arc::get_mut(&mut bench.core).unwrap();
+    core.settings.development = Some(development(faults).unwrap());
 }
 
 /// How calls of GenerateRandom end, one letter each.

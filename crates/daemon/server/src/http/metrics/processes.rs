@@ -26,14 +26,14 @@ impl Processes {
         Self {
             key_process: server.notices().noted().key_process_failures,
             hsms: server
-                .kms()
-                .map(|kms| HsmRegistry::of(&kms).all())
+                .core()
+                .map(|core| HsmRegistry::of(&core).all())
                 .unwrap_or_default(),
             hsm_failures: server.metrics().hsm_failures(),
-            skipped_backups: (server.kms())
-                .filter(|kms| kms.nodes().is_some())
-                .map(|kms| {
-                    HsmRegistry::of(&kms)
+            skipped_backups: (server.core())
+                .filter(|core| core.nodes().is_some())
+                .map(|core| {
+                    HsmRegistry::of(&core)
                         .skipped_backups
                         .load(Ordering::Relaxed)
                 }),

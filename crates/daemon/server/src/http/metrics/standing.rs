@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_core::audit::log::{AuditStatus, ReserveState};
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
+use strongroom_core::unsealed::Core;
 use strongroom_service_certificates::acm_pca::timers::{Expiries, expiries};
 use strongroom_service_cloudwatch as cloudwatch;
 use strongroom_service_secretsmanager as secretsmanager;
@@ -52,7 +52,7 @@ impl Standing {
             calls_in_flight: server.key_process_calls_in_flight(),
             audit: server.audit_status(),
             is_sealed: server.has_restriction(Restriction::Sealed),
-            open: server.kms().as_ref().map(Open::of),
+            open: server.core().as_ref().map(Open::of),
         }
     }
 
@@ -183,22 +183,22 @@ fn reserve_number(reserve: ReserveState) -> u32 {
 }
 
 impl Open {
-    fn of(kms: &Arc<Kms>) -> Self {
-        let timers = &kms.records.timers;
+    fn of(core: &Arc<Core>) -> Self {
+        let timers = &core.records.timers;
         // An unreadable record keeps its entry in the index, and the timers report it.
-        let _ = timers.refresh(&kms.records);
-        let (now, clocks) = (kms.later_time(), kms.differing_clocks());
+        let _ = timers.refresh(&core.records);
+        let (now, clocks) = (core.later_time(), core.differing_clocks());
         Self {
-            store_writable: kms.records.health().writable,
-            outbox_records: kms.records.outbox_length().ok(),
-            measurements_dropped: kms.measurements.dropped(),
+            store_writable: core.records.health().writable,
+            outbox_records: core.records.outbox_length().ok(),
+            measurements_dropped: core.measurements.dropped(),
             keys_pending_deletion: timers
                 .count(strongroom_core::storage::records::TimerKind::Deletion),
             clock_offset_seconds: clocks.map_or(0, |it| it.system.seconds() - it.domain.seconds()),
-            certificates: expiries(kms),
-            overdue_rotations: secretsmanager::overdue::total(kms),
-            alarms: cloudwatch::timers::health(kms),
-            cluster: kms.nodes().map(|nodes| Cluster::of(nodes)),
+            certificates: expiries(core),
+            overdue_rotations: secretsmanager::overdue::total(core),
+            alarms: cloudwatch::timers::health(core),
+            cluster: core.nodes().map(|nodes| Cluster::of(nodes)),
             expiry_seconds: timers.next_expiry().map(|due| due.since(now).as_secs_f64()),
         }
     }

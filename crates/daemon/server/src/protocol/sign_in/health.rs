@@ -2,7 +2,7 @@
 
 use std::sync::Weak;
 
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_health::Condition;
 
 /// Each kind is kept separately, so that a made-up code cannot replace or end a lasting fault.
@@ -45,23 +45,23 @@ impl Fault {
 
 /// The server's health board. A sealed server has none.
 #[derive(Clone, Copy)]
-pub(super) struct Health<'h>(pub(super) &'h Weak<Kms>);
+pub(super) struct Health<'h>(pub(super) &'h Weak<Core>);
 
 impl Health<'_> {
     pub(super) fn report(self, fault: Fault, cause: &str) {
-        let Some(kms) = self.0.upgrade() else { return };
+        let Some(core) = self.0.upgrade() else { return };
         // Anyone can cause repetitions, so they are not logged.
-        if !kms.health.has_findings(fault.source()) {
+        if !core.health.has_findings(fault.source()) {
             tracing::warn!(cause, "single sign-on failed");
         }
         let finding = Condition::SignInFailing
             .found(format!("single sign-on fails: {cause}"), fault.remedy());
-        kms.health.post(fault.source(), [finding]);
+        core.health.post(fault.source(), [finding]);
     }
 
     pub(super) fn clear(self, fault: Fault) {
-        if let Some(kms) = self.0.upgrade() {
-            kms.health.post(fault.source(), None);
+        if let Some(core) = self.0.upgrade() {
+            core.health.post(fault.source(), None);
         }
     }
 }

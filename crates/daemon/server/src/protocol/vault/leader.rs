@@ -42,14 +42,14 @@ struct Written {
 /// Registers the handler for changes that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, Write(forward): Write| async move {
-        let kms = server.kms()?;
+        let core = server.core()?;
         let request = forward.into_request()?;
-        let _lead = kms.lead_forwarded_call()?;
+        let _lead = core.lead_forwarded_call()?;
         let request_id = uuid(&*server.env.random);
         // A login changes nothing, so no node forwards one.
         let logins = Logins::default();
         let (result, is_uncopied) =
-            uncopied::watch(pin!(answer_open(&kms, &logins, &request, &request_id))).await;
+            uncopied::watch(pin!(answer_open(&core, &logins, &request, &request_id))).await;
         if result.as_ref().is_err_and(Error::is_for_leader) {
             return None;
         }

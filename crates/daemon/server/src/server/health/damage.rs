@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::hex;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::{read_file, replace_file};
@@ -62,15 +62,15 @@ impl KnownDamage {
         })
     }
 
-    /// Makes the records of `kms` check the damaged rows again.
-    pub(in crate::server) fn recall(&self, kms: &Kms) {
-        let (Self::V1 { rows, .. }, tables) = (self, kms.catalog.store_tables());
+    /// Makes the records of `core` check the damaged rows again.
+    pub(in crate::server) fn recall(&self, core: &Core) {
+        let (Self::V1 { rows, .. }, tables) = (self, core.catalog.store_tables());
         for key in rows.iter().filter_map(|row| hex::decode(row)) {
             let table = tables
                 .iter()
                 .find(|table| key.first() == Some(&table.number()));
             if let Some(table) = table {
-                kms.records.suspect_damage(*table, &key);
+                core.records.suspect_damage(*table, &key);
             }
         }
     }
@@ -79,9 +79,9 @@ impl KnownDamage {
     pub(super) fn update(&mut self, server: &Server) {
         let mut current = self.clone();
         let Self::V1 { rows, segments } = &mut current;
-        if let Some(kms) = server.kms() {
+        if let Some(core) = server.core() {
             *rows = Vec::from_iter(
-                kms.records
+                core.records
                     .damaged_keys()
                     .iter()
                     .map(|key| hex::encode(key)),

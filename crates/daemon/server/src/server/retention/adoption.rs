@@ -13,12 +13,12 @@ use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::log::content::StoredSegment;
 use strongroom_core::audit::log::segments::segment_path;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Backoff, Next, Worker};
 use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::records::standbys::ServingStandby;
+use strongroom_core::unsealed::Core;
 use strongroom_health::job_failure;
 use strongroom_service_cloudtrail::copies::registry::{
     Continuity, EXPIRED, Log, Registry, SINGLE_NAME, is_writable,
@@ -114,12 +114,12 @@ impl Adopter {
     }
 
     /// Returns the round that is due, if any.
-    fn plan(&self, server: &Server, kms: &Kms, interval: Duration) -> Option<Round> {
+    fn plan(&self, server: &Server, core: &Core, interval: Duration) -> Option<Round> {
         // The job that maintains the copies reports an unreadable registry.
-        let (registry, time) = (Registry::read(kms).ok()?, Time::of(kms));
-        let own = kms.audit.id();
+        let (registry, time) = (Registry::read(core).ok()?, Time::of(core));
+        let own = core.audit.id();
         // If its record is damaged, the restore time reads as the current time, and is ignored.
-        let restore = kms
+        let restore = core
             .restore_time()
             .filter(|restore| !(time.now..=server.env.clock.now()).contains(restore));
         let detached = registry
@@ -131,16 +131,16 @@ impl Adopter {
                 .continuity
                 .is_none_or(|known| known.restore != *time)
         });
-        let is_leading = kms.lead().is_some();
+        let is_leading = core.lead().is_some();
         let situation = Situation {
             own,
             restore,
             is_archive_usable: restore.is_some() && server.retention.archiving.has_copied(),
             detached: detached.clone().map(|log| (log.id, log.first)).collect(),
-            may_upload: is_leading && server.backups.may_archive_audit_log(kms),
+            may_upload: is_leading && server.backups.may_archive_audit_log(core),
             lacks_evicted: server.retention.lacks_evicted(),
         };
-        let standbys = kms.other_standbys().unwrap_or_default();
+        let standbys = core.other_standbys().unwrap_or_default();
         let is_following = standbys.iter().any(|it| it.until.is_none())
             || detached.clone().any(|log| time.follows(log));
         let is_full = self
@@ -150,18 +150,18 @@ impl Adopter {
         let has_work =
             situation.restore.is_some() || !situation.detached.is_empty() || !standbys.is_empty();
         let is_due = is_full || is_following && self.last_round.elapsed() >= interval;
-        let attended = registry.logs.iter().filter(|log| !log.is_unattended(kms));
+        let attended = registry.logs.iter().filter(|log| !log.is_unattended(core));
         let present = attended.map(|log| log.id).collect();
         (has_work && is_due).then(|| Round {
             situation,
             registry,
             standbys,
             present,
-            folder: kms.audit.folder().to_owned(),
+            folder: core.audit.folder().to_owned(),
             own_first: 0,
             time,
             is_full,
-            may_destroy: is_leading && kms.may(Activity::Destroy),
+            may_destroy: is_leading && core.may(Activity::Destroy),
             reached: self.reached.clone(),
         })
     }
@@ -176,14 +176,17 @@ impl Adopter {
         let time = round.time;
         self.last_round = Instant::now();
         let found = archive.run(move |archive| round.run(archive)).await?;
-        let Some(kms) = server.kms().filter(|kms| kms.audit.id() == situation.own) else {
+        let Some(core) = server
+            .core()
+            .filter(|core| core.audit.id() == situation.own)
+        else {
             return Ok(());
         };
         let overtaken = server.retention.archiving.overtaken_log();
         let failed = |failure| io::Error::other(format!("{failure}"));
-        let standbys = kms.other_standbys().map_err(failed)?;
+        let standbys = core.other_standbys().map_err(failed)?;
         let listing = Listing {
-            kms: &kms,
+            core: &core,
             standbys: &standbys,
             restore: found.continuity.map(|continuity| continuity.restore),
             time,
@@ -201,8 +204,8 @@ impl Adopter {
                 (registry.continuity, registry.unarchived) = (found.continuity, None);
             }
         };
-        Registry::update(&kms, None, &list).await.map_err(failed)?;
-        mirror::update(&kms).await.map_err(failed)?;
+        Registry::update(&core, None, &list).await.map_err(failed)?;
+        mirror::update(&core).await.map_err(failed)?;
         self.reached = found.reached;
         if is_full {
             let pause = if found.has_unsent || situation.lacks_evicted {
@@ -227,11 +230,11 @@ impl Worker for Adopter {
             return Next::Stop;
         };
         let mut round = None;
-        if let Some(kms) = server.kms().filter(|kms| may_list(&server, kms)) {
-            if let Err(failure) = server.store_archive_lag(&kms).await {
+        if let Some(core) = server.core().filter(|core| may_list(&server, core)) {
+            if let Err(failure) = server.store_archive_lag(&core).await {
                 tracing::debug!(%failure, "cannot store whether the copy of the audit log is behind");
             }
-            round = self.plan(&server, &kms, archive.interval());
+            round = self.plan(&server, &core, archive.interval());
         }
         let Some(round) = round else {
             return Next::After(TICK);
@@ -445,13 +448,13 @@ impl Round {
 }
 
 /// Returns whether logs from the archive may be added to the registry now.
-fn may_list(server: &Server, kms: &Kms) -> bool {
-    let is_finalized = kms
+fn may_list(server: &Server, core: &Core) -> bool {
+    let is_finalized = core
         .records
         .version()
         .is_ok_and(|version| version >= StoreVersion::V5);
     // Until the hold is recorded, the restore has no fixed time.
-    is_finalized && is_writable(kms) && !server.folder.path().join(MARKER_FILE).exists()
+    is_finalized && is_writable(core) && !server.folder.path().join(MARKER_FILE).exists()
 }
 
 /// Decides whether the next downloaded segment is stored whole in `folder`, or as evicted.

@@ -11,11 +11,11 @@ use strongroom_backup::audit_archive::{AuditArchive, Divergence, LogId, Upload};
 use strongroom_base::Instant;
 use strongroom_core::audit::log::{LogPosition, segments, shrinking};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
-use strongroom_core::kms::standbys::standby_id;
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::storage::records::Millis;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
+use strongroom_core::unsealed::standbys::standby_id;
 use strongroom_health::{Condition, Finding};
 use strongroom_service_cloudtrail::copies::note_longer_copy;
 use strongroom_service_cloudtrail::copies::registry::Registry;
@@ -145,15 +145,15 @@ impl Server {
 
     /// Stores whether the archive lags. If the journal still works, a recovery thus learns that it lacks
     /// more than the last seconds.
-    pub(super) async fn store_archive_lag(&self, kms: &Kms) -> Result<(), Failure> {
-        let (log, now) = (kms.audit.id(), self.env.clock.monotonic());
+    pub(super) async fn store_archive_lag(&self, core: &Core) -> Result<(), Failure> {
+        let (log, now) = (core.audit.id(), self.env.clock.monotonic());
         let Some(is_lagging) = self.retention.archiving.is_lagging(now) else {
             return Ok(());
         };
-        if Registry::read(kms)?.is_unarchived(log) == is_lagging {
+        if Registry::read(core)?.is_unarchived(log) == is_lagging {
             return Ok(());
         }
-        Registry::update(kms, None, &|list| list.set_unarchived(log, is_lagging)).await
+        Registry::update(core, None, &|list| list.set_unarchived(log, is_lagging)).await
     }
 
     async fn archive_audit_log(&self) -> Next {
@@ -192,9 +192,9 @@ impl Server {
                 return Next::After(Duration::ZERO);
             }
             Ok((_, Outcome::Diverged(end), _)) => {
-                let remedy = match self.kms() {
-                    Some(kms) => {
-                        note_longer_copy(&kms, log, end);
+                let remedy = match self.core() {
+                    Some(core) => {
+                        note_longer_copy(&core, log, end);
                         status.overtaken = Some(log);
                         "check the disk; the server begins a new log as soon as it can"
                     }
@@ -213,10 +213,10 @@ impl Server {
     }
 
     fn plan_round(&self) -> Option<Round> {
-        let kms = self.answering()?;
+        let core = self.answering()?;
         // A log that has lost its end is about to be replaced, unless it is a standby's.
         let is_replaced = self.audit.status().has_lost_end && !self.is_standby();
-        if is_replaced || !self.backups.may_archive_audit_log(&kms) {
+        if is_replaced || !self.backups.may_archive_audit_log(&core) {
             return None;
         }
         // The order matters: the time must not be later than the end, and the end must not belong
@@ -227,7 +227,7 @@ impl Server {
             .serving_standby
             .as_ref()
             .filter(|_| self.is_standby());
-        let node = kms.nodes().map(|nodes| nodes.name().to_owned());
+        let node = core.nodes().map(|nodes| nodes.name().to_owned());
         Some(Round {
             log: self.audit.id(),
             folder: self.audit.folder().to_owned(),
@@ -236,7 +236,7 @@ impl Server {
             name: standby.map(|options| options.name.clone()).or(node),
             standby: standby.map(|_| standby_id(&self.audit, self.settings.machine.as_ref())),
             pruned_before: self.retention.stated_start.load(Ordering::Relaxed),
-            may_compress: may_compress(&kms),
+            may_compress: may_compress(&core),
         })
     }
 }

@@ -12,8 +12,8 @@ use strongroom_backup::audit_archive::AuditArchive;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::audit::log::content::{StoredSegment, Unfetched};
 use strongroom_core::audit::log::shrinking;
-use strongroom_core::kms::Kms;
 use strongroom_core::runner::{Next, Worker};
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudtrail::copies::files::list;
 use strongroom_service_cloudtrail::copies::registry::Registry;
 use strongroom_service_cloudtrail::history::{Lookups, index};
@@ -82,16 +82,16 @@ impl Worker for Compaction {
         let Some(server) = running(&self.server) else {
             return Next::Stop;
         };
-        let Some(kms) = server.answering() else {
+        let Some(core) = server.answering() else {
             return Next::After(PAUSE_MIN);
         };
         let started = tokio::time::Instant::now();
         if started >= self.released + SEARCH_MEMORY_TIME {
-            kms.extensions.get::<Lookups>().release_if_idle();
+            core.extensions.get::<Lookups>().release_if_idle();
             self.released = started;
         }
-        let mut round = Round::of(&kms, server.retention.archive().cloned());
-        drop((server, kms));
+        let mut round = Round::of(&core, server.retention.archive().cloned());
+        drop((server, core));
         if std::mem::replace(&mut self.may_compress, round.may_compress) != round.may_compress {
             self.finished.clear();
         }
@@ -121,25 +121,25 @@ impl Worker for Compaction {
 }
 
 /// Returns whether closed segments may be compressed. An earlier release cannot read them.
-pub(super) fn may_compress(kms: &Kms) -> bool {
-    kms.audit.has_room()
-        && kms
+pub(super) fn may_compress(core: &Core) -> bool {
+    core.audit.has_room()
+        && core
             .records
             .version()
             .is_ok_and(|version| version >= StoreVersion::V5)
 }
 
 impl Round {
-    fn of(kms: &Kms, archive: Option<AuditArchive>) -> Self {
-        let log = kms.audit.folder().to_owned();
+    fn of(core: &Core, archive: Option<AuditArchive>) -> Self {
+        let log = core.audit.folder().to_owned();
         // The job that maintains the copies reports an unreadable registry.
-        let listed = Registry::read(kms).unwrap_or_default().logs.into_iter();
+        let listed = Registry::read(core).unwrap_or_default().logs.into_iter();
         let copies = listed.map(|other| copy_folder(&log, &other.id));
         Self {
             folders: copies.chain([log.clone()]).collect(),
             log,
-            has_room: kms.audit.has_room(),
-            may_compress: may_compress(kms),
+            has_room: core.audit.has_room(),
+            may_compress: may_compress(core),
             archive,
             remaining: SEGMENTS_PER_ROUND_MAX,
         }

@@ -39,9 +39,9 @@ impl CopyPruner {
         expiry: Expiry,
         pruned: &mut Pruned,
     ) -> Result<(), Obstacle> {
-        let kms = server.kms().ok_or(Obstacle::Sealed)?;
-        let logs = Registry::read(&kms)?.unattended(&kms);
-        drop(kms);
+        let core = server.core().ok_or(Obstacle::Sealed)?;
+        let logs = Registry::read(&core)?.unattended(&core);
+        drop(core);
         self.0.retain(|id, _| logs.iter().any(|log| log.id == *id));
         let mut result = Ok(());
         for log in logs {
@@ -114,11 +114,11 @@ impl CopyPruner {
 }
 
 async fn check_delivered(server: &Server, log: &Log) -> Result<(), Obstacle> {
-    let kms = server.kms().ok_or(Obstacle::Sealed)?;
-    if sources::is_delivered(&kms, log).await {
+    let core = server.core().ok_or(Obstacle::Sealed)?;
+    if sources::is_delivered(&core, log).await {
         return Ok(());
     }
-    let backlog = Backlog::read(&kms, server.delivery.as_deref()).await?;
+    let backlog = Backlog::read(&core, server.delivery.as_deref()).await?;
     backlog
         .open_trail()
         .map_or(Ok(()), |trail| Err(Obstacle::Undelivered(trail)))
@@ -135,11 +135,11 @@ async fn remove(
     let owned = files.to_vec();
     let count = move || owned.iter().map(|file| Ok(file.summarize()?.records)).sum();
     let records: u64 = blocking(count).await?;
-    let kms = server.kms().ok_or(Obstacle::Sealed)?;
-    let event = log.event(&kms, "PruneAuditLogCopies", reason)?;
+    let core = server.core().ok_or(Obstacle::Sealed)?;
+    let event = log.event(&core, "PruneAuditLogCopies", reason)?;
     let advance = |stored: &mut Log| stored.first = stored.first.max(log.first);
-    Registry::update_log(&kms, log.id, Some(event), &advance).await?;
-    mirror::update(&kms).await?;
+    Registry::update_log(&core, log.id, Some(event), &advance).await?;
+    mirror::update(&core).await?;
     pruned.records = pruned.records.saturating_add(records);
     for file in files {
         pruned.segments = pruned.segments.saturating_add(1);

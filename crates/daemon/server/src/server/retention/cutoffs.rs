@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use strongroom_audit::retention::Cutoff;
 use strongroom_base::UnixMillis;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 
 /// How far a correct time may be ahead of a reading of the server's clocks.
 const TOLERANCE: Duration = Duration::from_secs(5 * 60);
@@ -27,12 +27,12 @@ pub(super) struct Now {
 }
 
 impl Now {
-    pub(super) fn of(kms: &Kms) -> Self {
-        let clocks = kms.clocks();
+    pub(super) fn of(core: &Core) -> Self {
+        let clocks = core.clocks();
         let earlier = clocks.domain.min(clocks.system);
         Self {
-            trusted: kms.differing_clocks().map_or(clocks.domain, |_| earlier),
-            delay: kms.deletion_delay(),
+            trusted: core.differing_clocks().map_or(clocks.domain, |_| earlier),
+            delay: core.deletion_delay(),
             system: clocks.system,
             later: clocks.domain.max(clocks.system),
         }

@@ -119,7 +119,7 @@ impl Server {
     async fn mend_evicted(&self, archive: &AuditArchive, lacking: Vec<Evicted>) -> io::Result<()> {
         let may_write = self
             .answering()
-            .is_some_and(|kms| self.backups.may_archive_audit_log(&kms));
+            .is_some_and(|core| self.backups.may_archive_audit_log(&core));
         if lacking.is_empty() || !may_write {
             return Ok(());
         }
@@ -148,7 +148,7 @@ impl Server {
     /// Returns the registry of logs, or an empty one. The job that maintains the copies reports an
     /// unreadable registry.
     fn registry(&self) -> Registry {
-        let listed = self.answering().and_then(|kms| Registry::read(&kms).ok());
+        let listed = self.answering().and_then(|core| Registry::read(&core).ok());
         listed.unwrap_or_default()
     }
 }

@@ -41,7 +41,7 @@ impl Server {
         let failed =
             |failure: Failure| format!("{failure}; check `strongroom status`, and try again");
         let sealed = "the server is sealed; run `strongroom unseal` first";
-        if !self.is_standby() && self.kms().is_none() {
+        if !self.is_standby() && self.core().is_none() {
             return Err(sealed.to_owned());
         }
         // A backup target that fails must not keep other gaps from being accepted.
@@ -54,11 +54,11 @@ impl Server {
             Err(obstacle) => (Vec::new(), Some(obstacle)),
         };
         if !self.is_standby() {
-            let kms = self.kms().ok_or(sealed)?;
+            let core = self.core().ok_or(sealed)?;
             if self.audit_status().has_lost_end {
-                replace_log_if_due(&kms).await.map_err(failed)?;
+                replace_log_if_due(&core).await.map_err(failed)?;
             }
-            accepted.extend(copies::accept_gaps(&kms).await.map_err(failed)?);
+            accepted.extend(copies::accept_gaps(&core).await.map_err(failed)?);
         }
         let own = self.accept_own_gaps().await.map_err(failed)?;
         accepted.extend(own.into_iter().map(|cause| (String::new(), cause)));
@@ -192,10 +192,14 @@ impl Server {
         self.checks.post(END_CHECK, failure);
         // The public keys may be gone with the folder.
         if has_left
-            && let Some(kms) = self.answering()
-            && let Err(failure) =
-                look_after_checkpoint_keys(&kms, &kms.audit_keys, self.audit.folder(), &kms.health)
-                    .await
+            && let Some(core) = self.answering()
+            && let Err(failure) = look_after_checkpoint_keys(
+                &core,
+                &core.audit_keys,
+                self.audit.folder(),
+                &core.health,
+            )
+            .await
         {
             tracing::warn!(%failure, "cannot write the public keys of the audit log again");
         }

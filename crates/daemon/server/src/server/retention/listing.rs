@@ -6,9 +6,9 @@ use std::time::Duration;
 use strongroom_backup::audit_archive::{LogId, LogState};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::LogPosition;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::records::standbys::ServingStandby;
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudtrail::copies::registry::{Coverage, Log, Registry, SINGLE_NAME};
 
 /// A superseded server can still copy its last records for this long. Unless this server is on hold,
@@ -25,7 +25,7 @@ pub(super) struct Time {
 
 /// The facts that determine a log's entry in the registry.
 pub(super) struct Listing<'l> {
-    pub(super) kms: &'l Kms,
+    pub(super) core: &'l Core,
     pub(super) standbys: &'l [ServingStandby],
     /// The time of the restore, if the logs were looked for because of one.
     pub(super) restore: Option<Millis>,
@@ -92,7 +92,7 @@ impl Listing<'_> {
 
     fn is_lost_with_cluster(&self, log: &Log) -> bool {
         let has_lasted = |restore| log.ended.is_none_or(|ended| ended >= restore);
-        let nodes = self.kms.nodes();
+        let nodes = self.core.nodes();
         self.restore.is_some_and(has_lasted)
             && log.history != [0; 16]
             && nodes.is_none_or(|nodes| log.node_in(nodes).is_none())
@@ -100,10 +100,10 @@ impl Listing<'_> {
 }
 
 impl Time {
-    pub(super) fn of(kms: &Kms) -> Self {
+    pub(super) fn of(core: &Core) -> Self {
         Self {
-            now: kms.env.clock.now(),
-            is_on_hold: matches!(kms.hold_start(), Ok(Some(_))),
+            now: core.env.clock.now(),
+            is_on_hold: matches!(core.hold_start(), Ok(Some(_))),
         }
     }
 

@@ -124,7 +124,7 @@ impl Pruner {
         pruned: &mut Pruned,
     ) -> Result<(), Obstacle> {
         let retention = server.retention.settings();
-        let now = server.answering().map(|kms| Now::of(&kms));
+        let now = server.answering().map(|core| Now::of(&core));
         // A sealed server has a health condition of its own.
         let Some(now) = now.filter(|_| retention != Retention::default()) else {
             return Ok(());
@@ -145,8 +145,8 @@ impl Pruner {
         for (limit, reason) in limits {
             let Some(limit) = limit else { continue };
             if server
-                .kms()
-                .is_some_and(|kms| !kms.may(Activity::RunSchedules))
+                .core()
+                .is_some_and(|core| !core.may(Activity::RunSchedules))
             {
                 result = Err(Obstacle::OnHold);
                 break;
@@ -183,12 +183,12 @@ impl Pruner {
     /// Lets the copies of this log follow its pruning. The leader also applies the retention to the
     /// logs that no present node prunes.
     pub(super) async fn apply_to_copies(&mut self, server: &Server) -> Result<(), Obstacle> {
-        let Some(kms) = server.kms().filter(|kms| is_writable(kms)) else {
+        let Some(core) = server.core().filter(|core| is_writable(core)) else {
             return Ok(());
         };
-        let (registry, now) = (Registry::read(&kms)?, Now::of(&kms));
-        let is_in_charge = kms.lead().is_some() && kms.may(Activity::RunSchedules);
-        drop(kms);
+        let (registry, now) = (Registry::read(&core)?, Now::of(&core));
+        let is_in_charge = core.lead().is_some() && core.may(Activity::RunSchedules);
+        drop(core);
         if registry.logs.is_empty() {
             return Ok(());
         }
@@ -266,8 +266,8 @@ impl Pruner {
         let header = blocking(move || file.header()).await?;
         if header.is_some_and(|header| header.segment == first && has_predecessors(&header))
             && self.check_start(server, files, header).await?.is_none()
-            && let Some(kms) = server.kms()
-            && let Err(failure) = Registry::update_log(&kms, kms.audit.id(), None, &|log| {
+            && let Some(core) = server.core()
+            && let Err(failure) = Registry::update_log(&core, core.audit.id(), None, &|log| {
                 log.first = log.first.max(first)
             })
             .await
@@ -334,8 +334,8 @@ impl Pruner {
             None => closing,
             Some(_)
                 if server
-                    .kms()
-                    .is_some_and(|kms| !kms.may(Activity::RunSchedules)) =>
+                    .core()
+                    .is_some_and(|core| !core.may(Activity::RunSchedules)) =>
             {
                 Err(Obstacle::OnHold)
             }
@@ -448,9 +448,9 @@ async fn first_undelivered(server: &Server, end: u64) -> Result<Option<(u64, Con
     if server.standby_reads().is_some() && server.is_standby() {
         return Ok(None);
     }
-    let kms = server.kms().ok_or(Obstacle::Sealed)?;
-    let backlog = Backlog::read(&kms, server.delivery.as_deref()).await?;
-    drop(kms);
+    let core = server.core().ok_or(Obstacle::Sealed)?;
+    let backlog = Backlog::read(&core, server.delivery.as_deref()).await?;
+    drop(core);
     Ok(blocking(move || backlog.first_before(end)).await?)
 }
 
@@ -505,8 +505,8 @@ fn linked_headers(files: &[SegmentFile], first: Header) -> io::Result<Vec<Header
 
 /// Returns the public keys from the store. Anyone who can alter the log can alter those beside it.
 pub(super) fn checkpoint_keys(server: &Server) -> Result<Keys, Obstacle> {
-    let kms = server.answering().ok_or(Obstacle::Sealed)?;
-    let keys = kms.records.list_audit_keys()?.into_iter();
+    let core = server.answering().ok_or(Obstacle::Sealed)?;
+    let keys = core.records.list_audit_keys()?.into_iter();
     Ok(keys
         .filter(|key| key.record.signs == AuditKeyUse::Checkpoints)
         .map(|key| (key.record.id, key.record.public))

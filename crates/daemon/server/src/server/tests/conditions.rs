@@ -27,12 +27,14 @@ async fn an_undecodable_outbox_record_appears_in_status_and_metrics() {
     let address = listener.local_addr().unwrap();
     tokio::spawn(operators::serve(server.clone(), listener));
 
-    let kms = server.kms().unwrap();
+    let core = server.core().unwrap();
     let event_id = "ffffffff-0000-4000-8000-000000000000";
     let changes = Changes::default().put_outbox(event_id, b"\x02 no record");
-    kms.records.commit(changes).await.unwrap();
-    outbox::empty(&kms, &kms.audit, &kms.outbox).await.unwrap();
-    drop(kms);
+    core.records.commit(changes).await.unwrap();
+    outbox::empty(&core, &core.audit, &core.outbox)
+        .await
+        .unwrap();
+    drop(core);
 
     let findings = server.health();
     let is_lost = |finding: &Finding| finding.condition == Condition::AuditRecordsLost;

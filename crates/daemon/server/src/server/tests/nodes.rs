@@ -18,9 +18,9 @@ use bench::{Cluster, Node, until};
 
 /// Returns the records of a node's audit log by request ID.
 async fn audited(node: &Node) -> BTreeMap<String, Record> {
-    let kms = node.server.kms().unwrap();
-    timers::settle(&kms).await.unwrap();
-    let files = segments(kms.audit.folder()).unwrap().into_iter();
+    let core = node.server.core().unwrap();
+    timers::settle(&core).await.unwrap();
+    let files = segments(core.audit.folder()).unwrap().into_iter();
     let frames = files.flat_map(|(_, path)| content::frames(&path).unwrap());
     let records = frames.filter_map(|frame| Record::decode(&frame.ok()?.payload).ok());
     records.map(|it| (it.request_id.clone(), it)).collect()
@@ -63,7 +63,7 @@ async fn no_operation_commits_outside_the_leader() {
     }
     // Without a token, nobody is known to have called it.
     assert_eq!(unaudited, ["AssumeRoleWithWebIdentity"]);
-    let follower = cluster.nodes[1].server.kms().unwrap();
+    let follower = cluster.nodes[1].server.core().unwrap();
     let changes = Changes::default().put_outbox(&"0".repeat(36), b"");
     assert!(
         follower
@@ -160,7 +160,7 @@ async fn a_leader_that_nobody_reaches_steps_down() {
     cluster.nodes[0].relay.abort();
     until(|| cluster.nodes[1].nodes().leader() != Some(1)).await;
     cluster.kms(1, "DisableKey", key).await.unwrap();
-    let former = cluster.nodes[0].server.kms().unwrap();
+    let former = cluster.nodes[0].server.core().unwrap();
     until(|| !former.is_current()).await;
 }
 

@@ -54,7 +54,7 @@ async fn serve(secrets: &Arc<Told>) -> (tempfile::TempDir, Arc<Server>, Cores) {
 }
 
 async fn assert_opens(server: &Server) {
-    assert!(within(LONG, || server.kms().is_some()).await);
+    assert!(within(LONG, || server.core().is_some()).await);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -79,7 +79,7 @@ async fn a_wrong_secret_is_not_tried_again_soon() {
     let is_told = || server.notices().noted().sealed.is_some();
     assert!(within(LONG, is_told).await);
     assert!(!within(SOON, || secrets.asked() > 1).await);
-    assert!(server.kms().is_none());
+    assert!(server.core().is_none());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -88,18 +88,18 @@ async fn what_an_operator_sealed_stays_so_until_one_unseals_it() {
     let (_folder, server, cores) = serve(&secrets).await;
     assert_opens(&server).await;
     server.seal().await;
-    assert!(server.kms().is_none());
+    assert!(server.core().is_none());
     assert!(within(LONG, || cores.launched() == 2).await);
     cores.end(1);
     assert!(within(LONG, || cores.launched() == 3).await);
-    assert!(!within(SOON, || server.kms().is_some()).await);
+    assert!(!within(SOON, || server.core().is_some()).await);
     assert_eq!(secrets.asked(), 1);
 
     let status = server.key_process_status().await.unwrap();
     let boxed = domain::sealed_to_key_process(&status, &KEY).unwrap();
     let progress = server.unseal(&boxed).await.unwrap();
     assert_eq!(progress.outcome, UnsealOutcome::Opened);
-    assert!(server.kms().is_some());
+    assert!(server.core().is_some());
     // From now on it goes by itself again.
     cores.end(2);
     assert!(within(LONG, || secrets.asked() == 2).await);

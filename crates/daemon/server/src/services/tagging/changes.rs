@@ -210,8 +210,8 @@ async fn change_one(
     change: Change<'_>,
 ) -> Result<(), Failure> {
     let (operation, input) = kind.request(arn, change);
-    let kms = outer.kms;
-    let row = kms.catalog.find(kind.service, operation);
+    let core = outer.core;
+    let row = core.catalog.find(kind.service, operation);
     let row = row.ok_or(Cause::Invariant("a service lacks a tagging operation"))?;
     let source = Source {
         address: outer.source.address,
@@ -226,7 +226,7 @@ async fn change_one(
         condition_keys: Vec::new(),
     };
     let (caller, region) = (outer.caller.clone(), outer.region.clone());
-    let (request_id, input) = (uuid(&*kms.env.random), Input::Json(input));
-    let call = Call::new(kms, &row.op, caller, region, &request_id, source, input);
+    let (request_id, input) = (uuid(&*core.env.random), Input::Json(input));
+    let call = Call::new(core, &row.op, caller, region, &request_id, source, input);
     request::answer(&call, row.run).await.map(drop)
 }

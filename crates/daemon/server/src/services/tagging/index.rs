@@ -76,7 +76,7 @@ impl Kind {
             Box::new(OwnedMappedMutexGuard::map(view, part))
         }
         let (records, place) = (
-            &call.kms.records,
+            &call.core.records,
             (call.caller.account, call.region.clone()),
         );
         Ok(match self {

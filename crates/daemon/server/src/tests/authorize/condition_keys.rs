@@ -1137,7 +1137,7 @@ async fn a_key_with_too_many_aliases_is_not_decided_by_them() {
     };
     // None can be made, but a lower quota may be set one day.
     let one_more = Changes::default().put_key_alias(&name, "alias/50");
-    bench.kms.records.commit(one_more).await.unwrap();
+    bench.core.records.commit(one_more).await.unwrap();
     let answer = bench.call_with(&user, "DescribeKey", &describe).await;
     assert_eq!(end(answer).unwrap_err().0, DENIED);
 }
@@ -1146,7 +1146,7 @@ async fn a_key_with_too_many_aliases_is_not_decided_by_them() {
 async fn keys_of_sessions() {
     let bench = Bench::new().await;
     let key = bench.add_key(json!({})).await;
-    let issued = bench.kms.env.clock.now().seconds().to_string();
+    let issued = bench.core.env.clock.now().seconds().to_string();
     for (number, (operator, condition, holds, fails)) in [
         (S, "aws:PrincipalType", "AssumedRole", "User"),
         (
@@ -1207,7 +1207,7 @@ async fn measurements_are_bare_digits_by_their_register() {
         nonce: None,
     };
     let context = RequestContext {
-        kms: &bench.kms,
+        core: &bench.core,
         action: "kms:GenerateRandom",
         caller: &caller,
         region: &call.region,

@@ -441,7 +441,7 @@ async fn a_user_made_again_is_somebody_else() {
     let strongroom_core::identity::Identity::User(user) = &dave.identity else {
         panic!();
     };
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let reference = records.reference_version(&dave.user_id).unwrap();
     let gone = Changes::default().delete_entity(&user.record, user.version, reference);
     records.commit(gone).await.unwrap();
@@ -619,7 +619,7 @@ async fn a_stored_policy_goes_on_naming_a_service_that_is_gone() {
 /// Has these services, and no others, on sockets of their own.
 fn serve(bench: &mut Bench, services: &[&str]) {
     let services = services.iter().map(ToString::to_string).collect();
-    Arc::get_mut(&mut bench.kms).unwrap().state.services = services;
+    Arc::get_mut(&mut bench.core).unwrap().state.services = services;
 }
 
 /// The key of a service is decided by its policy: the service's own caller's account, and only through it.

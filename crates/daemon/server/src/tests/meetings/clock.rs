@@ -16,12 +16,12 @@ async fn the_confirmed_time_is_stored_in_every_order() {
         let store = Arc::new(Crossing::default());
         let bench = Bench::on(Arc::clone(&store) as _).await;
         let write = |is_operator| {
-            let kms = Arc::clone(&bench.kms);
+            let core = Arc::clone(&bench.core);
             async move {
                 if is_operator {
-                    kms.adopt_system_clock(Changes::default()).await
+                    core.adopt_system_clock(Changes::default()).await
                 } else {
-                    timers::settle(&kms).await
+                    timers::settle(&core).await
                 }
             }
         };
@@ -31,8 +31,8 @@ async fn the_confirmed_time_is_stored_in_every_order() {
             let met = store.meet(step, first, second).await;
             met.host.unwrap();
             met.guest.unwrap();
-            let clocks = bench.kms.clocks();
-            let stored = bench.kms.records.clock().unwrap().unwrap().record.time;
+            let clocks = bench.core.clocks();
+            let stored = bench.core.records.clock().unwrap().unwrap().record.time;
             assert_eq!(UnixMillis::from(stored), clocks.system);
             assert_eq!(clocks.domain, clocks.system);
             if !met.in_time {

@@ -59,7 +59,7 @@ struct Due;
 
 impl Stage for Due {
     async fn set(bench: &Arc<Bench>) -> Scene {
-        timers::look_at_due_keys(&bench.kms).await;
+        timers::look_at_due_keys(&bench.core).await;
         let scene = scene(bench).await;
         let input = json!({"KeyId": scene.get("KEY"), "PendingWindowInDays": 7});
         bench.call("ScheduleKeyDeletion", &input).await.unwrap();
@@ -69,7 +69,7 @@ impl Stage for Due {
 
     /// Of a key that is being deleted it does not matter what is left.
     fn look(scene: &Scene) -> String {
-        let key = scene.bench.kms.records.key(&name_of(scene.get("KEY")));
+        let key = scene.bench.core.records.key(&name_of(scene.get("KEY")));
         match key.unwrap().map(|key| key.record.state) {
             Some(KeyState::PendingDeletion) => {
                 let other = look_at_key(scene, scene.get("OTHER"));
@@ -129,7 +129,7 @@ fn look(scene: &Scene) -> String {
 }
 
 fn look_at_key(scene: &Scene, arn: &str) -> String {
-    let (records, name) = (&scene.bench.kms.records, name_of(arn));
+    let (records, name) = (&scene.bench.core.records, name_of(arn));
     let key = records.key(&name).unwrap();
     let timer = records.timer(&name).unwrap();
     let timer = timer.map(|timer| (timer.record.due, timer.record.kind));
@@ -160,7 +160,7 @@ fn without_chance(record: &KeyRecord) -> KeyRecord {
 
 /// How many grants there are, on which every index and the count must agree.
 fn look_at_grants(scene: &Scene, key: &KeyName) -> usize {
-    let records = &scene.bench.kms.records;
+    let records = &scene.bench.core.records;
     let listed = records.list_grants(key, None, MANY).unwrap().records;
     let counted = records.grant_count(key).unwrap();
     let counted = counted.map_or(0, |count| count.record.grants);
@@ -181,7 +181,7 @@ fn look_at_alias(scene: &Scene) -> String {
         region: "us-east-1".parse().unwrap(),
         name: scene.get("ALIAS").to_owned(),
     };
-    let alias = scene.bench.kms.records.alias(&name).unwrap();
+    let alias = scene.bench.core.records.alias(&name).unwrap();
     let target = alias.map(|alias| alias.record.target.as_str().to_owned());
     format!("alias of {target:?}")
 }
@@ -231,7 +231,7 @@ async fn a_key_that_loses_an_alias_has_another_version() {
         let bench = Arc::new(Bench::new().await);
         let scene = scene(&bench).await;
         let name = name_of(scene.get("KEY"));
-        let version = || bench.kms.records.key(&name).unwrap().unwrap().version;
+        let version = || bench.core.records.key(&name).unwrap().unwrap().version;
         let before = version();
         assert_eq!(scene.perform(act).await, "succeeded");
         assert_ne!(version(), before, "{act:?}");

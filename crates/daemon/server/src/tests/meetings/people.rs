@@ -100,7 +100,7 @@ async fn scene(bench: &Arc<Bench>) -> Scene {
     }
     let key = iam(&scene, "CreateAccessKey", &json!({"UserName": "u"})).await;
     let user = bench
-        .kms
+        .core
         .records
         .user(&EntityName::new(scene.root.account, "u"));
     let user = user.unwrap().unwrap();
@@ -130,7 +130,7 @@ async fn iam(
 }
 
 fn look(scene: &Scene) -> String {
-    let (records, account) = (&scene.bench.kms.records, scene.root.account);
+    let (records, account) = (&scene.bench.core.records, scene.root.account);
     let users = records
         .list_entities::<UserRecord>(&account, None, MANY)
         .unwrap();
@@ -186,7 +186,7 @@ fn look(scene: &Scene) -> String {
 }
 
 fn look_at_key(scene: &Scene) -> String {
-    let (records, account) = (&scene.bench.kms.records, scene.root.account);
+    let (records, account) = (&scene.bench.core.records, scene.root.account);
     let region = "us-east-1".parse().unwrap();
     let name = KeyName {
         account,

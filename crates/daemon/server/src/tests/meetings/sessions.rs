@@ -69,7 +69,7 @@ async fn begin(
     let answer = bench.query_with(caller, &sts::SERVICE, operation, parameters);
     let answer = answer.await.ok()?;
     let token = STANDARD.decode(answer.one("SessionToken")).unwrap();
-    Some(bench.kms.records.open_session(&token).unwrap())
+    Some(bench.core.records.open_session(&token).unwrap())
 }
 
 /// Revoking sessions by aws:TokenIssueTime reaches every one that somebody got by a right that has ended (IAM User Guide,
@@ -116,7 +116,7 @@ async fn no_session_begins_after_the_right_to_it_ended() {
 async fn a_session_that_begins_while_its_source_ends_is_not_valid() {
     let crossing = Arc::new(Crossing::default());
     let bench = Arc::new(Bench::on(Arc::clone(&crossing) as _).await);
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
     records.commit(finalized.unwrap()).await.unwrap();
     // A user loses its right, or else keeps it, and only the parent session ends.
@@ -136,7 +136,7 @@ async fn a_session_that_begins_while_its_source_ends_is_not_valid() {
                     manage(&guest, FORBID).await;
                 }
                 let ends = [End::all(Source::User(&id))];
-                ended_sessions::end(&guest.kms, &ends).await.unwrap();
+                ended_sessions::end(&guest.core, &ends).await.unwrap();
             };
             let met = crossing.meet(step, begin(&bench, &caller, ASSUME), ending);
             let met = met.await;

@@ -508,7 +508,7 @@ async fn multi_region_keys_are_told(trail: &Trail) {
 
 /// In the other Region, the service passes on what was done there.
 fn elsewhere_is_told(bench: &Bench, arn: &str, replica: &str) {
-    let outbox = bench.kms.records.outbox(None, 500).unwrap().entries;
+    let outbox = bench.core.records.outbox(None, 500).unwrap().entries;
     let records = outbox
         .iter()
         .map(|entry| Record::decode(&entry.payload).unwrap());
@@ -778,7 +778,7 @@ async fn rotations_expiries_and_deletions_are_told() {
         .call("RotateKeyOnDemand", &json!({"KeyId": key.id}))
         .await
         .unwrap();
-    let outbox = trail.bench.kms.records.outbox(None, 500).unwrap().entries;
+    let outbox = trail.bench.core.records.outbox(None, 500).unwrap().entries;
     let records = outbox
         .iter()
         .map(|entry| Record::decode(&entry.payload).unwrap());

@@ -50,7 +50,7 @@ async fn a_bucket_holds_its_former_key_until_a_gateway_counts_nothing_under_it()
         resource_arn: "arn:aws:s3:::orders".to_owned(),
         key_arn: key.to_owned(),
     };
-    used.remember(&bench.kms).await;
+    used.remember(&bench.core).await;
     let input = json!({"KeyId": key, "PendingWindowInDays": 7});
     bench.call("ScheduleKeyDeletion", &input).await.unwrap();
     assert!(report(&bench, BTreeMap::new()).await.is_empty());

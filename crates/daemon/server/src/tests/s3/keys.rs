@@ -39,7 +39,7 @@ impl Bench {
                 channel: Channel::Service(principal.into()),
             },
         };
-        let reply = answer_alone(&self.kms, &request).await;
+        let reply = answer_alone(&self.core, &request).await;
         (
             reply.status.as_u16(),
             serde_json::from_slice(&reply.body).unwrap_or_default(),
@@ -133,7 +133,7 @@ async fn a_session_expires_with_its_credentials() {
         ..bench.session(root, "")
     });
     let regions = vec![REGION.parse().unwrap()];
-    let session = bench.kms.forwards.begin(&bench.kms.env, &caller, regions);
+    let session = bench.core.forwards.begin(&bench.core.env, &caller, regions);
     for (time, expected) in [(59, 200), (1, 400)] {
         bench.clock.run(Duration::from_secs(time));
         let (status, result) = bench.forwarded(S3, &session, "DescribeKey", &key).await;

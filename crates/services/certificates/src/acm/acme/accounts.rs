@@ -32,7 +32,7 @@ pub(super) async fn create(
 ) -> Result<Response, Error> {
     // §7.3.1: the fields of the request are ignored if the key has an account.
     if let Some(index) = key_index(request, key)? {
-        let account: Option<Account> = child(request.kms, request.name(), &index.record.account)?;
+        let account: Option<Account> = child(request.core, request.name(), &index.record.account)?;
         let missing = Cause::Inconsistent("an ACME key's account is missing");
         let account = account.ok_or(Failure::from(missing))?;
         request.require_valid(&account.record).await?;
@@ -45,12 +45,12 @@ pub(super) async fn create(
         );
     }
     let _registering = request
-        .kms
+        .core
         .locks
         .write(REGISTRATION_LOCK, &request.name().id)
         .await;
     let mut binding = verified_binding(request, wanted.binding.as_ref(), key, url).await?;
-    let (env, contacts) = (&request.kms.env, wanted.contacts.unwrap_or_default());
+    let (env, contacts) = (&request.core.env, wanted.contacts.unwrap_or_default());
     require_contact(request, &contacts)?;
     let account = AcmeAccountRecord {
         endpoint: request.name().clone(),
@@ -68,7 +68,7 @@ pub(super) async fn create(
     let detail = ("keyId", account.binding.as_str());
     let commit = commit(request, &CREATE_ACCOUNT, &account, detail, changes);
     Charge::of(account.endpoint.account, &account)
-        .commit(request.kms, commit)
+        .commit(request.core, commit)
         .await?;
     // §7.3.4: the response repeats the binding.
     let mut body = object(request, &account);
@@ -103,7 +103,7 @@ pub(super) async fn update(
     }
     if account.record != before {
         if account.record.status == AccountStatus::Valid {
-            quotas::count_change(request.kms, &account.record, payload)?;
+            quotas::count_change(request.core, &account.record, payload)?;
         }
         let (changes, status) = (Changes::default().update(&account), status(&account.record));
         commit(
@@ -133,7 +133,7 @@ pub(super) async fn change_key(
             Response::from(Error::from(problem)).at(request.account_url(&taken.record.account))
         );
     }
-    quotas::count_change(request.kms, &account.record, payload)?;
+    quotas::count_change(request.core, &account.record, payload)?;
     let old_index = key_index(request, old_key)?.ok_or(Failure::Conflict)?;
     account.record.key = key.as_json().to_owned();
     let index = index_entry(&account.record, &key);
@@ -169,10 +169,10 @@ async fn verified_binding(
         Problem::unauthorized("The external account binding is unknown, or its MAC is not valid.")
     };
     let mut binding =
-        child::<BindingRecord>(request.kms, request.name(), id)?.ok_or_else(unknown)?;
+        child::<BindingRecord>(request.core, request.name(), id)?.ok_or_else(unknown)?;
     let verdict = if !signed.binds(binding.record.mac_key.0.expose(), key, url) {
         Err(unknown())
-    } else if binding.record.is_usable(request.kms.later_time()) {
+    } else if binding.record.is_usable(request.core.later_time()) {
         quotas::count_account(&mut binding.record)
     } else {
         Err(Problem::unauthorized(
@@ -201,7 +201,7 @@ pub(super) fn key_index(
     request: &Request<'_>,
     key: &Jwk,
 ) -> Result<Option<Stored<AccountKeyRecord>>, Failure> {
-    child(request.kms, request.name(), &key.thumbprint())
+    child(request.core, request.name(), &key.thumbprint())
 }
 
 fn index_entry(account: &AcmeAccountRecord, key: &Jwk) -> AccountKeyRecord {
@@ -222,7 +222,7 @@ async fn commit(
 ) -> Result<(), Failure> {
     let parameters = vec![(name.to_owned(), Value::from(value))];
     let call = request.call(op, request.service(), Some(&account.id), parameters)?;
-    call.commit(request.kms.env.clock.now(), changes).await
+    call.commit(request.core.env.clock.now(), changes).await
 }
 
 fn status(account: &AcmeAccountRecord) -> &'static str {

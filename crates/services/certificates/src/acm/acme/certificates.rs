@@ -8,8 +8,8 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::guardrails::PERMISSIONS_LOCK;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::acme::{Jwk, Problem, ProblemType, payload};
 use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
 use strongroom_pki::{CertificateRequest, Csr, Issuer, KeyType, Serial, Template};
@@ -27,8 +27,8 @@ use crate::acm_pca::{issuance, revocation};
 
 /// Checks that the endpoint's CA can issue a certificate for `names`.
 pub(super) async fn check_names(request: &Request<'_>, names: &[String]) -> Result<(), Error> {
-    let record = issuer(request.kms, &request.endpoint.record)?.record;
-    require_allowed(&record.active_issuer(request.kms).await?, names)
+    let record = issuer(request.core, &request.endpoint.record)?.record;
+    require_allowed(&record.active_issuer(request.core).await?, names)
 }
 
 /// Signs a certificate for `csr`, which requests `names`, as [`issuance::issue`] does.
@@ -39,12 +39,12 @@ pub(super) async fn issue(
     names: &[String],
     csr: &Csr,
 ) -> Result<(CertificateRecord, Changes), Error> {
-    let authority = issuer(call.kms, endpoint)?;
+    let authority = issuer(call.core, endpoint)?;
     let record = &authority.record;
-    record.require_status(call.kms, &[Active])?;
+    record.require_status(call.core, &[Active])?;
     // The CA or its constraints may have changed since the order.
     require_allowed(&record.issuer()?, names)?;
-    let now = call.kms.env.clock.now().seconds();
+    let now = call.core.env.clock.now().seconds();
     let validity = lifetime::seconds(&endpoint.tags, record).map_err(Failure::from)?;
     let expiry = record
         .expires
@@ -142,7 +142,7 @@ pub(super) async fn revoke(
     let call = request.call(&REVOKE_CERTIFICATE, caller, id, parameters)?;
     let revoked = async {
         let issued = issued.filter(|_| is_entitled).ok_or_else(denied)?;
-        let locks = &request.kms.locks;
+        let locks = &request.core.locks;
         let _permissions = locks.read(PERMISSIONS_LOCK, &call.caller.account).await;
         if account.is_some() {
             roles::require_revoking(request, &call, serial)?;
@@ -152,8 +152,8 @@ pub(super) async fn revoke(
             roles::require_issuing(request, &call, &issued.names()?, None)?;
         }
         let (authority, certificate) = (&issued.authority, &issued.certificate);
-        let changes = revocation::revoke(request.kms, authority, certificate, reason)?;
-        call.commit(request.kms.env.clock.now(), changes).await?;
+        let changes = revocation::revoke(request.core, authority, certificate, reason)?;
+        call.commit(request.core.env.clock.now(), changes).await?;
         Ok(Response::empty(200))
     };
     let result = revoked.await;
@@ -169,8 +169,8 @@ fn require_allowed(issuer: &Issuer, names: &[String]) -> Result<(), Error> {
     })
 }
 
-fn issuer(kms: &Kms, endpoint: &EndpointRecord) -> Result<Authority, Failure> {
-    authority::read(kms, &endpoint.authority)?.ok_or_else(|| {
+fn issuer(core: &Core, endpoint: &EndpointRecord) -> Result<Authority, Failure> {
+    authority::read(core, &endpoint.authority)?.ok_or_else(|| {
         refuse_with(
             CertificateException::InvalidState,
             "The CA of this endpoint is deleted.",

@@ -22,7 +22,7 @@ impl Issued {
         let endpoint = &request.endpoint.record;
         let former = endpoint.former_authorities.iter().flatten();
         for id in iter::once(&endpoint.authority.id).chain(former) {
-            let found = request.kms.records.certificate(id, serial)?;
+            let found = request.core.records.certificate(id, serial)?;
             let Some(certificate) = found.filter(|it| it.acme_account.is_some()) else {
                 continue;
             };
@@ -30,7 +30,7 @@ impl Issued {
                 id: id.clone(),
                 ..endpoint.authority.clone()
             };
-            return Ok(authority::read(request.kms, &name)?.map(|stored| Self {
+            return Ok(authority::read(request.core, &name)?.map(|stored| Self {
                 authority: stored.record,
                 certificate,
             }));
@@ -46,7 +46,7 @@ impl Issued {
     /// lost in a restore.
     pub(super) fn owner(&self, request: &Request<'_>) -> Result<Option<Account>, Failure> {
         let id = self.certificate.acme_account.as_deref().unwrap_or_default();
-        resources::child(request.kms, request.name(), id)
+        resources::child(request.core, request.name(), id)
     }
 
     /// Returns the identifiers of its order.

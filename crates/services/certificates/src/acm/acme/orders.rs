@@ -38,15 +38,15 @@ pub(super) async fn create(
     account: &Account,
     payload: &[u8],
 ) -> Result<Response, Error> {
-    quotas::count_change(request.kms, &account.record, payload)?;
-    let env = &request.kms.env;
+    quotas::count_change(request.core, &account.record, payload)?;
+    let env = &request.core.env;
     let wanted = payload::order(payload)?;
     let order = OrderRecord {
         endpoint: request.name().clone(),
         id: uuid(&*env.random),
         account: account.record.id.clone(),
         names: wanted.names,
-        expires: request.kms.later_time().plus(ORDER_LIFETIME).into(),
+        expires: request.core.later_time().plus(ORDER_LIFETIME).into(),
         is_deactivated: false,
         serial: None,
         replaces: wanted.replaces,
@@ -58,7 +58,7 @@ pub(super) async fn create(
         certificates::check_names(request, &order.names).await?;
         let commit = call.commit(env.clock.now(), Changes::default().insert(&order));
         Charge::of(call.caller.account, &order)
-            .commit(request.kms, commit)
+            .commit(request.core, commit)
             .await?;
         Ok(describe(request, &order).created())
     };
@@ -98,7 +98,7 @@ pub(super) async fn holds_authorizations(
     orders.retain(|order| !order.record.is_deactivated && !is_expired(request, &order.record));
     for name in names {
         let is_ordered = orders.iter().any(|it| it.record.names.contains(name));
-        if !is_ordered || !domains::is_approved(request.kms, request.name(), name)? {
+        if !is_ordered || !domains::is_approved(request.core, request.name(), name)? {
             return Ok(false);
         }
     }
@@ -133,7 +133,7 @@ pub(super) async fn authorization(
         order.record.is_deactivated = true;
         let call = start(request, &UPDATE_ORDER, account, &order.record)?;
         call.commit(
-            request.kms.env.clock.now(),
+            request.core.env.clock.now(),
             Changes::default().update(&order),
         )
         .await?;
@@ -187,17 +187,17 @@ async fn issue(
     }
     // INVARIANT: a permission that was revoked before this commit issues nothing.
     let _settings = request
-        .kms
+        .core
         .locks
         .read(ISSUANCE_LOCK, &call.caller.account)
         .await;
     let _permissions = request
-        .kms
+        .core
         .locks
         .read(PERMISSIONS_LOCK, &call.caller.account)
         .await;
     let endpoint = request
-        .kms
+        .core
         .records
         .keyed::<EndpointRecord>(&request.name().parts())?;
     let endpoint = endpoint.ok_or_else(not_found)?.record;
@@ -210,9 +210,9 @@ async fn issue(
         .insert(&certificate)
         .update(&order)
         .if_unchanged(account);
-    let commit = call.commit(request.kms.env.clock.now(), changes);
+    let commit = call.commit(request.core.env.clock.now(), changes);
     Charge::of(call.caller.account, &certificate)
-        .commit(request.kms, commit)
+        .commit(request.core, commit)
         .await?;
     Ok(describe(request, &order.record))
 }
@@ -225,7 +225,7 @@ fn authorize(
     key: Option<KeyType>,
 ) -> Result<(), Error> {
     for name in &order.names {
-        if !domains::is_approved(request.kms, request.name(), name)? {
+        if !domains::is_approved(request.core, request.name(), name)? {
             let detail = format!("No domain validation of this endpoint covers {name}.");
             return Err(Problem::new(ProblemType::RejectedIdentifier, detail).into());
         }
@@ -250,7 +250,7 @@ fn start<'r>(
 }
 
 async fn all_of(request: &Request<'_>, account: &Account) -> Result<Vec<Order>, Failure> {
-    let records = &request.kms.records;
+    let records = &request.core.records;
     let leading = [request.name().id.as_bytes(), account.record.id.as_bytes()];
     let read =
         |after: Option<&Cursor>, limit| records.list_keyed::<OrderRecord>(&leading, after, limit);
@@ -260,11 +260,11 @@ async fn all_of(request: &Request<'_>, account: &Account) -> Result<Vec<Order>, 
 /// Another account's order is reported like one that does not exist.
 fn find(request: &Request<'_>, account: &Account, id: &str) -> Result<Order, Error> {
     let name = [request.name().id.as_str(), &account.record.id, id].map(str::as_bytes);
-    Ok(request.kms.records.keyed(&name)?.ok_or_else(not_found)?)
+    Ok(request.core.records.keyed(&name)?.ok_or_else(not_found)?)
 }
 
 fn is_expired(request: &Request<'_>, order: &OrderRecord) -> bool {
-    request.kms.later_time() > order.expires.into()
+    request.core.later_time() > order.expires.into()
 }
 
 fn expiry(order: &OrderRecord) -> String {

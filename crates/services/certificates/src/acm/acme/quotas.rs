@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 use std::sync::Mutex;
 
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::acme::{Problem, ProblemType};
 
 use crate::acm::records::{AcmeAccountRecord, BindingRecord};
@@ -73,7 +73,7 @@ pub(super) fn count_account(binding: &mut BindingRecord) -> Result<(), Problem> 
 /// Counts an order or an update of `account`. An order is finalized, deactivated and revoked at
 /// most once, so those requests need no count. Errors: `rateLimited`.
 pub(super) fn count_change(
-    kms: &Kms,
+    core: &Core,
     account: &AcmeAccountRecord,
     payload: &[u8],
 ) -> Result<(), Problem> {
@@ -82,7 +82,7 @@ pub(super) fn count_change(
         (account.binding.as_str(), BINDING_CHANGES_MAX),
     ];
     let amount = 1 + payload.len() / CHANGE_BYTES;
-    count(kms, Counter::Changes, &limits, amount).map_err(|reached| {
+    count(core, Counter::Changes, &limits, amount).map_err(|reached| {
         let (limit, seconds_left) = (reached.limit, reached.seconds_left);
         let subject = match limit {
             ACCOUNT_CHANGES_MAX => "This account has",
@@ -99,7 +99,7 @@ pub(super) fn count_change(
 }
 
 /// Counts a refusal, and returns whether it is audited.
-pub(super) fn count_refusal(kms: &Kms, sender: Sender<'_>) -> bool {
+pub(super) fn count_refusal(core: &Core, sender: Sender<'_>) -> bool {
     let (counter, id, binding) = match sender {
         Sender::Account(it) => (Counter::Refusals, it.id.as_str(), Some(&it.binding)),
         Sender::Closed(it) => (Counter::ClosedRefusals, it.id.as_str(), Some(&it.binding)),
@@ -107,18 +107,18 @@ pub(super) fn count_refusal(kms: &Kms, sender: Sender<'_>) -> bool {
     };
     let mut limits = vec![(id, SENDER_REFUSALS_MAX)];
     limits.extend(binding.map(|id| (id.as_str(), BINDING_REFUSALS_MAX)));
-    count(kms, counter, &limits, 1).is_ok()
+    count(core, counter, &limits, 1).is_ok()
 }
 
 /// Adds `amount` to the count of each id, unless one of them has reached its limit.
 fn count(
-    kms: &Kms,
+    core: &Core,
     counter: Counter,
     limits: &[(&str, usize)],
     amount: usize,
 ) -> Result<(), Reached> {
-    let now = kms.domain_time().seconds();
-    let hour = kms.extensions.get::<Mutex<Hour>>();
+    let now = core.domain_time().seconds();
+    let hour = core.extensions.get::<Mutex<Hour>>();
     let mut hour = locked(&hour);
     if now >= hour.end {
         hour.counts.clear();

@@ -68,19 +68,19 @@ fn find(request: &Request<'_>, id: &str) -> Result<Option<Issued>, Error> {
 
 /// Returns whether the certificate is revoked, or is from a former CA that may no longer issue.
 async fn is_urgent(request: &Request<'_>, issued: &Issued) -> Result<bool, Failure> {
-    let (kms, authority) = (request.kms, &issued.authority);
+    let (core, authority) = (request.core, &issued.authority);
     let key = [
         authority.name.id.as_bytes(),
         issued.certificate.serial.as_slice(),
     ];
-    if kms.records.keyed::<RevocationRecord>(&key)?.is_some() {
+    if core.records.keyed::<RevocationRecord>(&key)?.is_some() {
         return Ok(true);
     }
     if authority.name == request.endpoint.record.authority {
         return Ok(false);
     }
-    let issuer = authority.active_issuer(kms).await;
-    match issuer.and_then(|_| keys::usable(kms, authority)) {
+    let issuer = authority.active_issuer(core).await;
+    match issuer.and_then(|_| keys::usable(core, authority)) {
         Ok(_) => Ok(false),
         Err(Failure::Refused(_)) => Ok(true),
         Err(failure) => Err(failure),

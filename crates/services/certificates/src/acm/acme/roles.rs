@@ -11,9 +11,9 @@ use strongroom_core::access::authorize::{Keys, Requester, Thing, Verdict};
 use strongroom_core::call::{Call, Source, Via};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Caller, Identity, Role, Session, role_arn};
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::storage::records::{SessionOf, SessionRecord};
+use strongroom_core::unsealed::Core;
 use strongroom_pki::{KeyType, Serial};
 
 use super::{Account, REQUEST_CERTIFICATE, Request};
@@ -28,7 +28,7 @@ const ORIGIN_KEY: &str = "acm:certificatekeypairorigin";
 
 /// Returns whether the trust policy of `role` lets the service assume it for `endpoint`.
 pub(in crate::acm) fn is_trusted(
-    kms: &Kms,
+    core: &Core,
     endpoint: &ResourceName,
     role: &Role,
 ) -> Result<bool, Failure> {
@@ -49,7 +49,7 @@ pub(in crate::acm) fn is_trusted(
         endpoint.region.clone(),
     );
     let call = Call::new(
-        kms,
+        core,
         &REQUEST_CERTIFICATE,
         caller,
         region,
@@ -71,13 +71,13 @@ pub(in crate::acm) fn is_trusted(
 /// Returns a session of the account's role, named after the account. If the role is deleted, returns
 /// the service, which is denied everything.
 pub(super) fn caller(request: &Request<'_>, account: &Account) -> Result<Caller, Failure> {
-    let now = request.kms.env.clock.now().into();
+    let now = request.core.env.clock.now().into();
     let role = SessionOf::Role(account.record.role_id.clone());
     let session = Session::new(SessionRecord::unlimited(role, &account.record.id, now, now))?;
-    let (kms, name) = (request.kms, request.name());
-    kms.signers
-        .note_session(kms, &session.record, "acm", &name.region);
-    let caller = Caller::of_session(&kms.records, Arc::new(session), &name.region)?;
+    let (core, name) = (request.core, request.name());
+    core.signers
+        .note_session(core, &session.record, "acm", &name.region);
+    let caller = Caller::of_session(&core.records, Arc::new(session), &name.region)?;
     Ok(caller.unwrap_or_else(|| request.service()))
 }
 
@@ -137,7 +137,7 @@ pub(super) fn require_revoking(
 fn requester<'c>(request: &Request<'_>, call: &'c Call<'c>) -> Result<Requester<'c>, Failure> {
     let requester = Requester::of_call(call)?;
     let is_assumable = match &requester.caller.identity {
-        Identity::Role(role, _) => is_trusted(call.kms, request.name(), role)?,
+        Identity::Role(role, _) => is_trusted(call.core, request.name(), role)?,
         _ => false,
     };
     if !is_assumable {

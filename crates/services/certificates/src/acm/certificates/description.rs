@@ -27,7 +27,7 @@ impl Operation for DescribeCertificate {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let record = store::find(request.call(), &request.input().certificate_arn)?.record;
-        let entry = Entry::of(request.kms(), &record)?;
+        let entry = Entry::of(request.core(), &record)?;
         Ok(DescribeCertificateResponse {
             certificate: Some(detail(&record, &entry)),
         })

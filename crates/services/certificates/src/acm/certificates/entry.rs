@@ -7,7 +7,7 @@ use strongroom_aws::acm::{
 };
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::Details;
 
 use super::records::ManagedRecord;
@@ -23,14 +23,14 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    pub(super) fn of(kms: &Kms, record: &ManagedRecord) -> Result<Self, Failure> {
-        let (requested, revocation) = (record.requested.as_ref(), record.revocation(kms)?);
+    pub(super) fn of(core: &Core, record: &ManagedRecord) -> Result<Self, Failure> {
+        let (requested, revocation) = (record.requested.as_ref(), record.revocation(core)?);
         let status = match revocation {
             Some(_) => CertificateStatus::Revoked,
-            None if UnixMillis::from(record.content.expires) < expiry_time(kms) => {
+            None if UnixMillis::from(record.content.expires) < expiry_time(core) => {
                 CertificateStatus::Expired
             }
-            None if record.is_orphan(kms)? => CertificateStatus::Inactive,
+            None if record.is_orphan(core)? => CertificateStatus::Inactive,
             None => CertificateStatus::Issued,
         };
         let obtained = Some(TStamp(record.content.obtained.into()));
@@ -45,7 +45,7 @@ impl Entry {
             imported_at,
             in_use: Some(NullableBoolean(false)),
             issued_at,
-            renewal_eligibility: Some(match record.ineligibility(kms)? {
+            renewal_eligibility: Some(match record.ineligibility(core)? {
                 Some(_) => RenewalEligibility::Ineligible,
                 None => RenewalEligibility::Eligible,
             }),

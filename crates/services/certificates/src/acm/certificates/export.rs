@@ -42,11 +42,11 @@ impl Operation for ExportCertificate {
             )))
         };
         let mut stored = store::find(call, &input.certificate_arn)?;
-        if stored.record.revocation(call.kms)?.is_some() {
+        if stored.record.revocation(call.core)?.is_some() {
             return Err(refuse("it is revoked. Request a new one"));
         }
         // It may have been revoked, which its CA no longer remembers.
-        if stored.record.is_orphan(call.kms)? {
+        if stored.record.is_orphan(call.core)? {
             return Err(refuse("its CA is deleted. Request one from another CA"));
         }
         let was_exported = match &mut stored.record.requested {
@@ -57,7 +57,7 @@ impl Operation for ExportCertificate {
             Some(requested) => std::mem::replace(&mut requested.is_exported, true),
         };
         let record = &stored.record;
-        if record.is_obsolete(call.kms) {
+        if record.is_obsolete(call.core) {
             return Err(refuse(
                 "it expired more than 30 days ago. Request a new one",
             ));

@@ -79,7 +79,7 @@ impl Operation for ImportCertificate {
             }
             None => {
                 store::admit(call, None).await?;
-                let name = authority::name_in(call, uuid(&*call.kms.env.random));
+                let name = authority::name_in(call, uuid(&*call.core.env.random));
                 let content = content(call, input, &store::arn(&name), None).await?;
                 let record = ManagedRecord {
                     name,
@@ -97,8 +97,8 @@ impl Operation for ImportCertificate {
         call.note_response(Value::texts([("certificateArn", arn.as_str())]));
         call.note_resource(arn.clone());
         let commit = request.commit(changes.with_key_material());
-        charge.commit(call.kms, commit).await?;
-        record.sample(call.kms);
+        charge.commit(call.core, commit).await?;
+        record.sample(call.core);
         Ok(ImportCertificateResponse {
             certificate_arn: Some(arn.into()),
         })
@@ -114,7 +114,7 @@ async fn content(
     replaced: Option<&Details>,
 ) -> Result<ContentRecord, Failure> {
     let refuse = |error: strongroom_pki::Error| invalid(error.to_string());
-    let now = call.kms.env.clock.now();
+    let now = call.core.env.clock.now();
     let chain = input
         .certificate_chain
         .as_ref()

@@ -4,8 +4,8 @@ use strongroom_aws::acm::FailureReason;
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::pkcs8::KeyPair;
 use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
 use strongroom_pki::{CertificateRequest, Csr, Serial, Template};
@@ -42,13 +42,13 @@ impl From<Obstacle> for Failure {
 
 /// Checks that `authority` can issue for `hosts`, without using any key.
 pub(super) async fn check(
-    kms: &Kms,
+    core: &Core,
     authority: &AuthorityRecord,
     hosts: &[String],
 ) -> Result<(), Obstacle> {
     let unusable = |failure| Obstacle(FailureReason::PcaInvalidState, failure);
-    let issuer = authority.active_issuer(kms).await.map_err(unusable)?;
-    keys::usable(kms, authority).map_err(unusable)?;
+    let issuer = authority.active_issuer(core).await.map_err(unusable)?;
+    keys::usable(core, authority).map_err(unusable)?;
     let allowed = issuer.check_hosts(hosts);
     allowed.map_err(|error| Obstacle(FailureReason::PcaNameConstraintsValidation, error.into()))
 }
@@ -74,7 +74,7 @@ pub(super) async fn issue(
     hosts: &[String],
     pair: &KeyPair,
 ) -> Result<Issued, Failure> {
-    let (record, now) = (&authority.record, call.kms.env.clock.now());
+    let (record, now) = (&authority.record, call.core.env.clock.now());
     let partition = record.name.region.partition();
     let csr = Csr::of_own_key(&pair.public, hosts)?;
     let request = CertificateRequest {

@@ -121,7 +121,7 @@ async fn page(
     query: &Query<'_>,
     is_wanted: &(dyn Fn(&Entry) -> bool + Sync),
 ) -> Result<(Vec<Entry>, Option<NextToken>), Failure> {
-    let (kms, account, region) = (call.kms, &call.caller.account, &call.region);
+    let (core, account, region) = (call.core, &call.caller.account, &call.region);
     let (field, is_descending) = (query.field, query.is_descending);
     let list = format!("acm {account} {region} {} {is_descending}", field.as_str());
     let last = query.token.map(|token| {
@@ -138,11 +138,11 @@ async fn page(
     };
     let read = |after: Option<&Cursor>, limit: usize| -> Result<Listed<(String, Entry)>, Failure> {
         let part =
-            kms.records
+            core.records
                 .list_keyed::<ManagedRecord>(&scope(account, region), after, limit)?;
         let mut records = Vec::new();
         for stored in part.records {
-            let entry = Entry::of(kms, &stored.record)?;
+            let entry = Entry::of(core, &stored.record)?;
             let key = format!("{}\0{}", sort_key(&entry, field), stored.record.name.id);
             if is_ahead(&key) && is_wanted(&entry) {
                 records.push((key, entry));

@@ -53,7 +53,7 @@ async fn select<R: Keyed>(
 ) -> Result<Vec<String>, Failure> {
     let leading = scope(&call.caller.account, &call.region);
     let read =
-        |after: Option<&Cursor>, limit| call.kms.records.list_keyed::<R>(&leading, after, limit);
+        |after: Option<&Cursor>, limit| call.core.records.list_keyed::<R>(&leading, after, limit);
     let mut found = Vec::new();
     let take = |stored: Stored<R>| {
         match identify(stored.record) {

@@ -7,9 +7,9 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
 
 use super::issuing::{self, Obstacle};
 use super::private_key;
@@ -45,30 +45,30 @@ impl Operation for RenewCertificate {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let (call, kms) = (request.call(), request.kms());
+        let (call, core) = (request.call(), request.core());
         let mut stored = store::find(call, &request.input().certificate_arn)?;
-        if let Some(reason) = stored.record.ineligibility(kms)? {
+        if let Some(reason) = stored.record.ineligibility(core)? {
             let message = format!("The certificate is not eligible for renewal, because {reason}.");
             return Err(invalid(message).into());
         }
-        let plan = Plan::of(kms, &stored.record).await?;
+        let plan = Plan::of(core, &stored.record).await?;
         let (changes, charge) = plan.carry_out(call, &mut stored).await?;
-        charge.commit(kms, request.commit(changes)).await?;
-        stored.record.sample(kms);
+        charge.commit(core, request.commit(changes)).await?;
+        stored.record.sample(core);
         Ok(NoOutput)
     }
 }
 
 impl Plan {
     /// Checks that the CA of the eligible certificate `record` permits its renewal, and can sign.
-    pub(super) async fn of(kms: &Kms, record: &ManagedRecord) -> Result<Self, Obstacle> {
+    pub(super) async fn of(core: &Core, record: &ManagedRecord) -> Result<Self, Obstacle> {
         let internal = |failure: Failure| Obstacle(FailureReason::Other, failure);
         let requested = record.requested.as_ref();
         let requested = requested.ok_or(Cause::Invariant("an imported certificate is eligible"));
         let requested = requested.map_err(|cause| internal(cause.into()))?;
         let name = &requested.authority;
         let arn = authority::arn(name);
-        let authority = authority::read(kms, name)
+        let authority = authority::read(core, name)
             .map_err(internal)?
             .ok_or_else(|| {
                 let message =
@@ -76,7 +76,7 @@ impl Plan {
                 let failure = refuse_with(CertificateException::InvalidState, message);
                 Obstacle(FailureReason::PcaResourceNotFound, failure)
             })?;
-        let permission = permissions::read(kms, name)
+        let permission = permissions::read(core, name)
             .map_err(internal)?
             .ok_or_else(|| {
                 let message = format!(
@@ -87,7 +87,7 @@ impl Plan {
                 let failure = refuse_with(KmsException::AccessDenied, message);
                 Obstacle(FailureReason::PcaAccessDenied, failure)
             })?;
-        if requested.unrevoked(kms).map_err(internal)?.len() > PREDECESSORS_MAX {
+        if requested.unrevoked(core).map_err(internal)?.len() > PREDECESSORS_MAX {
             let message = format!(
                 "The certificate has {PREDECESSORS_MAX} predecessors that are not revoked. Revoke \
                  one with `strongroom ca revoke`, or request a new certificate."
@@ -97,7 +97,7 @@ impl Plan {
         }
         let details = record.details().map_err(internal)?;
         let hosts: Vec<String> = details.hosts().map(str::to_owned).collect();
-        issuing::check(kms, &authority.record, &hosts).await?;
+        issuing::check(core, &authority.record, &hosts).await?;
         Ok(Self {
             authority,
             permission,
@@ -119,7 +119,7 @@ impl Plan {
         );
         let issued = issuing::issue(call, &self.authority, &arn, &self.hosts, &pair).await?;
         if let Some(requested) = &mut stored.record.requested {
-            let replaced = requested.unrevoked(call.kms)?.into_iter();
+            let replaced = requested.unrevoked(call.core)?.into_iter();
             requested.predecessors = replaced.map(|it| it.serial.into()).collect();
             requested.serial = issued.serial;
             requested.renewal = Some(RenewalRecord {

@@ -123,10 +123,10 @@ impl Operation for RequestCertificate {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
-        let (kms, account, hosts) = (call.kms, call.caller.account, hosts(input));
+        let (core, account, hosts) = (call.core, call.caller.account, hosts(input));
         // The commit conflicts if the CA changes meanwhile.
         let authority = authority::find(call, authority_arn(input))?;
-        issuing::check(kms, &authority.record, &hosts).await?;
+        issuing::check(core, &authority.record, &hosts).await?;
         let pair = private_key::generate(key_algorithm(input)).await?;
         let (_guard, request) =
             lock_and_reauthorize(request, store::CREATION_LOCK, &account).await?;
@@ -137,7 +137,7 @@ impl Operation for RequestCertificate {
         if let Some(earlier) = store::admit(call, hash).await? {
             return Ok(respond(call, store::arn(&earlier)));
         }
-        let name = authority::name_in(call, uuid(&*kms.env.random));
+        let name = authority::name_in(call, uuid(&*core.env.random));
         let arn = store::arn(&name);
         let issued = issuing::issue(call, &authority, &arn, &hosts, &pair).await?;
         let options = options(input);
@@ -160,9 +160,9 @@ impl Operation for RequestCertificate {
         };
         let response = respond(call, arn);
         let commit = request.commit(issued.changes.insert(&record));
-        let commit = Charge::of(account, &record).commit(kms, commit);
-        issued.charge.commit(kms, commit).await?;
-        record.sample(kms);
+        let commit = Charge::of(account, &record).commit(core, commit);
+        issued.charge.commit(core, commit).await?;
+        record.sample(core);
         Ok(response)
     }
 }

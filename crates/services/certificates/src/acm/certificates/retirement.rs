@@ -29,7 +29,7 @@ impl Operation for RevokeCertificate {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
-        let (call, kms, input) = (request.call(), request.kms(), request.input());
+        let (call, core, input) = (request.call(), request.core(), request.input());
         let stored = store::find(call, &input.certificate_arn)?;
         let reason = match input.revocation_reason {
             RevocationReason::CaCompromise => Some(AuthorityReason::CertificateAuthorityCompromise),
@@ -43,16 +43,16 @@ impl Operation for RevokeCertificate {
         let requested = requested
             .ok_or_else(|| invalid("The certificate is imported. Have its issuer revoke it."))?;
         // A host serves a replaced certificate until it exports the renewed one.
-        let certificates = requested.unrevoked(kms)?;
-        if certificates.is_empty() && stored.record.revocation(kms)?.is_some() {
+        let certificates = requested.unrevoked(core)?;
+        if certificates.is_empty() && stored.record.revocation(core)?.is_some() {
             let message = "The certificate is already revoked.";
             return Err(refuse_with(CertificateException::Conflict, message));
         }
-        let issuer = authority::read(kms, &requested.authority)?;
+        let issuer = authority::read(core, &requested.authority)?;
         let issuer = issuer.filter(|_| !certificates.is_empty()).ok_or_else(|| {
             invalid("The certificate expired more than 30 days ago, or its CA is deleted.")
         })?;
-        let changes = revocation::revoke_all(kms, &issuer.record, &certificates, reason)?;
+        let changes = revocation::revoke_all(core, &issuer.record, &certificates, reason)?;
         let arn = input.certificate_arn.clone();
         call.note_response(Value::texts([("certificateArn", arn.as_str())]));
         let serials = certificates.iter().map(|it| Serial(it.serial).to_string());

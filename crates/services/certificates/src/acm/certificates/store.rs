@@ -10,11 +10,11 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Entity, NamedResource, ResourceKeys, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable, refuse_with};
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{MetricDimension, MetricKind, Stored};
 use strongroom_core::storage::repository::Series;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::locks::LockClass;
+use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::{dimension, note_sample};
 use strongroom_pki::{Details, Serial};
 use strongroom_store::Cursor;
@@ -77,8 +77,8 @@ pub(super) fn find(call: &Call<'_>, arn: &Arn) -> Result<Certificate, Failure> {
 }
 
 /// Returns the certificate with this ARN in DER, if it can be read.
-pub(crate) fn der(kms: &Kms, arn: &str) -> Option<Vec<u8>> {
-    let stored: Certificate = kms.records.keyed(&parse_arn(arn)?.parts()).ok()??;
+pub(crate) fn der(core: &Core, arn: &str) -> Option<Vec<u8>> {
+    let stored: Certificate = core.records.keyed(&parse_arn(arn)?.parts()).ok()??;
     stored.record.content.path.first().map(|der| der.to_vec())
 }
 
@@ -97,11 +97,11 @@ pub(super) async fn admit(
     call: &Call<'_>,
     request: Option<[u8; 32]>,
 ) -> Result<Option<ResourceName>, Failure> {
-    let (kms, leading) = (call.kms, scope(&call.caller.account, &call.region));
-    let now = kms.env.clock.now();
+    let (core, leading) = (call.core, scope(&call.caller.account, &call.region));
+    let now = core.env.clock.now();
     let (mut count, mut earlier) = (0, None);
     let read = |after: Option<&Cursor>, limit| {
-        kms.records
+        core.records
             .list_keyed::<ManagedRecord>(&leading, after, limit)
     };
     let take = |stored: Certificate| {
@@ -154,7 +154,7 @@ impl ManagedRecord {
     }
 
     /// Reads its revocation from its CA, so that every way of revoking counts.
-    pub(super) fn revocation(&self, kms: &Kms) -> Result<Option<RevocationRecord>, Failure> {
+    pub(super) fn revocation(&self, core: &Core) -> Result<Option<RevocationRecord>, Failure> {
         let Some(requested) = &self.requested else {
             return Ok(None);
         };
@@ -162,50 +162,50 @@ impl ManagedRecord {
             requested.authority.id.as_bytes(),
             requested.serial.as_slice(),
         ];
-        let stored = kms.records.keyed::<RevocationRecord>(&name)?;
+        let stored = core.records.keyed::<RevocationRecord>(&name)?;
         Ok(stored.map(|stored| stored.record))
     }
 
     /// Returns whether it expired so long ago that its CA may have forgotten a revocation.
-    pub(super) fn is_obsolete(&self, kms: &Kms) -> bool {
-        UnixMillis::from(self.content.expires).plus(RETENTION) <= expiry_time(kms)
+    pub(super) fn is_obsolete(&self, core: &Core) -> bool {
+        UnixMillis::from(self.content.expires).plus(RETENTION) <= expiry_time(core)
     }
 
     /// Returns whether its CA is permanently deleted, and with it any revocation.
-    pub(super) fn is_orphan(&self, kms: &Kms) -> Result<bool, Failure> {
+    pub(super) fn is_orphan(&self, core: &Core) -> Result<bool, Failure> {
         let Some(requested) = &self.requested else {
             return Ok(false);
         };
-        Ok(kms
+        Ok(core
             .records
             .authority_name(&requested.authority.id)?
             .is_none())
     }
 
     /// Returns why it cannot be renewed, or `None` if it is eligible.
-    pub(super) fn ineligibility(&self, kms: &Kms) -> Result<Option<&'static str>, Failure> {
+    pub(super) fn ineligibility(&self, core: &Core) -> Result<Option<&'static str>, Failure> {
         Ok(match &self.requested {
             None => Some("it is imported. Import its successor under the same ARN"),
             Some(requested) if !requested.is_exported => {
                 Some("it was never exported. Export it first")
             }
-            Some(_) if self.is_obsolete(kms) => {
+            Some(_) if self.is_obsolete(core) => {
                 Some("it expired more than 30 days ago. Request a new one")
             }
             Some(_) => self
-                .revocation(kms)?
+                .revocation(core)?
                 .map(|_| "it is revoked. Request a new one"),
         })
     }
 
     /// Returns whether only the lack of an export makes it ineligible for renewal.
-    pub(super) fn awaits_export(&self, kms: &Kms) -> Result<bool, Failure> {
+    pub(super) fn awaits_export(&self, core: &Core) -> Result<bool, Failure> {
         let requested = self.requested.as_ref();
         let is_pending = requested.is_some_and(|it| it.is_exportable && !it.is_exported);
         Ok(is_pending
-            && !self.is_obsolete(kms)
-            && !self.is_orphan(kms)?
-            && self.revocation(kms)?.is_none())
+            && !self.is_obsolete(core)
+            && !self.is_orphan(core)?
+            && self.revocation(core)?.is_none())
     }
 
     /// Returns the time and the cause of its last renewal, if that failed.
@@ -215,8 +215,8 @@ impl ManagedRecord {
     }
 
     /// Records a sample of DaysToExpiry, which ends when the certificate expires.
-    pub(super) fn sample(&self, kms: &Kms) {
-        let (now, end) = (kms.env.clock.now(), UnixMillis::from(self.content.expires));
+    pub(super) fn sample(&self, core: &Core) {
+        let (now, end) = (core.env.clock.now(), UnixMillis::from(self.content.expires));
         if end < now {
             return;
         }
@@ -224,20 +224,20 @@ impl ManagedRecord {
         let (account, region) = (self.name.account, &self.name.region);
         let series = Series::in_region(account, region, MetricKind::DaysToExpiry, dimensions);
         let days = end.since(now).as_secs() / DAY_SECONDS;
-        note_sample(&kms.measurements, series, now, days as f64);
+        note_sample(&core.measurements, series, now, days as f64);
     }
 }
 
 impl RequestedRecord {
     /// Returns the current certificate and its predecessors, newest first, as far as the CA still
     /// knows them and has not revoked them.
-    pub(super) fn unrevoked(&self, kms: &Kms) -> Result<Vec<CertificateRecord>, Failure> {
+    pub(super) fn unrevoked(&self, core: &Core) -> Result<Vec<CertificateRecord>, Failure> {
         let (id, mut found) = (&self.authority.id, Vec::new());
         let predecessors = self.predecessors.iter().map(|serial| **serial);
         for serial in std::iter::once(self.serial).chain(predecessors) {
             let name = [id.as_bytes(), serial.as_slice()];
-            if kms.records.keyed::<RevocationRecord>(&name)?.is_none() {
-                found.extend(kms.records.certificate(id, Serial(serial))?);
+            if core.records.keyed::<RevocationRecord>(&name)?.is_none() {
+                found.extend(core.records.certificate(id, Serial(serial))?);
             }
         }
         Ok(found)
@@ -252,7 +252,7 @@ fn parse_arn(arn: &str) -> Option<ResourceName> {
 fn own(call: &Call<'_>, arn: &str) -> Result<Option<Certificate>, Failure> {
     match parse_arn(arn) {
         Some(name) if name.account == call.caller.account && name.region == call.region => {
-            call.kms.records.keyed(&name.parts())
+            call.core.records.keyed(&name.parts())
         }
         _ => Ok(None),
     }

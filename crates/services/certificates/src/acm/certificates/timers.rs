@@ -16,12 +16,12 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::held_work::{HeldWork, Kind};
 use strongroom_core::identity::Caller;
-use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
 use strongroom_store::{Cursor, StoreError, Table};
 
@@ -60,14 +60,14 @@ pub(crate) struct Renewals {
 }
 
 impl Routine for Renewals {
-    async fn round(&mut self, kms: Arc<Kms>) -> Next {
-        let Instant(start) = kms.env.clock.monotonic();
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let Instant(start) = core.env.clock.monotonic();
         let mut pause = Duration::ZERO;
-        if kms.is_current() {
+        if core.is_current() {
             let is_due = self
                 .sampled_at
                 .is_none_or(|last| start.saturating_sub(last) >= SAMPLE_INTERVAL);
-            let samples = is_due && kms.lead().is_some();
+            let samples = is_due && core.lead().is_some();
             if samples {
                 self.sampled_at = Some(start);
             }
@@ -75,16 +75,16 @@ impl Routine for Renewals {
                 let bytes: usize = record.content.path.iter().map(|der| der.len()).sum();
                 pause += PAUSE_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
                 if samples {
-                    record.sample(&kms);
+                    record.sample(&core);
                 }
             };
-            let result = round(&kms, &mut visit).await;
-            kms.record_job(JOB, result.as_ref().err());
+            let result = round(&core, &mut visit).await;
+            core.record_job(JOB, result.as_ref().err());
             match result {
                 Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
                 Err(failure) if failure.is_journal_refusal() => {}
                 // The condition `job_failing` is logged instead.
-                Err(_) if kms.health.has_findings(JOB) => {}
+                Err(_) if core.health.has_findings(JOB) => {}
                 Err(failure) => tracing::warn!(%failure, "the renewal of certificates is delayed"),
             }
         }
@@ -94,13 +94,13 @@ impl Routine for Renewals {
 
 /// Examines every certificate, and shows it to `visit`. One that cannot be read or stored does not
 /// hold up the others.
-async fn round(kms: &Kms, visit: &mut (dyn FnMut(&ManagedRecord) + Send)) -> Result<(), Failure> {
+async fn round(core: &Core, visit: &mut (dyn FnMut(&ManagedRecord) + Send)) -> Result<(), Failure> {
     let (mut after, mut result) = (None, Ok(()));
     // Each condition has its own limit, so that neither hides the other.
     let (mut of_requested, mut of_imported) = (Vec::new(), Vec::new());
     loop {
         let read = |after: Option<&Cursor>, limit| {
-            let page = kms.records.list_readable::<ManagedRecord>(
+            let page = core.records.list_readable::<ManagedRecord>(
                 Table::ManagedCertificates,
                 &[],
                 after,
@@ -112,8 +112,8 @@ async fn round(kms: &Kms, visit: &mut (dyn FnMut(&ManagedRecord) + Send)) -> Res
         for stored in page.records {
             let mut record = stored.record;
             visit(&record);
-            let renewed = match is_due(kms, &record) {
-                Ok(true) => renew(kms, &record.name).await,
+            let renewed = match is_due(core, &record) {
+                Ok(true) => renew(core, &record.name).await,
                 other => other.map(|_| None),
             };
             match renewed {
@@ -126,7 +126,7 @@ async fn round(kms: &Kms, visit: &mut (dyn FnMut(&ManagedRecord) + Send)) -> Res
                 None => &mut of_imported,
             };
             if findings.len() < OCCURRENCES_MAX {
-                match finding(kms, &record) {
+                match finding(core, &record) {
                     Ok(found) => findings.extend(found),
                     Err(failure) => result = Err(failure),
                 }
@@ -135,22 +135,22 @@ async fn round(kms: &Kms, visit: &mut (dyn FnMut(&ManagedRecord) + Send)) -> Res
         after = page.next;
         if after.is_none() {
             let findings = of_requested.into_iter().chain(of_imported);
-            kms.health.post("managed certificates", findings);
+            core.health.post("managed certificates", findings);
             return result;
         }
     }
 }
 
 /// Reports the renewals that a server on hold omits.
-pub(crate) async fn review_held_work(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure> {
+pub(crate) async fn review_held_work(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
     let mut visit = |record: &ManagedRecord| {
         if is_in_renewal_period(record, work.horizon())
-            && matches!(record.ineligibility(kms), Ok(None))
+            && matches!(record.ineligibility(core), Ok(None))
         {
             work.add(Kind::Rotation, record.arn(), None);
         }
     };
-    round(kms, &mut visit).await
+    round(core, &mut visit).await
 }
 
 fn is_in_renewal_period(record: &ManagedRecord, now: UnixMillis) -> bool {
@@ -159,47 +159,47 @@ fn is_in_renewal_period(record: &ManagedRecord, now: UnixMillis) -> bool {
     end <= now.plus(lead)
 }
 
-fn is_due(kms: &Kms, record: &ManagedRecord) -> Result<bool, Failure> {
-    let now = kms.env.clock.now();
+fn is_due(core: &Core, record: &ManagedRecord) -> Result<bool, Failure> {
+    let now = core.env.clock.now();
     let is_waiting = record.renewal_failure().is_some_and(|(time, failure)| {
         let is_costly = failure.reason == FailureReason::PcaRequestFailed.as_str();
         is_costly && (time..time.plus(RETRY_DELAY)).contains(&now)
     });
     // A clock that has jumped ahead would produce certificates that are not yet valid.
-    let is_time = is_in_renewal_period(record, now) && !is_waiting && !kms.is_time_held();
-    Ok(is_time && record.ineligibility(kms)?.is_none())
+    let is_time = is_in_renewal_period(record, now) && !is_waiting && !core.is_time_held();
+    Ok(is_time && record.ineligibility(core)?.is_none())
 }
 
 /// On the leader, renews a certificate or records why that failed. Returns its record if it changed.
-async fn renew(kms: &Kms, name: &ResourceName) -> Result<Option<ManagedRecord>, Failure> {
+async fn renew(core: &Core, name: &ResourceName) -> Result<Option<ManagedRecord>, Failure> {
     // A renewal replaces the private key.
-    let may_renew = kms.may(Activity::RunSchedules) && !kms.records.is_moved();
-    let Some(_lead) = kms.lead().filter(|_| may_renew) else {
+    let may_renew = core.may(Activity::RunSchedules) && !core.records.is_moved();
+    let Some(_lead) = core.lead().filter(|_| may_renew) else {
         return Ok(None);
     };
-    let Some(stored) = kms.records.keyed::<ManagedRecord>(&name.parts())? else {
+    let Some(stored) = core.records.keyed::<ManagedRecord>(&name.parts())? else {
         return Ok(None);
     };
-    if !is_due(kms, &stored.record)? {
+    if !is_due(core, &stored.record)? {
         return Ok(None);
     }
-    kms.check_room()?;
-    kms.records.check(Activity::AddMaterial)?;
-    let row = kms.catalog.find(&SERVICE, "RenewCertificate");
+    core.check_room()?;
+    core.records.check(Activity::AddMaterial)?;
+    let row = core.catalog.find(&SERVICE, "RenewCertificate");
     let row = row.ok_or(Cause::Invariant("RenewCertificate is missing"))?;
-    let (request_id, arn) = (uuid(&*kms.env.random), stored.record.arn());
+    let (request_id, arn) = (uuid(&*core.env.random), stored.record.arn());
     let (caller, region) = (
         Caller::service(PRINCIPAL, name.account),
         name.region.clone(),
     );
     let (source, input) = (sealing::source(), Input::Json(Json::Null));
-    let call = Call::new(kms, &row.op, caller, region, &request_id, source, input);
+    let call = Call::new(core, &row.op, caller, region, &request_id, source, input);
     call.note_parameters(Value::texts([("certificateArn", arn.as_str())]));
     call.note_resource(arn.clone());
     match attempt(&call, stored.clone()).await {
         Ok(record) => {
             tracing::info!(certificate = arn, "certificate renewed");
-            record.sample(kms);
+            record.sample(core);
             Ok(Some(record))
         }
         Err(Obstacle(_, failure @ (Failure::Conflict | Failure::Internal(Cause::Store(_))))) => {
@@ -211,9 +211,9 @@ async fn renew(kms: &Kms, name: &ResourceName) -> Result<Option<ManagedRecord>, 
 }
 
 async fn attempt(call: &Call<'_>, mut stored: Certificate) -> Result<ManagedRecord, Obstacle> {
-    let kms = call.kms;
-    let plan = Plan::of(kms, &stored.record).await?;
-    let end = issuing::validity(&plan.authority.record, kms.env.clock.now()).not_after;
+    let core = call.core;
+    let plan = Plan::of(core, &stored.record).await?;
+    let end = issuing::validity(&plan.authority.record, core.env.clock.now()).not_after;
     if end <= UnixMillis::from(stored.record.content.expires).seconds() {
         let message = format!(
             "The CA {} expires no later than the certificate. Import a new certificate for the CA.",
@@ -224,8 +224,8 @@ async fn attempt(call: &Call<'_>, mut stored: Certificate) -> Result<ManagedReco
     }
     let failed = |failure| Obstacle(FailureReason::PcaRequestFailed, failure);
     let (changes, charge) = plan.carry_out(call, &mut stored).await.map_err(failed)?;
-    let commit = call.commit(kms.env.clock.now(), changes);
-    charge.commit(kms, commit).await.map_err(failed)?;
+    let commit = call.commit(core.env.clock.now(), changes);
+    charge.commit(core, commit).await.map_err(failed)?;
     Ok(stored.record)
 }
 
@@ -235,7 +235,7 @@ async fn record_failure(
     mut stored: Certificate,
     Obstacle(reason, error): Obstacle,
 ) -> Result<Option<ManagedRecord>, Failure> {
-    let (refusal, now) = (error.refusal(), call.kms.env.clock.now());
+    let (refusal, now) = (error.refusal(), call.core.env.clock.now());
     let failure = RenewalFailureRecord {
         reason: reason.as_str().to_owned(),
         cause: refusal
@@ -264,22 +264,22 @@ async fn record_failure(
     let changes = Changes::default()
         .update(&stored)
         .put_outbox(&call.event_id, &event);
-    call.kms.records.commit(changes).await?;
+    call.core.records.commit(changes).await?;
     Ok(Some(stored.record))
 }
 
-fn finding(kms: &Kms, record: &ManagedRecord) -> Result<Option<Finding>, Failure> {
+fn finding(core: &Core, record: &ManagedRecord) -> Result<Option<Finding>, Failure> {
     let (now, end) = (
-        kms.env.clock.now(),
+        core.env.clock.now(),
         UnixMillis::from(record.content.expires),
     );
     let expiry = || {
         let verb = if end < now { "expired" } else { "expires" };
         format!("{} {verb} at {}", record.arn(), iso8601(end))
     };
-    let is_expiring = end <= now.plus(EXPIRY_NOTICE) && !record.is_obsolete(kms);
+    let is_expiring = end <= now.plus(EXPIRY_NOTICE) && !record.is_obsolete(core);
     let finding = match record.renewal_failure() {
-        Some((_, failure)) if record.ineligibility(kms)?.is_none() => Condition::CertificateRenewalFailed.found(
+        Some((_, failure)) if record.ineligibility(core)?.is_none() => Condition::CertificateRenewalFailed.found(
             format!("{} and cannot be renewed: {}", expiry(), failure.cause),
             "remove the cause, after which renewal resumes, or delete the certificate",
         ),
@@ -288,11 +288,11 @@ fn finding(kms: &Kms, record: &ManagedRecord) -> Result<Option<Finding>, Failure
             "import its successor with `aws acm import-certificate --certificate-arn`, or delete it",
         ),
         // A restore can forget the export of a certificate that a host serves.
-        None if is_in_renewal_period(record, now) && record.awaits_export(kms)? => Condition::CertificateRenewalFailed.found(
+        None if is_in_renewal_period(record, now) && record.awaits_export(core)? => Condition::CertificateRenewalFailed.found(
             format!("{} and is not renewed, because no export is recorded", expiry()),
             "export it with `aws acm export-certificate` if a host uses it, or delete it",
         ),
-        None if is_in_renewal_period(record, now) && !kms.may(Activity::RunSchedules) && record.ineligibility(kms)?.is_none() => Condition::CertificateRenewalFailed.found(
+        None if is_in_renewal_period(record, now) && !core.may(Activity::RunSchedules) && record.ineligibility(core)?.is_none() => Condition::CertificateRenewalFailed.found(
             format!("{} and is not renewed while the server is on hold", expiry()),
             "renew it with `aws acm renew-certificate`, or have an operator resume the server",
         ),

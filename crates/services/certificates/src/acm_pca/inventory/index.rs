@@ -6,10 +6,10 @@ use std::fmt;
 
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, Current, View};
 use strongroom_core::storage::scan::Listed;
+use strongroom_core::unsealed::Core;
 use strongroom_pki::{Serial, Summary};
 use strongroom_store::Cursor;
 
@@ -41,9 +41,9 @@ pub(super) struct Entry {
 
 impl Index {
     /// Returns the index of the CA with this id. The first call on a node builds it.
-    pub(super) async fn current(kms: &Kms, authority: &str) -> Result<Current<Self>, Failure> {
-        let (records, scope) = (&kms.records, authority.to_owned());
-        let term = kms.nodes().map_or(0, |nodes| nodes.term());
+    pub(super) async fn current(core: &Core, authority: &str) -> Result<Current<Self>, Failure> {
+        let (records, scope) = (&core.records, authority.to_owned());
+        let term = core.nodes().map_or(0, |nodes| nodes.term());
         let mut index = records.view::<Self>(&scope).await?;
         // During a rolling upgrade, the previous leader may not have announced its certificates.
         if index.term.is_some_and(|built| built < term) {

@@ -26,7 +26,7 @@ pub(in crate::hsm_hosting) async fn fill(bench: &Bench, storage_id: &[u8; 16]) {
         changes = changes.put_hsm_record(storage_id, Expect::Absent, &HsmRecord { number, value });
         if number.is_multiple_of(100) {
             let batch = std::mem::take(&mut changes);
-            bench.kms.records.commit(batch).await.unwrap();
+            bench.core.records.commit(batch).await.unwrap();
         }
     }
 }
@@ -35,7 +35,7 @@ fn stored_records(bench: &Bench, storage_id: &[u8; 16]) -> Vec<HsmRecord> {
     let (mut all, mut after) = (Vec::new(), None);
     loop {
         let page = bench
-            .kms
+            .core
             .records
             .list_hsm_records(storage_id, after.as_ref(), PAGE_SIZE);
         let page = page.unwrap();
@@ -51,18 +51,18 @@ fn stored_records(bench: &Bench, storage_id: &[u8; 16]) -> Vec<HsmRecord> {
 #[tokio::test]
 async fn restore_copies_every_record_of_a_backup() {
     let bench = Bench::new().await;
-    let kms = &bench.kms;
+    let core = &bench.core;
     let name = store_cluster(&bench, &[]).await;
     fill(&bench, &[1; 16]).await;
-    create(kms, &name).await.unwrap();
-    create_if_changed(kms, &name).await.unwrap();
-    let backups = kms.records.all_hsm_backups().unwrap().records;
+    create(core, &name).await.unwrap();
+    create_if_changed(core, &name).await.unwrap();
+    let backups = core.records.all_hsm_backups().unwrap().records;
     let [backup] = backups.as_slice() else {
         panic!("{} backups", backups.len());
     };
     assert!(backup.record.content.parts > 1);
 
-    let mut restored = cluster(kms, &name).unwrap().unwrap().record;
+    let mut restored = cluster(core, &name).unwrap().unwrap().record;
     restored.id = "cluster-bcdefghijkl".to_owned();
     restored.storage_id = [2; 16];
     restored.stage = ClusterStage::Restoring;
@@ -75,13 +75,13 @@ async fn restore_copies_every_record_of_a_backup() {
         .put_hsm_cluster(Expect::Absent, &restored)
         // Left by an interrupted attempt.
         .put_hsm_record(&restored.storage_id, Expect::Absent, &leftover);
-    kms.records.commit(changes).await.unwrap();
-    assert!(restore(kms, &restored).await.is_ok());
+    core.records.commit(changes).await.unwrap();
+    assert!(restore(core, &restored).await.is_ok());
     assert_eq!(
         stored_records(&bench, &restored.storage_id),
         stored_records(&bench, &[1; 16])
     );
-    let found = cluster(kms, &ResourceName::of_cluster(&restored));
+    let found = cluster(core, &ResourceName::of_cluster(&restored));
     assert_eq!(
         found.unwrap().unwrap().record.stage,
         ClusterStage::Available
@@ -91,13 +91,13 @@ async fn restore_copies_every_record_of_a_backup() {
 #[tokio::test]
 async fn a_cluster_deleted_during_restore_stays_deleted() {
     let bench = Bench::new().await;
-    let (kms, name) = (&bench.kms, store_cluster(&bench, &[]).await);
+    let (core, name) = (&bench.core, store_cluster(&bench, &[]).await);
     fill(&bench, &[1; 16]).await;
-    create(kms, &name).await.unwrap();
-    let mut stale = cluster(kms, &name).unwrap().unwrap().record;
+    create(core, &name).await.unwrap();
+    let mut stale = cluster(core, &name).unwrap().unwrap().record;
     stale.storage_id = [2; 16];
     stale.restoring = Some(
-        kms.records
+        core.records
             .all_hsm_backups()
             .unwrap()
             .records
@@ -105,12 +105,12 @@ async fn a_cluster_deleted_during_restore_stays_deleted() {
             .record
             .content,
     );
-    update_cluster(kms, &name, |record| record.stage = ClusterStage::Deleting)
+    update_cluster(core, &name, |record| record.stage = ClusterStage::Deleting)
         .await
         .unwrap();
-    restore(kms, &stale).await.unwrap();
+    restore(core, &stale).await.unwrap();
     assert_eq!(
-        cluster(kms, &name).unwrap().unwrap().record.stage,
+        cluster(core, &name).unwrap().unwrap().record.stage,
         ClusterStage::Deleting
     );
 }
@@ -118,22 +118,22 @@ async fn a_cluster_deleted_during_restore_stays_deleted() {
 #[tokio::test]
 async fn an_interrupted_backup_leaves_no_parts_behind() {
     let bench = Bench::new().await;
-    let (kms, name) = (&bench.kms, store_cluster(&bench, &[]).await);
+    let (core, name) = (&bench.core, store_cluster(&bench, &[]).await);
     fill(&bench, &[1; 16]).await;
-    let current = || cluster(kms, &name).unwrap().unwrap().record;
+    let current = || cluster(core, &name).unwrap().unwrap().record;
     let parts = |id| {
         (0..9)
-            .filter(|part| kms.records.hsm_backup_part(&id, *part).unwrap().is_some())
+            .filter(|part| core.records.hsm_backup_part(&id, *part).unwrap().is_some())
             .count()
     };
     let first = next_content_id(&current());
     for part in 0..5 {
-        put_part(kms, &first, part, Vec::new()).await.unwrap();
+        put_part(core, &first, part, Vec::new()).await.unwrap();
     }
-    create(kms, &name).await.unwrap();
+    create(core, &name).await.unwrap();
     let second = next_content_id(&current());
-    put_part(kms, &second, 0, Vec::new()).await.unwrap();
-    erase_cluster(kms, &current()).await.unwrap();
+    put_part(core, &second, 0, Vec::new()).await.unwrap();
+    erase_cluster(core, &current()).await.unwrap();
     assert_eq!((parts(first), parts(second)), (2, 0));
     assert_eq!(stored_records(&bench, &[1; 16]), []);
 }
@@ -141,11 +141,11 @@ async fn an_interrupted_backup_leaves_no_parts_behind() {
 #[tokio::test]
 async fn a_backup_dated_in_the_future_does_not_suspend_daily_backups() {
     let bench = Bench::new().await;
-    let (kms, name) = (&bench.kms, store_cluster(&bench, &[]).await);
+    let (core, name) = (&bench.core, store_cluster(&bench, &[]).await);
     fill(&bench, &[1; 16]).await;
-    create(kms, &name).await.unwrap();
-    let mut record = cluster(kms, &name).unwrap().unwrap().record;
-    assert!(!is_due(kms, &record));
-    record.last_backup.as_mut().unwrap().time = kms.env.clock.now().plus(DAY * 365).into();
-    assert!(is_due(kms, &record));
+    create(core, &name).await.unwrap();
+    let mut record = cluster(core, &name).unwrap().unwrap().record;
+    assert!(!is_due(core, &record));
+    record.last_backup.as_mut().unwrap().time = core.env.clock.now().plus(DAY * 365).into();
+    assert!(is_due(core, &record));
 }

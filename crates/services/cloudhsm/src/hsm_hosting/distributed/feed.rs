@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::{Arc, Weak};
 
 use strongroom_core::key_process::Client;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::control::Stage;
 use strongroom_key_protocol::wire::{LIST_MAX, List};
 
@@ -22,7 +22,7 @@ const ROUNDS_MAX: usize = 10_000;
 
 /// The source of one HSM's records.
 pub(super) struct Feed {
-    kms_handle: Weak<Kms>,
+    core_handle: Weak<Core>,
     control: Client,
     storage_id: [u8; 16],
     /// The ids of the records that the HSM has, once it has applied those that are staged.
@@ -47,9 +47,9 @@ impl Backlog {
 }
 
 impl Feed {
-    pub(super) fn new(kms_handle: &Weak<Kms>, control: &Client, storage_id: [u8; 16]) -> Self {
+    pub(super) fn new(core_handle: &Weak<Core>, control: &Client, storage_id: [u8; 16]) -> Self {
         Self {
-            kms_handle: kms_handle.clone(),
+            core_handle: core_handle.clone(),
             control: control.clone(),
             storage_id,
             known: HashSet::new(),
@@ -58,7 +58,7 @@ impl Feed {
 
     /// Reads the head. Before the first transaction, it is empty and has the sequence number 0.
     pub(super) fn head(&self) -> Result<HsmHeadRecord, HsmError> {
-        let head = self.kms()?.records.hsm_head(&self.storage_id)?;
+        let head = self.core()?.records.hsm_head(&self.storage_id)?;
         Ok(head.map(|head| head.record).unwrap_or_default())
     }
 
@@ -98,7 +98,7 @@ impl Feed {
         for ids in Vec::from_iter(ids).chunks(PAGE_SIZE) {
             let (mut records, mut deleted) = (Vec::new(), Vec::new());
             for id in ids {
-                match self.kms()?.records.hsm_record(&self.storage_id, *id)? {
+                match self.core()?.records.hsm_record(&self.storage_id, *id)? {
                     Some(record) => records.push(record),
                     None => deleted.push(*id),
                 }
@@ -113,7 +113,7 @@ impl Feed {
     async fn stage_all(&mut self, backlog: &mut Backlog) -> Result<(), HsmError> {
         let (mut missing, mut after) = (self.known.clone(), None);
         loop {
-            let page = (self.kms()?.records).list_hsm_records(
+            let page = (self.core()?.records).list_hsm_records(
                 &self.storage_id,
                 after.as_ref(),
                 PAGE_SIZE,
@@ -149,7 +149,7 @@ impl Feed {
         Ok(())
     }
 
-    fn kms(&self) -> Result<Arc<Kms>, HsmError> {
-        self.kms_handle.upgrade().ok_or(HsmError::Sealed)
+    fn core(&self) -> Result<Arc<Core>, HsmError> {
+        self.core_handle.upgrade().ok_or(HsmError::Sealed)
     }
 }

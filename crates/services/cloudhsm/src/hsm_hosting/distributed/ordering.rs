@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_core::threads::{scope, uncopied};
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::control::Changes as HsmChanges;
 use strongroom_key_protocol::wire::decode;
 use tokio::sync::Notify;
@@ -118,38 +118,38 @@ where
 }
 
 /// Handles proposals while this node leads.
-pub(super) fn serve(kms: &Arc<Kms>, nodes: &Nodes) {
-    let kms_handle = Arc::downgrade(kms);
+pub(super) fn serve(core: &Arc<Core>, nodes: &Nodes) {
+    let core_handle = Arc::downgrade(core);
     nodes.handle(move |from, proposal: Propose| {
-        let kms = kms_handle.upgrade();
-        async move { decide(&*kms?, from, &proposal).await }
+        let core = core_handle.upgrade();
+        async move { decide(&*core?, from, &proposal).await }
     });
 }
 
 /// Keeps a cluster's records from changing until the guard is dropped. Only for the leader.
-pub(super) async fn lock_records(kms: &Kms, cluster: &ResourceName) -> WriteGuard {
-    kms.locks.write(RECORDS_LOCK, cluster).await
+pub(super) async fn lock_records(core: &Core, cluster: &ResourceName) -> WriteGuard {
+    core.locks.write(RECORDS_LOCK, cluster).await
 }
 
 /// Returns `None` if this node does not lead.
-async fn decide(kms: &Kms, from: NodeId, proposal: &Propose) -> Option<Verdict> {
+async fn decide(core: &Core, from: NodeId, proposal: &Propose) -> Option<Verdict> {
     let Ok(changes) = decode::<HsmChanges>(&proposal.changes) else {
         return Some(Verdict::Refused);
     };
     let (name, hsm) = (&proposal.cluster, proposal.hsm.as_str());
-    let queues = kms.extensions.get::<Queues>();
+    let queues = core.extensions.get::<Queues>();
     queues.wait_for_turn(name, hsm).await;
-    let records = lock_records(kms, name).await;
-    let lead = kms.lead()?;
-    if kms.nodes()?.term() != proposal.term {
+    let records = lock_records(core, name).await;
+    let lead = core.lead()?;
+    if core.nodes()?.term() != proposal.term {
         return Some(Verdict::Expired);
     }
-    let (refusals, digest) = (kms.extensions.get::<Refusals>(), journal::digest(&changes));
+    let (refusals, digest) = (core.extensions.get::<Refusals>(), journal::digest(&changes));
     if refusals.contains(&digest) {
         return Some(Verdict::Refused);
     }
     let storing = pin!(async {
-        let result = store(kms, (name, hsm, from), &changes).await;
+        let result = store(core, (name, hsm, from), &changes).await;
         (result, scope::take_revocation())
     });
     let (result, has_revoked) = scope::run(party(name, &changes), storing).await;
@@ -161,7 +161,7 @@ async fn decide(kms: &Kms, from: NodeId, proposal: &Propose) -> Option<Verdict> 
             if !has_revoked && matches!(order, Order::Stored) {
                 return Some(Verdict::Decided);
             }
-            let copied = uncopied::watch(pin!(kms.records.copy_revocation())).await;
+            let copied = uncopied::watch(pin!(core.records.copy_revocation())).await;
             Some(match copied {
                 (Err(_), _) => Verdict::Unknown,
                 (Ok(()), true) if proposal.knows_uncopied == Some(true) => Verdict::Uncopied,
@@ -192,12 +192,12 @@ enum Order {
 }
 
 async fn store(
-    kms: &Kms,
+    core: &Core,
     (name, hsm, from): (&ResourceName, &str, NodeId),
     changes: &HsmChanges,
 ) -> Result<Order, Failure> {
-    let record = cluster(kms, name)?.ok_or(Failure::Conflict)?.record;
-    let head = kms.records.hsm_head(&record.storage_id)?;
+    let record = cluster(core, name)?.ok_or(Failure::Conflict)?.record;
+    let head = core.records.hsm_head(&record.storage_id)?;
     if let Some(head) = head.filter(|head| head.record.sequence > changes.previous) {
         return match journal::is_stored(&head.record, hsm, &journal::digest(changes)) {
             true => Ok(Order::StoredEarlier),
@@ -205,15 +205,15 @@ async fn store(
         };
     }
     if !changes.is_zeroized {
-        kms.check_room()?;
+        core.check_room()?;
     }
     // A zeroization also writes the cluster's record, which an API call may change meanwhile.
-    commit(kms, || {
-        let found = cluster(kms, name)?.ok_or(Failure::Conflict)?;
-        if !may_run(&found.record, hsm) || node_of(kms, &found.record, hsm) != Some(from) {
+    commit(core, || {
+        let found = cluster(core, name)?.ok_or(Failure::Conflict)?;
+        if !may_run(&found.record, hsm) || node_of(core, &found.record, hsm) != Some(from) {
             return Err(Failure::Conflict);
         }
-        let commit = to_commit(kms, (&found.record, hsm), changes)?;
+        let commit = to_commit(core, (&found.record, hsm), changes)?;
         Ok(Some(match changes.is_zeroized {
             true => mark_zeroized(found, hsm, commit),
             false => commit,
@@ -223,27 +223,27 @@ async fn store(
     Ok(Order::Stored)
 }
 
-fn node_of(kms: &Kms, cluster: &HsmClusterRecord, hsm: &str) -> Option<NodeId> {
+fn node_of(core: &Core, cluster: &HsmClusterRecord, hsm: &str) -> Option<NodeId> {
     let entry = cluster.hsms.iter().find(|entry| entry.id == hsm)?;
-    Some(placement::node_of(kms.nodes()?, entry)?.id)
+    Some(placement::node_of(core.nodes()?, entry)?.id)
 }
 
 fn to_commit(
-    kms: &Kms,
+    core: &Core,
     (cluster, hsm): (&HsmClusterRecord, &str),
     changes: &HsmChanges,
 ) -> Result<Changes, Failure> {
-    let head = kms.records.hsm_head(&cluster.storage_id)?;
+    let head = core.records.hsm_head(&cluster.storage_id)?;
     let mut versions = RecordVersions::with_head(head.as_ref());
     if versions.sequence != changes.previous {
         return Err(Failure::Conflict);
     }
     for id in journal::ids(changes) {
-        versions.insert_all(kms.records.hsm_record(&cluster.storage_id, id)?.as_slice());
+        versions.insert_all(core.records.hsm_record(&cluster.storage_id, id)?.as_slice());
     }
     let head = head.as_ref().map(|head| &head.record);
     let journal = journal::append(head, (&cluster.hsms, hsm), changes);
-    versions.to_commit_with_journal(kms, (cluster, hsm), changes, Some(journal))
+    versions.to_commit_with_journal(core, (cluster, hsm), changes, Some(journal))
 }
 
 /// The overtaken HSMs of each cluster that has any.

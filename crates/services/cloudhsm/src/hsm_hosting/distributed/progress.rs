@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_base::{Clock, Instant};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, NodeId, Nodes};
+use strongroom_core::unsealed::Core;
 use strongroom_store::Table;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -50,12 +50,12 @@ impl Message for AwaitTransaction {
 struct LocalHsms(Mutex<Vec<([u8; 16], watch::Receiver<Progress>)>>);
 
 /// Adds a local HSM without a lease. It is waited for until the sender is dropped.
-pub(super) fn register(kms: &Kms, storage_id: [u8; 16]) -> watch::Sender<Progress> {
+pub(super) fn register(core: &Core, storage_id: [u8; 16]) -> watch::Sender<Progress> {
     let (sender, receiver) = watch::channel(Progress {
         sequence: 0,
         lease_end: Instant(Duration::ZERO),
     });
-    let hsms = kms.extensions.get::<LocalHsms>();
+    let hsms = core.extensions.get::<LocalHsms>();
     let mut hsms = hsms.0.lock().unwrap_or_else(PoisonError::into_inner);
     hsms.retain(|(_, progress)| progress.has_changed().is_ok());
     hsms.push((storage_id, receiver));
@@ -63,10 +63,10 @@ pub(super) fn register(kms: &Kms, storage_id: [u8; 16]) -> watch::Sender<Progres
 }
 
 /// Handles the requests of all nodes, including this one.
-pub(super) fn serve(kms: &Arc<Kms>, nodes: &Nodes) {
-    let kms_handle = Arc::downgrade(kms);
+pub(super) fn serve(core: &Arc<Core>, nodes: &Nodes) {
+    let core_handle = Arc::downgrade(core);
     nodes.handle(move |_, awaited: AwaitTransaction| {
-        let waiting = wait_for_local_hsms(kms_handle.clone(), awaited);
+        let waiting = wait_for_local_hsms(core_handle.clone(), awaited);
         async move { timeout(WAIT_MAX, waiting).await == Ok(Some(())) }
     });
 }
@@ -104,19 +104,19 @@ async fn ask_until_confirmed(nodes: &Nodes, node: NodeId, awaited: AwaitTransact
 }
 
 /// Returns `None` if the records cannot be read.
-async fn wait_for_local_hsms(kms_handle: Weak<Kms>, awaited: AwaitTransaction) -> Option<()> {
+async fn wait_for_local_hsms(core_handle: Weak<Core>, awaited: AwaitTransaction) -> Option<()> {
     // INVARIANT: an HSM catches up with the copy after it announces a lease, and before it gets it.
     // Once the copy has the transaction, only leases that are already announced can lack it.
-    let mut changed = kms_handle.upgrade()?.nodes()?.changes(Table::HsmHeads);
-    while stored_sequence(&kms_handle, &awaited.storage_id)? < awaited.sequence {
+    let mut changed = core_handle.upgrade()?.nodes()?.changes(Table::HsmHeads);
+    while stored_sequence(&core_handle, &awaited.storage_id)? < awaited.sequence {
         changed.changed().await.ok()?;
     }
-    let kms = kms_handle.upgrade()?;
+    let core = core_handle.upgrade()?;
     let (clock, hsms) = (
-        Arc::clone(&kms.env.clock),
-        kms.extensions.get::<LocalHsms>(),
+        Arc::clone(&core.env.clock),
+        core.extensions.get::<LocalHsms>(),
     );
-    drop(kms);
+    drop(core);
     let hsms = (hsms.0.lock().unwrap_or_else(PoisonError::into_inner)).clone();
     for (_, mut progress) in hsms.into_iter().filter(|(id, _)| *id == awaited.storage_id) {
         let remaining = progress.borrow().lease_end.since(clock.monotonic());
@@ -127,7 +127,7 @@ async fn wait_for_local_hsms(kms_handle: Weak<Kms>, awaited: AwaitTransaction) -
     Some(())
 }
 
-fn stored_sequence(kms_handle: &Weak<Kms>, storage_id: &[u8; 16]) -> Option<u64> {
-    let head = kms_handle.upgrade()?.records.hsm_head(storage_id).ok()?;
+fn stored_sequence(core_handle: &Weak<Core>, storage_id: &[u8; 16]) -> Option<u64> {
+    let head = core_handle.upgrade()?.records.hsm_head(storage_id).ok()?;
     Some(head.map_or(0, |head| head.record.sequence))
 }

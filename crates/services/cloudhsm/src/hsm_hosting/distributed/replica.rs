@@ -10,9 +10,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_base::{Clock, Instant};
-use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Nodes};
 use strongroom_core::restriction::Restriction;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::control::{
     Abandon, CatchUp, Changes as HsmChanges, Commit, Confirm, Lease, NoteUncopied, Release, Serve,
     TakeChanges,
@@ -41,7 +41,7 @@ const VERDICT_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A serving HSM of this node.
 pub(in crate::hsm_hosting) struct Replica<'r> {
-    kms_handle: &'r Weak<Kms>,
+    core_handle: &'r Weak<Core>,
     nodes: Arc<Nodes>,
     clock: Arc<dyn Clock>,
     cluster: &'r ResourceName,
@@ -69,27 +69,27 @@ struct State {
 impl<'r> Replica<'r> {
     /// Loads the records into an HSM, and tells it to serve. Other HSMs go on writing meanwhile.
     pub(in crate::hsm_hosting) async fn join(
-        kms_handle: &'r Weak<Kms>,
+        core_handle: &'r Weak<Core>,
         (cluster, hsm): (&'r ResourceName, &'r str),
         process: &'r Process,
     ) -> Result<Self, HsmError> {
-        let kms = kms_handle.upgrade().ok_or(HsmError::Sealed)?;
-        let record = own_cluster(&kms, cluster, hsm)?;
+        let core = core_handle.upgrade().ok_or(HsmError::Sealed)?;
+        let record = own_cluster(&core, cluster, hsm)?;
         let certificate = &record.identity.ok_or(HsmError::Retired)?.certificate;
-        let nodes = Arc::clone(kms.nodes().ok_or(HsmError::Sealed)?);
-        let clock = Arc::clone(&kms.env.clock);
-        let progress = progress::register(&kms, record.storage_id);
-        drop(kms);
+        let nodes = Arc::clone(core.nodes().ok_or(HsmError::Sealed)?);
+        let clock = Arc::clone(&core.env.clock);
+        let progress = progress::register(&core, record.storage_id);
+        drop(core);
         let control = &process.control;
         control.call(&Lease { until: 0 }).await?;
-        let mut feed = Feed::new(kms_handle, control, record.storage_id);
+        let mut feed = Feed::new(core_handle, control, record.storage_id);
         let stored = feed.stage(None).await?;
         let head = &stored.head;
         control.call(&Serve { head, certificate }).await?;
         progress.send_modify(|progress| progress.sequence = stored.sequence);
         let pending = None;
         let replica = Self {
-            kms_handle,
+            core_handle,
             nodes,
             committed: watch::Sender::new((0, clock.monotonic())),
             clock,
@@ -149,7 +149,7 @@ impl<'r> Replica<'r> {
         (self.progress).send_modify(|progress| progress.lease_end = progress.lease_end.max(until));
         let mut state = self.state.lock().await;
         let head = state.feed.head()?;
-        let checked = own_cluster(&*self.kms()?, self.cluster, self.hsm);
+        let checked = own_cluster(&*self.core()?, self.cluster, self.hsm);
         if let Err(error) = checked {
             return self.confirm_zeroization(&state).await?.ok_or(error);
         }
@@ -170,7 +170,7 @@ impl<'r> Replica<'r> {
             (self.progress).send_modify(|progress| progress.sequence = stored.sequence);
         }
         let until = until.min(self.nodes.lease().borrow().until);
-        let until = match self.kms()?.records.is(Restriction::Behind) {
+        let until = match self.core()?.records.is(Restriction::Behind) {
             true => 0,
             false => u64::try_from(until.0.as_millis()).unwrap_or(0),
         };
@@ -221,7 +221,7 @@ impl<'r> Replica<'r> {
     }
 
     fn is_zeroized(&self) -> Result<bool, HsmError> {
-        let hsms = cluster(&*self.kms()?, self.cluster)?.map(|stored| stored.record.hsms);
+        let hsms = cluster(&*self.core()?, self.cluster)?.map(|stored| stored.record.hsms);
         let mut hsms = hsms.iter().flatten();
         Ok(hsms.any(|hsm| hsm.id == self.hsm && hsm.stage == HsmStage::Zeroized))
     }
@@ -315,7 +315,7 @@ impl<'r> Replica<'r> {
     }
 
     fn is_superseded(&self) -> Result<bool, HsmError> {
-        Ok(self.kms()?.records.is(Restriction::Superseded))
+        Ok(self.core()?.records.is(Restriction::Superseded))
     }
 
     async fn wait_for_all(&self, (sequence, stored): (u64, Instant)) {
@@ -326,7 +326,7 @@ impl<'r> Replica<'r> {
         progress::wait_for_all((&self.nodes, &self.clock), awaited, stored).await;
     }
 
-    fn kms(&self) -> Result<Arc<Kms>, HsmError> {
-        self.kms_handle.upgrade().ok_or(HsmError::Sealed)
+    fn core(&self) -> Result<Arc<Core>, HsmError> {
+        self.core_handle.upgrade().ok_or(HsmError::Sealed)
     }
 }

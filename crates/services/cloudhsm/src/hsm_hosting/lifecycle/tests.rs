@@ -19,7 +19,7 @@ pub(in crate::hsm_hosting) async fn store_cluster(bench: &Bench, hsms: &[&str]) 
         account: bench.root().account,
         region: "us-east-1".parse().unwrap(),
         id: "cluster-abcdefghijk".to_owned(),
-        created: bench.kms.env.clock.now().into(),
+        created: bench.core.env.clock.now().into(),
         storage_id: [1; 16],
         stage: ClusterStage::Available,
         identity: Some(HsmIdentityRecord {
@@ -44,7 +44,7 @@ pub(in crate::hsm_hosting) async fn store_cluster(bench: &Bench, hsms: &[&str]) 
         restoring: None,
     };
     let changes = Changes::default().put_hsm_cluster(Expect::Absent, &record);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
     ResourceName::of_cluster(&record)
 }
 
@@ -56,13 +56,13 @@ async fn zeroizing_the_last_hsm_discards_the_cluster_seal() {
         ("hsm-b", ClusterStage::Available, true),
         ("hsm-a", ClusterStage::Zeroized, false),
     ] {
-        commit(&bench.kms, || {
-            let stored = cluster(&bench.kms, &name)?.unwrap();
+        commit(&bench.core, || {
+            let stored = cluster(&bench.core, &name)?.unwrap();
             Ok(Some(mark_zeroized(stored, hsm, Changes::default())))
         })
         .await
         .unwrap();
-        let stored = cluster(&bench.kms, &name).unwrap().unwrap().record;
+        let stored = cluster(&bench.core, &name).unwrap().unwrap().record;
         assert_eq!((stored.stage, stored.identity.is_some()), (stage, has_seal));
         let zeroized = stored.hsms.iter().find(|entry| entry.id == hsm).unwrap();
         assert_eq!(zeroized.stage, HsmStage::Zeroized);
@@ -72,8 +72,11 @@ async fn zeroizing_the_last_hsm_discards_the_cluster_seal() {
 #[tokio::test]
 async fn a_late_start_undoes_neither_zeroization_nor_deletion_nor_initialization() {
     let bench = Bench::new().await;
-    let (kms, name) = (&bench.kms, store_cluster(&bench, &["hsm-a", "hsm-b"]).await);
-    let current = || cluster(kms, &name).unwrap().unwrap().record;
+    let (core, name) = (
+        &bench.core,
+        store_cluster(&bench, &["hsm-a", "hsm-b"]).await,
+    );
+    let current = || cluster(core, &name).unwrap().unwrap().record;
     let identity = current().identity;
     let mut stale = identity.clone().unwrap();
     stale.certificate.clear();
@@ -82,10 +85,10 @@ async fn a_late_start_undoes_neither_zeroization_nor_deletion_nor_initialization
         (HsmStage::Deleting, HsmStage::Deleting),
         (HsmStage::New, HsmStage::Started),
     ] {
-        update_cluster(kms, &name, |record| record.hsms[0].stage = before)
+        update_cluster(core, &name, |record| record.hsms[0].stage = before)
             .await
             .unwrap();
-        mark_started(kms, &name, "hsm-a", &stale).await.unwrap();
+        mark_started(core, &name, "hsm-a", &stale).await.unwrap();
         assert_eq!(current().hsms[0].stage, after);
         assert_eq!(current().identity, identity);
         assert_eq!(may_run(&current(), "hsm-a"), after == HsmStage::Started);
@@ -95,9 +98,12 @@ async fn a_late_start_undoes_neither_zeroization_nor_deletion_nor_initialization
 #[tokio::test]
 async fn an_hsm_being_deleted_does_not_prevent_cluster_zeroization() {
     let bench = Bench::new().await;
-    let (kms, name) = (&bench.kms, store_cluster(&bench, &["hsm-a", "hsm-b"]).await);
-    let current = || cluster(kms, &name).unwrap().unwrap();
-    update_cluster(kms, &name, |record| {
+    let (core, name) = (
+        &bench.core,
+        store_cluster(&bench, &["hsm-a", "hsm-b"]).await,
+    );
+    let current = || cluster(core, &name).unwrap().unwrap();
+    update_cluster(core, &name, |record| {
         record.hsms[0].stage = HsmStage::Deleting
     })
     .await
@@ -107,12 +113,12 @@ async fn an_hsm_being_deleted_does_not_prevent_cluster_zeroization() {
         ("hsm-b", ClusterStage::Zeroized),
     ] {
         let changes = mark_zeroized(current(), hsm, Changes::default());
-        kms.records.commit(changes).await.unwrap();
+        core.records.commit(changes).await.unwrap();
         assert_eq!(current().record.stage, stage);
         assert_eq!(current().record.hsms[0].stage, HsmStage::Deleting);
     }
     // The backup for DeleteHsm still needs the seal.
     assert!(current().record.identity.is_some());
-    remove_hsm(kms, &name, "hsm-a").await.unwrap();
+    remove_hsm(core, &name, "hsm-a").await.unwrap();
     assert_eq!(current().record.identity, None);
 }

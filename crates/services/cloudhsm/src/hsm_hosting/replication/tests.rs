@@ -52,18 +52,18 @@ async fn a_commit_reaches_the_other_hsms_even_if_its_own_is_deleted() {
     let replicator = Arc::new(Replicator::new(
         store_cluster(&bench, &["hsm-a", "hsm-b"]).await,
     ));
-    let (kms_handle, evicted) = (Arc::downgrade(&bench.kms), Arc::default());
+    let (core_handle, evicted) = (Arc::downgrade(&bench.core), Arc::default());
     let ((deleted, _commands), (other, mut commands)) = (mock_hsm(), mock_hsm());
     for (hsm, client) in [("hsm-a", &deleted), ("hsm-b", &other)] {
         replicator
-            .join(&kms_handle, hsm, client, &evicted)
+            .join(&core_handle, hsm, client, &evicted)
             .await
             .unwrap();
     }
     // Polled once, then cancelled.
     tokio::select! {
         biased;
-        _ = replicator.commit(&kms_handle, "hsm-a", &deleted, first_changes()) => unreachable!(),
+        _ = replicator.commit(&core_handle, "hsm-a", &deleted, first_changes()) => unreachable!(),
         () = std::future::ready(()) => {}
     }
     assert_eq!(commands.recv().await, Some(Serve::NUMBER));
@@ -75,16 +75,16 @@ async fn a_commit_reaches_the_other_hsms_even_if_its_own_is_deleted() {
 async fn a_commit_waits_for_the_turn_of_its_account() {
     let bench = Bench::new().await;
     let replicator = Replicator::new(store_cluster(&bench, &["hsm-a"]).await);
-    let (kms_handle, evicted) = (Arc::downgrade(&bench.kms), Arc::default());
+    let (core_handle, evicted) = (Arc::downgrade(&bench.core), Arc::default());
     let (hsm, _commands) = mock_hsm();
     replicator
-        .join(&kms_handle, "hsm-a", &hsm, &evicted)
+        .join(&core_handle, "hsm-a", &hsm, &evicted)
         .await
         .unwrap();
-    let commits = || bench.kms.metrics.commits(CommitResult::Committed);
-    let (before, turns) = (commits(), fill(&bench.kms.records.commits));
+    let commits = || bench.core.metrics.commits(CommitResult::Committed);
+    let (before, turns) = (commits(), fill(&bench.core.records.commits));
     let mut committing =
-        Box::pin(replicator.replicate(&kms_handle, "hsm-a", &hsm, first_changes()));
+        Box::pin(replicator.replicate(&core_handle, "hsm-a", &hsm, first_changes()));
     assert!(waits(committing.as_mut()));
     assert_eq!(commits(), before);
     drop(turns);
@@ -98,19 +98,21 @@ async fn a_zeroized_hsm_cannot_join_again() {
     let replicator = Arc::new(Replicator::new(
         store_cluster(&bench, &["hsm-a", "hsm-b"]).await,
     ));
-    let (kms_handle, evicted) = (Arc::downgrade(&bench.kms), Arc::default());
+    let (core_handle, evicted) = (Arc::downgrade(&bench.core), Arc::default());
     let (hsm, _commands) = mock_hsm();
     replicator
-        .join(&kms_handle, "hsm-a", &hsm, &evicted)
+        .join(&core_handle, "hsm-a", &hsm, &evicted)
         .await
         .unwrap();
     let changes = HsmChanges {
         is_zeroized: true,
         ..first_changes()
     };
-    let outcome = replicator.commit(&kms_handle, "hsm-a", &hsm, changes).await;
+    let outcome = replicator
+        .commit(&core_handle, "hsm-a", &hsm, changes)
+        .await;
     assert_eq!(outcome.unwrap(), CommitOutcome::Zeroized);
-    let joined = replicator.join(&kms_handle, "hsm-a", &hsm, &evicted).await;
+    let joined = replicator.join(&core_handle, "hsm-a", &hsm, &evicted).await;
     assert!(matches!(joined, Err(HsmError::Retired)));
 }
 

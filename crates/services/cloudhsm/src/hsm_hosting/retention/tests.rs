@@ -22,7 +22,7 @@ async fn with_two_backups() -> (Bench, ResourceName, Vec<String>) {
     fill(&bench, &[1; 16]).await;
     let mut ids = Vec::new();
     for _ in 0..2 {
-        ids.extend(backups::create(&bench.kms, &name).await.unwrap());
+        ids.extend(backups::create(&bench.core, &name).await.unwrap());
         bench.run(DAY).await;
     }
     (bench, name, ids)
@@ -39,7 +39,7 @@ async fn call(bench: &Bench, region: &str, operation: &str, input: Value) -> Val
 /// Advances the clock by `days`, and checks the states of the backups from oldest to newest.
 async fn check(bench: &Bench, days: u32, expected: &[&str]) {
     bench.run(DAY * days).await;
-    enforce(&bench.kms).await.unwrap();
+    enforce(&bench.core).await.unwrap();
     let found = call(
         bench,
         HOME,
@@ -74,19 +74,19 @@ async fn a_full_store_extends_the_recovery_window_by_a_day() {
     fill(&bench, &[1; 16]).await;
     let mut inputs = Vec::new();
     for _ in 0..2 {
-        let id = backups::create(&bench.kms, &name).await.unwrap();
+        let id = backups::create(&bench.core, &name).await.unwrap();
         let input = json!({"BackupId": id});
         call(&bench, HOME, "DeleteBackup", input.clone()).await;
         inputs.push(input);
     }
     is_full.store(true, Ordering::Relaxed);
     bench.run(DAY * 10).await;
-    enforce(&bench.kms).await.unwrap_err();
+    enforce(&bench.core).await.unwrap_err();
     is_full.store(false, Ordering::Relaxed);
     call(&bench, HOME, "RestoreBackup", inputs.remove(0)).await;
-    enforce(&bench.kms).await.unwrap();
+    enforce(&bench.core).await.unwrap();
     assert_eq!(
-        bench.kms.records.all_hsm_backups().unwrap().records.len(),
+        bench.core.records.all_hsm_backups().unwrap().records.len(),
         2
     );
     check(&bench, 1, &["READY"]).await;
@@ -95,12 +95,12 @@ async fn a_full_store_extends_the_recovery_window_by_a_day() {
 #[tokio::test]
 async fn backups_keep_the_last_retention_period_of_a_deleted_cluster() {
     let (bench, name, _) = with_two_backups().await;
-    let kms = &bench.kms;
-    update_cluster(kms, &name, |record| record.retention_days = 365)
+    let core = &bench.core;
+    update_cluster(core, &name, |record| record.retention_days = 365)
         .await
         .unwrap();
     check(&bench, 28, &["READY", "READY"]).await;
-    delete_cluster(kms, &cluster(kms, &name).unwrap().unwrap())
+    delete_cluster(core, &cluster(core, &name).unwrap().unwrap())
         .await
         .unwrap();
     check(&bench, 334, &["READY", "READY"]).await;
@@ -110,7 +110,7 @@ async fn backups_keep_the_last_retention_period_of_a_deleted_cluster() {
 #[tokio::test]
 async fn content_is_deleted_with_the_last_backup_that_refers_to_it() {
     let (bench, _, ids) = with_two_backups().await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     for region in ["eu-west-1", "eu-west-2"] {
         let input = json!({"BackupId": ids[0], "DestinationRegion": region});
         call(&bench, HOME, "CopyBackupToRegion", input).await;
@@ -155,30 +155,30 @@ async fn overwrite(
     let components = [name.account.as_str(), name.region.as_str(), &name.id].map(str::as_bytes);
     let changes =
         Changes::default().put(Name::new(table, &components), Expect::At(version), record);
-    bench.kms.records.commit(changes).await.unwrap();
+    bench.core.records.commit(changes).await.unwrap();
 }
 
 #[tokio::test]
 async fn the_backups_of_a_damaged_cluster_expire_only_after_its_repair() {
     let (bench, name, _) = with_two_backups().await;
-    let Stored { version, record } = cluster(&bench.kms, &name).unwrap().unwrap();
+    let Stored { version, record } = cluster(&bench.core, &name).unwrap().unwrap();
     let row = (Table::HsmClusters, &name);
     overwrite(&bench, row, version, &unreadable_record()).await;
     check(&bench, 30, &["READY", "READY"]).await;
-    let cause = bench.kms.records.check_damage().remove(0).cause;
+    let cause = bench.core.records.check_damage().remove(0).cause;
     assert!(
         cause.contains(&name.id) && cause.ends_with("cannot be decoded"),
         "{cause}"
     );
     overwrite(&bench, row, version + 1, &record).await;
     check(&bench, 0, &["PENDING_DELETION", "READY"]).await;
-    assert!(bench.kms.records.check_damage().is_empty());
+    assert!(bench.core.records.check_damage().is_empty());
 }
 
 #[tokio::test]
 async fn content_that_a_damaged_copy_refers_to_is_kept() {
     let (bench, _, ids) = with_two_backups().await;
-    let records = &bench.kms.records;
+    let records = &bench.core.records;
     let input = json!({"BackupId": ids[0], "DestinationRegion": "eu-west-1"});
     call(&bench, HOME, "CopyBackupToRegion", input).await;
     let mut all = records.all_hsm_backups().unwrap().records.into_iter();

@@ -8,7 +8,7 @@ use crate::workbench::Bench;
 async fn the_format_does_not_change() {
     let bench = Bench::new().await;
     store_cluster(&bench, &["hsm-a", "hsm-b"]).await;
-    let mut clusters = bench.kms.records.all_hsm_clusters().unwrap().records;
+    let mut clusters = bench.core.records.all_hsm_clusters().unwrap().records;
     clusters[0].record.hsms[1].stage = HsmStage::Zeroized;
     let text = encode(&clusters);
     assert_eq!(text, "strongroom-hsms 1\ncluster-abcdefghijk hsm-a\n");

@@ -110,7 +110,7 @@ async fn nobody_there_is_told() {
 #[tokio::test]
 async fn the_stream_goes_on_where_the_receiver_was_lost() {
     let bench = Bench::new().await;
-    let (kms, log) = (Arc::downgrade(&bench.kms), bench.log());
+    let (core, log) = (Arc::downgrade(&bench.core), bench.log());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let sink = SyslogSink::new(SyslogAddress::Tcp(address.to_string()), "host");
@@ -126,26 +126,26 @@ async fn the_stream_goes_on_where_the_receiver_was_lost() {
         .call_as("111122223333", "ListAliases", &json!({}))
         .await
         .unwrap();
-    stream.send_new(&kms, &log).await.unwrap();
+    stream.send_new(&core, &log).await.unwrap();
     let (mut receiver, _) = listener.accept().await.unwrap();
     for expected in ["ListKeys", "ListAliases"] {
         assert_eq!(name(&take(&mut receiver).await.unwrap()), expected);
     }
 
     // Nothing new, nothing sent; then the receiver hangs up, and nothing is lost.
-    stream.send_new(&kms, &log).await.unwrap();
+    stream.send_new(&core, &log).await.unwrap();
     drop(receiver);
     bench.call("ListKeys", &json!({})).await.unwrap();
-    let stopped = stream.send_new(&kms, &log).await;
+    let stopped = stream.send_new(&core, &log).await;
     assert!(matches!(stopped, Err(Stopped::Receiver(_))), "{stopped:?}");
-    stream.send_new(&kms, &log).await.unwrap();
+    stream.send_new(&core, &log).await.unwrap();
     let (mut receiver, _) = listener.accept().await.unwrap();
     assert_eq!(name(&take(&mut receiver).await.unwrap()), "ListKeys");
 
     // Another life goes on from what was noted.
     bench.call("ListAliases", &json!({})).await.unwrap();
     let mut stream = Stream::new(&sink);
-    stream.send_new(&kms, &log).await.unwrap();
+    stream.send_new(&core, &log).await.unwrap();
     let (mut receiver, _) = listener.accept().await.unwrap();
     assert_eq!(name(&take(&mut receiver).await.unwrap()), "ListAliases");
 }
@@ -154,13 +154,16 @@ async fn the_stream_goes_on_where_the_receiver_was_lost() {
 async fn check_streamed(bench: &Bench, events: &[&str]) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = SyslogAddress::Tcp(listener.local_addr().unwrap().to_string());
-    let (sink, kms) = (SyslogSink::new(address, "host"), Arc::downgrade(&bench.kms));
+    let (sink, core) = (
+        SyslogSink::new(address, "host"),
+        Arc::downgrade(&bench.core),
+    );
     Stream::new(&sink)
-        .send_new(&kms, &bench.log())
+        .send_new(&core, &bench.log())
         .await
         .unwrap();
-    let stored = bench.kms.records.stream().unwrap().unwrap().record;
-    assert!(LogPosition::from(stored.position) <= bench.kms.audit.durable_end());
+    let stored = bench.core.records.stream().unwrap().unwrap().record;
+    assert!(LogPosition::from(stored.position) <= bench.core.audit.durable_end());
     let (mut receiver, _) = listener.accept().await.unwrap();
     for event in events {
         let message = take(&mut receiver).await.unwrap();
@@ -176,7 +179,11 @@ async fn the_backlog_of_a_replaced_log_is_sent_first() {
         bench.call("ListKeys", &json!({})).await.unwrap();
         bench.restart_with_log(|_| {}).await;
         bench.call("ListAliases", &json!({})).await.unwrap();
-        bench.kms.audit.replace_reverted(&bench.kms.env, 0).unwrap();
+        bench
+            .core
+            .audit
+            .replace_reverted(&bench.core.env, 0)
+            .unwrap();
         check_streamed(&bench, &["ListKeys", "ListAliases", "ReplaceAuditLog"]).await;
     }
 }
@@ -185,12 +192,12 @@ async fn the_backlog_of_a_replaced_log_is_sent_first() {
 async fn a_position_in_another_log_neither_replaces_nor_skips_this_one() {
     for log in [None, Some([7; 16])] {
         let mut bench = Bench::new().await;
-        let (id, position) = (bench.kms.audit.id(), LogPosition::start_of(9).into());
+        let (id, position) = (bench.core.audit.id(), LogPosition::start_of(9).into());
         let stale = Changes::default().put_stream(Expect::Absent, &StreamRecord { position, log });
-        bench.kms.records.commit(stale).await.unwrap();
+        bench.core.records.commit(stale).await.unwrap();
         bench.restart_with_log(|_| {}).await;
         bench.call("ListKeys", &json!({})).await.unwrap();
         check_streamed(&bench, &["ListKeys"]).await;
-        assert_eq!(bench.kms.audit.id(), id);
+        assert_eq!(bench.core.audit.id(), id);
     }
 }

@@ -69,15 +69,17 @@ impl Server {
     /// Delivers all logs, and requires these events in the trail and this number of gaps.
     async fn check(&self, events: &[&str], gaps: usize) {
         drain(&self.bench, &self.bucket, &self.trail).await;
-        let kms = Arc::downgrade(&self.bench.kms);
+        let core = Arc::downgrade(&self.bench.core);
         let delivery = delivery_to(Arc::clone(&self.bucket) as _);
-        for source in takeover::undelivered(&kms).await {
-            takeover::deliver(&kms, &delivery, &*self.bucket, &source)
+        for source in takeover::undelivered(&core).await {
+            takeover::deliver(&core, &delivery, &*self.bucket, &source)
                 .await
                 .unwrap();
         }
         assert_eq!(self.bucket.events(REGION), events);
-        let found = sources::gaps(&self.bench.kms, UnixMillis(0)).await.unwrap();
+        let found = sources::gaps(&self.bench.core, UnixMillis(0))
+            .await
+            .unwrap();
         assert_eq!(found.len(), gaps);
     }
 }
@@ -86,7 +88,7 @@ impl Server {
 async fn a_position_beyond_the_log_begins_a_new_log_and_reports_the_gap() {
     for restarts in 0..4 {
         let mut server = Server::new().await;
-        let old = server.bench.kms.audit.id();
+        let old = server.bench.core.audit.id();
         for _ in 0..restarts {
             server.bench.restart_with_log(|_| {}).await;
         }
@@ -94,10 +96,10 @@ async fn a_position_beyond_the_log_begins_a_new_log_and_reports_the_gap() {
             call(&server.bench, REGION, LOST).await;
         }
         server.check(&[BEFORE, LOST, LOST], 0).await;
-        assert_eq!(server.bench.kms.audit.id(), old);
+        assert_eq!(server.bench.core.audit.id(), old);
         server.revert().await;
         server.check(&[BEFORE, LOST, LOST, REPLACED], 1).await;
-        assert_ne!(server.bench.kms.audit.id(), old);
+        assert_ne!(server.bench.core.audit.id(), old);
         call(&server.bench, REGION, AFTER).await;
         server.bench.restart_with_log(|_| {}).await;
         server
@@ -111,8 +113,8 @@ async fn a_file_that_was_planned_before_the_revert_is_not_overwritten() {
     let mut server = Server::new().await;
     server.check(&[BEFORE], 0).await;
     call(&server.bench, REGION, LOST).await;
-    server.bench.kms.audit.begin_segment();
-    server.bench.kms.audit.begin_segment();
+    server.bench.core.audit.begin_segment();
+    server.bench.core.audit.begin_segment();
     let context = DeliveryContext {
         log: &server.bench.log(),
         copy: None,
@@ -120,7 +122,7 @@ async fn a_file_that_was_planned_before_the_revert_is_not_overwritten() {
         digest_interval: HOUR,
     };
     let name = TrailName::of(&server.trail);
-    let next = progress::next(&server.bench.kms, &context, &name, &name.home);
+    let next = progress::next(&server.bench.core, &context, &name, &name.home);
     let Next::Put(put) = next.await.unwrap() else {
         panic!("no file was planned");
     };
@@ -137,8 +139,10 @@ async fn a_catch_up_reports_each_gap_that_no_position_reveals() {
     let mut expected = vec![BEFORE];
     for round in 0..2 {
         server.revert().await;
-        let kms = &server.bench.kms;
-        kms.audit.replace_reverted(&kms.env, 1 + 9 * round).unwrap();
+        let core = &server.bench.core;
+        core.audit
+            .replace_reverted(&core.env, 1 + 9 * round)
+            .unwrap();
         server.bench.restart_with_log(|_| {}).await;
         call(&server.bench, REGION, AFTER).await;
         expected.extend([AFTER, REPLACED]);
@@ -146,7 +150,7 @@ async fn a_catch_up_reports_each_gap_that_no_position_reveals() {
         server.check(&expected, 1).await;
     }
     // The second revert also lost the log that the first one began.
-    assert_eq!(accept_gaps(&server.bench.kms).await.unwrap().len(), 2);
+    assert_eq!(accept_gaps(&server.bench.core).await.unwrap().len(), 2);
 }
 
 #[tokio::test]
@@ -161,7 +165,7 @@ async fn a_copy_that_bypasses_the_position_waits_for_its_node() {
         let source = sources::Source {
             log: Log::default(),
             extent: Some(Extent {
-                end: bench.kms.audit.durable_end(),
+                end: bench.core.audit.durable_end(),
                 ..Extent::default()
             }),
             holder: None,
@@ -173,12 +177,12 @@ async fn a_copy_that_bypasses_the_position_waits_for_its_node() {
             sink_access_key: None,
             digest_interval: HOUR,
         };
-        let (kms, name) = (Arc::downgrade(&bench.kms), TrailName::of(&trail));
-        deliver(&kms, &context, &*bucket, &name).await.unwrap()
+        let (core, name) = (Arc::downgrade(&bench.core), TrailName::of(&trail));
+        deliver(&core, &context, &*bucket, &name).await.unwrap()
     };
     call(&bench, REGION, LOST).await;
     assert_eq!(deliver_as_copy().await, Delivered::All);
-    bench.kms.audit.begin_segment();
+    bench.core.audit.begin_segment();
     fs::write(path, bytes).unwrap();
     call(&bench, REGION, AFTER).await;
     assert_eq!(deliver_as_copy().await, Delivered::NotYet);

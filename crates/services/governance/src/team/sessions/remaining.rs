@@ -51,7 +51,7 @@ pub(in crate::team) async fn notes(
     call: &Call<'_>,
     about: About<'_>,
 ) -> Result<Vec<String>, Failure> {
-    let (records, now) = (&call.kms.records, call.kms.env.clock.now());
+    let (records, now) = (&call.core.records, call.core.env.clock.now());
     let starts = starts(call, matches!(about, About::Principal(_))).await;
     let mut review = Review {
         call,
@@ -148,7 +148,7 @@ impl<'r> Review<'r> {
     }
 
     fn has_ended(&self, start: &Start) -> Result<bool, Failure> {
-        let (records, account) = (&self.call.kms.records, self.call.caller.account);
+        let (records, account) = (&self.call.core.records, self.call.caller.account);
         let right = start.role.as_deref().unwrap_or(OWN_SESSION);
         let role = start.role.as_deref();
         let mut sources = Vec::from_iter(role.map(|id| (Source::Role(account, id), OWN_SESSION)));
@@ -203,15 +203,15 @@ impl<'r> Review<'r> {
         if !key.starts_with(LONG_TERM_PREFIX) {
             return Ok(None);
         }
-        let stored = self.call.kms.records.access_key(key)?;
+        let stored = self.call.core.records.access_key(key)?;
         let is_lost = stored.is_none_or(|stored| stored.record.inactive);
         Ok(is_lost.then_some("with an access key that is now deleted or inactive"))
     }
 
     fn trusts(&self, host: &str) -> Result<bool, Failure> {
-        let (kms, account) = (self.call.kms, &self.call.caller.account);
-        let registered = kms.records.oidc_provider(account, host)?;
-        Ok(kms.provider_hosts()?.iter().any(|known| known == host)
+        let (core, account) = (self.call.core, &self.call.caller.account);
+        let registered = core.records.oidc_provider(account, host)?;
+        Ok(core.provider_hosts()?.iter().any(|known| known == host)
             && registered.is_none_or(|registered| !registered.record.is_deleted))
     }
 }

@@ -34,7 +34,7 @@ impl Operation for RevokeSessions {
 
     async fn run(request: Authorized<'_, Self>) -> Result<RevokeSessionsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let records = &call.kms.records;
+        let records = &call.core.records;
         let (kind, name) = (input.kind, input.name.as_str());
         let is_selective = is_on(input.is_disallowed_only);
         let deleted = input.deleted_id.as_ref().map(|id| id.as_str());
@@ -115,7 +115,7 @@ fn deleted_source<'s>(
     kind: HolderType,
     id: &'s str,
 ) -> Result<Source<'s>, Failure> {
-    let records = &call.kms.records;
+    let records = &call.core.records;
     match kind {
         HolderType::User if id.starts_with("AIDA") && records.user_with_id(id)?.is_none() => {
             Ok(Source::User(id))
@@ -156,13 +156,13 @@ impl Operation for RevokeAccessKey {
             ),
             false => holder::step(user, name, "DeleteAccessKey", &[key]),
         };
-        let stored = call.kms.records.access_key(id)?;
+        let stored = call.core.records.access_key(id)?;
         // IAM refuses the key of another user.
         Iam::new(call)?.run(&step).await?;
         let owner = stored.and_then(|stored| stored.record.user.clone());
         let owner = owner.ok_or(Failure::Conflict)?;
-        if !ended_sessions::is_possible(&call.kms.records)? {
-            let latest = iso8601(call.kms.env.clock.now().plus(SESSION_MAX));
+        if !ended_sessions::is_possible(&call.core.records)? {
+            let latest = iso8601(call.core.env.clock.now().plus(SESSION_MAX));
             return Ok(RevokeAccessKeyResponse {
                 have_sessions_ended: Switch(false),
                 notes: text_list([format!(
@@ -175,8 +175,8 @@ impl Operation for RevokeAccessKey {
             true => end_all(call, Source::User(&owner), &owner).await,
             false => {
                 let ends = [Source::AccessKey(id), Source::UnnamedAccessKey(&owner)].map(End::all);
-                let result = ended_sessions::end(call.kms, &ends).await;
-                result.map(|()| Vec::from_iter(call.kms.sessions_on_standbys()))
+                let result = ended_sessions::end(call.core, &ends).await;
+                result.map(|()| Vec::from_iter(call.core.sessions_on_standbys()))
             }
         };
         let notes = result.map_err(|failure| {

@@ -81,7 +81,7 @@ impl Team {
     }
 
     async fn set_version(&self, version: StoreVersion) {
-        let records = &self.bench.kms.records;
+        let records = &self.bench.core.records;
         let finalized = records.setting_marker(Marker::Finalized(version));
         records.commit(finalized.unwrap()).await.unwrap();
     }
@@ -352,15 +352,15 @@ async fn a_reset_ends_the_sessions_of_the_root_at_each_version() {
     let (old, new) = (StoreVersion::V4, StoreVersion::V5);
     for (issued_at, reset_at) in [(old, old), (old, new), (new, new)] {
         let team = Team::with_roles(issued_at).await;
-        let (kms, key) = (&team.bench.kms, team.new_key(None).await);
+        let (core, key) = (&team.bench.core, team.new_key(None).await);
         let mut sessions = vec![team.start(&key, "own").await];
         assert_eq!(team.validity(&sessions).await, "+");
         team.set_version(reset_at).await;
-        let stored = kms.records.access_key_record(&key.id).unwrap().unwrap();
+        let stored = core.records.access_key_record(&key.id).unwrap().unwrap();
         let mut replacement = stored.record.clone();
         replacement.id.replace_range(4..8, "NEW2");
         let old = [stored];
-        let reset = recovery::reset_root(kms, Changes::default(), &old, &replacement);
+        let reset = recovery::reset_root(core, Changes::default(), &old, &replacement);
         reset.await.unwrap();
         team.set_version(new).await;
         sessions.push(team.start(&team.new_key(None).await, "own").await);
@@ -371,9 +371,9 @@ async fn a_reset_ends_the_sessions_of_the_root_at_each_version() {
 #[tokio::test]
 async fn records_expire_with_the_longest_session() {
     let team = Team::with_roles(StoreVersion::V5).await;
-    let (kms, key) = (&team.bench.kms, team.new_key(Some("dave")).await);
+    let (core, key) = (&team.bench.core, team.new_key(Some("dave")).await);
     let count = || {
-        let keys = kms.records.journal_keys();
+        let keys = core.records.journal_keys();
         let page = keys.scan(Table::EndedSessions, &[], None, 500);
         // One record has the range of all marks.
         page.unwrap().records.len() - 1
@@ -382,13 +382,13 @@ async fn records_expire_with_the_longest_session() {
     team.root("RevokeSessions", all.clone()).await;
     let ids = Vec::from_iter((0..200).map(|number| format!("AKIA{number}")));
     let ends = Vec::from_iter(ids.iter().map(|id| End::all(Source::AccessKey(id))));
-    ended_sessions::end(kms, &ends).await.unwrap();
+    ended_sessions::end(core, &ends).await.unwrap();
     team.bench.run(SESSION_MAX).await;
-    ended_sessions::forget_expired(kms).await.unwrap();
+    ended_sessions::forget_expired(core).await.unwrap();
     assert_eq!(count(), 201);
     let later = [team.start(&key, "own").await];
     team.bench.run(Duration::from_secs(6 * 60)).await;
-    ended_sessions::forget_expired(kms).await.unwrap();
+    ended_sessions::forget_expired(core).await.unwrap();
     assert_eq!((count(), team.validity(&later).await.as_str()), (0, "+"));
     team.root("RevokeSessions", all).await;
     assert_eq!(team.validity(&later).await, "-");
@@ -408,9 +408,9 @@ async fn a_session_from_a_wrong_clock_does_not_outlast_the_record_of_its_end() {
     team.bench.run(SESSION_MAX).await;
     sessions.push(team.start(&key, "own").await);
     team.bench.run(Duration::from_secs(6 * 60)).await;
-    let kms = &team.bench.kms;
-    ended_sessions::forget_expired(kms).await.unwrap();
-    assert!(!ended_sessions::may_have_earlier_tokens(&kms.records).unwrap());
+    let core = &team.bench.core;
+    ended_sessions::forget_expired(core).await.unwrap();
+    assert!(!ended_sessions::may_have_earlier_tokens(&core.records).unwrap());
     assert_eq!(team.validity(&sessions).await, "-+");
     team.bench.restart().await;
     assert_eq!(team.validity(&sessions).await, "-+");

@@ -22,7 +22,7 @@ impl Team {
     }
 
     async fn finalize(&self) {
-        let records = &self.bench.kms.records;
+        let records = &self.bench.core.records;
         let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V4));
         records.commit(finalized.unwrap()).await.unwrap();
     }

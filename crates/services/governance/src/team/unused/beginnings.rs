@@ -42,7 +42,7 @@ impl Beginnings {
     ) -> Result<Option<Beginning>, Failure> {
         let (kind, pattern) = (permission.right.kind, permission.pattern.as_str());
         let known = match kind {
-            AssetType::Key => return newest_alias(&call.kms.records, pattern),
+            AssetType::Key => return newest_alias(&call.core.records, pattern),
             AssetType::Secret => &mut self.secrets,
             AssetType::Parameter => &mut self.parameters,
         };
@@ -76,7 +76,7 @@ fn creations(
     limit: usize,
 ) -> Result<Listed<(String, UnixMillis)>, Failure> {
     let (store, page) = (
-        &call.kms.records,
+        &call.core.records,
         Asset::list(call, kind, "*", after, limit)?,
     );
     let mut records = Vec::new();

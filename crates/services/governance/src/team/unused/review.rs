@@ -77,7 +77,7 @@ impl Review {
         input: &ListUnusedAccessRequest,
     ) -> Result<Self, Failure> {
         let (call, EventTime(start)) = (iam.call, input.start_time);
-        if start > call.kms.env.clock.now() {
+        if start > call.core.env.clock.now() {
             return Err(invalid(
                 "The period starts in the future. Choose a longer one, or correct the clock of this machine or of the server.",
             ));
@@ -87,12 +87,12 @@ impl Review {
             ..Self::default()
         };
         // After a jump of the clock, every permission and use looks older than it is.
-        if call.kms.differing_clocks().is_some() {
+        if call.core.differing_clocks().is_some() {
             review.is_incomplete = true;
             review.warnings.insert(WRONG_CLOCK.to_owned());
         }
         let caches = call
-            .kms
+            .core
             .catalog
             .definitions()
             .map(|definition| definition.needs.cache_time);
@@ -264,7 +264,7 @@ impl Review {
         let (action, resource) = (used.action.as_str(), used.resource.as_str());
         let caller = used.service.as_ref().map_or(action, |name| name.as_str());
         let service = caller.split(['.', ':']).next().unwrap_or_default();
-        let needs = call.kms.catalog.needs(service);
+        let needs = call.core.catalog.needs(service);
         if used.time.0.plus(needs.cache_time).seconds() < UnixMillis(self.start).seconds() {
             return Ok(());
         }
@@ -339,7 +339,7 @@ impl Review {
 }
 
 fn is_change(call: &Call<'_>, action: &str) -> bool {
-    let catalog = &call.kms.catalog;
+    let catalog = &call.core.catalog;
     let row = action
         .split_once(':')
         .and_then(|(service, name)| catalog.find(catalog.definition(service)?.service, name));

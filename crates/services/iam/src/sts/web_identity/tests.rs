@@ -23,7 +23,7 @@ async fn bench() -> (Bench, Signer) {
     let bench = Bench::new().await;
     let signer = Signer::es256();
     let providers = Arc::new(oidc::providers(&[signer.jwk("k1")]));
-    bench.kms.settings.identity_providers.store(providers);
+    bench.core.settings.identity_providers.store(providers);
     (bench, signer)
 }
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_base::{Secret, hex};
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::SecretText;
 use strongroom_core::storage::records::key_stores::{
     Backend, ClusterSettings, ConnectionState, KeyStoreRecord, PasswordState,
 };
 use strongroom_core::storage::repository::KeyStore;
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_service_cloudhsm::health;
 use strongroom_service_cloudhsm::queries::HsmQueries;
@@ -27,34 +27,34 @@ struct FirstAttempt(Instant);
 
 /// Logs in as `kmsuser`, and replaces a password that the user supplied with a generated one.
 pub(super) async fn connect_cluster(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &ClusterSettings,
 ) -> Result<(), Failure> {
     if let Some(next) = &settings.next_password {
         // An interrupted attempt may have changed the password.
-        match Cluster::with_password(kms, store, settings, next)
+        match Cluster::with_password(core, store, settings, next)
             .check_login()
             .await
         {
-            Ok(()) => return adopt(kms, store, settings, next).await,
+            Ok(()) => return adopt(core, store, settings, next).await,
             Err(UserError::WrongPassword) => {}
-            Err(error) => return fail_to_connect(kms, store, settings, error).await,
+            Err(error) => return fail_to_connect(core, store, settings, error).await,
         }
     }
-    let cluster = Cluster::of(kms, store, settings);
+    let cluster = Cluster::of(core, store, settings);
     match cluster.has_other_logins().await {
         Ok(false) => {}
-        Ok(true) => return fail(kms, store, Code::UserLoggedIn).await,
-        Err(error) => return fail_to_connect(kms, store, settings, error).await,
+        Ok(true) => return fail(core, store, Code::UserLoggedIn).await,
+        Err(error) => return fail_to_connect(core, store, settings, error).await,
     }
     if settings.password_state == PasswordState::Generated {
-        return set_state(kms, store, ConnectionState::Connected).await;
+        return set_state(core, store, ConnectionState::Connected).await;
     }
     let next = settings
         .next_password
         .clone()
-        .unwrap_or_else(|| generate_password(kms));
+        .unwrap_or_else(|| generate_password(core));
     let pending = ClusterSettings {
         // The cluster has just accepted the password.
         password_state: PasswordState::Supplied,
@@ -65,19 +65,19 @@ pub(super) async fn connect_cluster(
         backend: Backend::Cluster(pending),
         ..store.record.clone()
     };
-    save(kms, store.version, &record).await?;
-    let saved = kms.records.key_store(&store.name)?;
+    save(core, store.version, &record).await?;
+    let saved = core.records.key_store(&store.name)?;
     let saved = saved.filter(|saved| saved.record.state == ConnectionState::Connecting);
     let saved = saved.ok_or(Failure::Conflict)?;
     match cluster.change_password(&settings.password, &next).await {
-        Ok(()) => adopt(kms, &saved, settings, &next).await,
-        Err(error) => fail_to_connect(kms, &saved, settings, error).await,
+        Ok(()) => adopt(core, &saved, settings, &next).await,
+        Err(error) => fail_to_connect(core, &saved, settings, error).await,
     }
 }
 
 /// Connects the store with the password that the cluster now has.
 async fn adopt(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &ClusterSettings,
     password: &SecretText,
@@ -93,20 +93,20 @@ async fn adopt(
         backend: Backend::Cluster(settings),
         ..store.record.clone()
     };
-    save(kms, store.version, &record).await
+    save(core, store.version, &record).await
 }
 
 async fn fail_to_connect(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &ClusterSettings,
     error: UserError,
 ) -> Result<(), Failure> {
     if let Some(code) = lasting_error(error) {
-        return fail(kms, store, code).await;
+        return fail(core, store, code).await;
     }
-    let Some(cluster) = kms.records.hsm_cluster(&cluster_name(store, settings))? else {
-        return fail(kms, store, Code::ClusterNotFound).await;
+    let Some(cluster) = core.records.hsm_cluster(&cluster_name(store, settings))? else {
+        return fail(core, store, Code::ClusterNotFound).await;
     };
     let first = store
         .clients
@@ -116,16 +116,16 @@ async fn fail_to_connect(
         _ if !cluster.record.hsms.is_empty() && first.0.elapsed() < CONNECT_TIME_MAX => {
             return Ok(());
         }
-        _ if health::serving_zones(kms, &cluster.record).await == 0 => {
+        _ if health::serving_zones(core, &cluster.record).await == 0 => {
             Code::InsufficientCloudHsmHsms
         }
         _ => Code::NetworkErrors,
     };
-    fail(kms, store, code).await
+    fail(core, store, code).await
 }
 
 /// Returns 128 random bits, as the 32 characters that an HSM allows.
-fn generate_password(kms: &Kms) -> SecretText {
-    let bytes = Secret::new(kms.env.random_bytes::<16>());
+fn generate_password(core: &Core) -> SecretText {
+    let bytes = Secret::new(core.env.random_bytes::<16>());
     Secret::new(hex::encode(bytes.expose())).into()
 }

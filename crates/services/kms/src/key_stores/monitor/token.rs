@@ -1,41 +1,41 @@
 //! Connects a store to its token, and destroys the token's keys of deleted KMS keys.
 
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::key_stores::{ConnectionState, TokenSettings};
 use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::unsealed::Core;
 
 use super::{commit, fail, set_state};
 use crate::key_stores::health::record_destruction;
 use crate::key_stores::token::Token;
 
 pub(super) async fn connect_token(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &TokenSettings,
 ) -> Result<(), Failure> {
-    let checked = async { Token::of(kms, store, settings)?.check().await };
+    let checked = async { Token::of(core, store, settings)?.check().await };
     match checked.await {
-        Ok(()) => set_state(kms, store, ConnectionState::Connected).await,
-        Err(error) => fail(kms, store, error.connection_error()).await,
+        Ok(()) => set_state(core, store, ConnectionState::Connected).await,
+        Err(error) => fail(core, store, error.connection_error()).await,
     }
 }
 
 /// Destroys the token's keys of deleted KMS keys. The next round retries failures, whose causes the
 /// token's client has logged.
 pub(super) async fn destroy_token_keys(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &TokenSettings,
 ) -> Result<(), Failure> {
-    let Ok(token) = Token::of(kms, store, settings) else {
+    let Ok(token) = Token::of(core, store, settings) else {
         return Ok(());
     };
     let mut refused = None;
-    for discarded in kms.records.discarded_hsm_keys(&store.name)? {
+    for discarded in core.records.discarded_hsm_keys(&store.name)? {
         // The server may have been superseded during this round.
-        if !kms.may(Activity::Destroy) {
+        if !core.may(Activity::Destroy) {
             return Ok(());
         }
         let Some(name) = discarded.record.token_key else {
@@ -55,7 +55,7 @@ pub(super) async fn destroy_token_keys(
             Err(_) => return Ok(()),
         }
         let changes = Changes::default().delete_discarded_hsm_key(&store.name, &discarded);
-        commit(kms, changes).await?;
+        commit(core, changes).await?;
     }
     record_destruction(store, refused);
     Ok(())

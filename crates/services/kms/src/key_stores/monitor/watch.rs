@@ -4,11 +4,11 @@ use std::sync::Mutex;
 
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::key_stores::ClusterSettings;
 use strongroom_core::storage::repository::{Changes, KeyStore};
 use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 
@@ -21,14 +21,14 @@ use crate::key_stores::health::{record_check, record_destruction};
 struct FailedLogins(Mutex<[u8; 2]>);
 
 pub(super) async fn watch_cluster(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     settings: &ClusterSettings,
 ) -> Result<(), Failure> {
-    let cluster = Cluster::of(kms, store, settings);
+    let cluster = Cluster::of(core, store, settings);
     match cluster.check_login().await.map_err(lasting_error) {
         Ok(()) => record_check(store, None),
-        Err(Some(code)) => return fail(kms, store, code).await,
+        Err(Some(code)) => return fail(core, store, code).await,
         Err(None) => {
             record_check(store, Some(Code::NetworkErrors));
             return Ok(());
@@ -37,10 +37,10 @@ pub(super) async fn watch_cluster(
     if let Ok(count) = cluster.failed_logins().await {
         report_failed_logins(store, count);
     }
-    if !kms.may(Activity::Destroy) {
+    if !core.may(Activity::Destroy) {
         return Ok(());
     }
-    destroy_discarded_keys(kms, store, &cluster).await
+    destroy_discarded_keys(core, store, &cluster).await
 }
 
 /// Warns once of each count that lasts two rounds. A login in progress also counts as failed.
@@ -59,14 +59,14 @@ fn report_failed_logins(store: &KeyStore, count: u8) {
 }
 
 async fn destroy_discarded_keys(
-    kms: &Kms,
+    core: &Core,
     store: &KeyStore,
     cluster: &Cluster<'_>,
 ) -> Result<(), Failure> {
     let mut refused = None;
-    for discarded in kms.records.discarded_hsm_keys(&store.name)? {
+    for discarded in core.records.discarded_hsm_keys(&store.name)? {
         // The server may have been superseded during this round.
-        if !kms.may(Activity::Destroy) {
+        if !core.may(Activity::Destroy) {
             return Ok(());
         }
         let (id, key) = (&store.name.id, &discarded.record.key);
@@ -86,7 +86,7 @@ async fn destroy_discarded_keys(
         };
         if is_settled {
             let changes = Changes::default().delete_discarded_hsm_key(&store.name, &discarded);
-            commit(kms, changes).await?;
+            commit(core, changes).await?;
         } else {
             refused = Some(key.to_string());
         }

@@ -1,5 +1,5 @@
 use serde_json::Value;
-use strongroom_core::kms::BodyTemplate;
+use strongroom_core::unsealed::BodyTemplate;
 
 use Role::{Foreign, Inherited, Own};
 use State::{Began, Continues, Ended};

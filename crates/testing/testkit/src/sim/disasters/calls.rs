@@ -133,8 +133,8 @@ impl World {
         let (main, signer) = (self.main.as_mut().unwrap(), &self.signer);
         let mut destroyed = self.doomed.clone();
         destroyed.retain(|key| state_of(main, signer, key).is_some());
-        let kms = main.server.kms().unwrap();
-        main.run(timers::look_at_due_keys(&kms));
+        let core = main.server.core().unwrap();
+        main.run(timers::look_at_due_keys(&core));
         destroyed.retain(|key| state_of(main, signer, key).is_none());
         for key in destroyed {
             assert!(

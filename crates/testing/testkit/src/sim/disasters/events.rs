@@ -215,8 +215,8 @@ impl World {
         assert!(!self.may(Activity::Destroy), "a clone runs deletions");
         self.main().ask(request::Resume {}).unwrap();
         let main = self.main();
-        let kms = main.server.kms().unwrap();
-        let forget = kms
+        let core = main.server.core().unwrap();
+        let forget = core
             .records
             .commit_with_journal_record(Changes::default(), |record| {
                 record.writers.drain(..record.writers.len() - 1);
@@ -493,9 +493,9 @@ impl World {
 
     pub(super) fn duplicate_main(&mut self) -> PathBuf {
         let main = self.main();
-        let (data, kms) = (main.data(), main.server.kms().unwrap());
+        let (data, core) = (main.data(), main.server.core().unwrap());
         // A real snapshot is atomic. This one waits until the store's thread rests.
-        main.run(kms.records.progress()).unwrap();
+        main.run(core.records.progress()).unwrap();
         self.originals.push(data.clone());
         self.duplicate(&data)
     }

@@ -121,12 +121,12 @@ impl World {
             self.recover();
             self.take_place_of_main();
             let main = self.main();
-            let (former, kms) = (main.data(), main.server.kms().unwrap());
+            let (former, core) = (main.data(), main.server.core().unwrap());
             // Bookkeeping gets no file of its own.
-            let records = &kms.records;
+            let records = &core.records;
             main.run(records.commit_with_journal_record(Changes::default(), |_| {}))
                 .unwrap();
-            drop(kms);
+            drop(core);
             let data = self.restore_unattended();
             self.start(&data);
             if is_resumed {
@@ -191,10 +191,10 @@ impl World {
         assert!(self.create_key());
         self.recover_lost();
         // A comparison finds this only if it cannot restore the last file that the copy has.
-        let kms = copy.server.kms().unwrap();
-        copy.run(kms.begin_hold(HoldCause::Forked, put_hold))
+        let core = copy.server.core().unwrap();
+        copy.run(core.begin_hold(HoldCause::Forked, put_hold))
             .unwrap();
-        drop(kms);
+        drop(core);
         // A forked server looks at the target this often.
         self.clock.run(Duration::from_secs(5 * 60));
         copy.copy();
@@ -210,10 +210,10 @@ impl World {
     pub(super) fn hold_cluster(&mut self) {
         self.form_cluster();
         let main = self.main();
-        let kms = main.server.kms().unwrap();
-        main.run(kms.begin_hold(HoldCause::CaughtUp, put_hold))
+        let core = main.server.core().unwrap();
+        main.run(core.begin_hold(HoldCause::CaughtUp, put_hold))
             .unwrap();
-        drop(kms);
+        drop(core);
         assert!(!self.create_key(), "a key has no copy");
         self.disable_key();
         let status = self.main().server.backups.journal_status().unwrap();
@@ -238,8 +238,8 @@ impl World {
         let input = json!({"SecretId": name});
         let reply = server.send(&self.signer, "secretsmanager", "GetSecretValue", &input);
         assert!(reply.status.is_success());
-        let kms = server.server.kms().unwrap();
-        server.run(timers::settle(&kms)).unwrap();
+        let core = server.server.core().unwrap();
+        server.run(timers::settle(&core)).unwrap();
     }
 
     fn held_folder(&self) -> PathBuf {
@@ -261,7 +261,7 @@ fn assert_behind(server: &Running) {
 }
 
 fn last_span(server: &mut Running) -> u64 {
-    let kms = server.server.kms().unwrap();
-    let lineage = server.run(kms.records.lineage()).unwrap().unwrap();
+    let core = server.server.core().unwrap();
+    let lineage = server.run(core.records.lineage()).unwrap().unwrap();
     lineage.last_point().unwrap().span
 }

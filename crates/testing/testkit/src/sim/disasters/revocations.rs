@@ -134,9 +134,9 @@ impl World {
     }
 
     fn commit(&mut self, changes: Changes) {
-        let kms = self.main().server.kms().unwrap();
-        self.main().run(kms.records.commit(changes)).unwrap();
-        drop(kms);
+        let core = self.main().server.core().unwrap();
+        self.main().run(core.records.commit(changes)).unwrap();
+        drop(core);
         self.copy();
     }
 }
@@ -166,8 +166,8 @@ pub fn tables_whose_deletions_a_revert_undoes(is_tested: impl Fn(Table) -> bool)
         world.snapshot_running();
         world.commit(Changes::default().delete(name.clone(), 1));
         world.revert();
-        let kms = world.main().server.kms().unwrap();
-        kms.records.journal_keys().get(&name).unwrap().is_some()
+        let core = world.main().server.core().unwrap();
+        core.records.journal_keys().get(&name).unwrap().is_some()
     });
     tables
 }

@@ -9,9 +9,9 @@ use std::time::Duration;
 use strongroom_admin::socket::reply::Account;
 use strongroom_admin::socket::request;
 use strongroom_base::{Clock, Env};
-use strongroom_core::kms::Machine;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_core::unsealed::Machine;
 use strongroom_health::Condition;
 use strongroom_store::make_folder;
 use tempfile::TempDir;
@@ -241,7 +241,7 @@ impl World {
 
     /// A catch-up seals a server whose slot the journal has removed.
     pub(super) fn unseal_if_needed(&mut self) -> bool {
-        let Some(sealed) = self.main.take_if(|main| main.server.kms().is_none()) else {
+        let Some(sealed) = self.main.take_if(|main| main.server.core().is_none()) else {
             return false;
         };
         let data = sealed.data();
@@ -273,7 +273,7 @@ impl World {
     }
 
     pub(super) fn hold_cause(&mut self) -> Option<HoldCause> {
-        self.main().server.kms()?.records.hold_cause()
+        self.main().server.core()?.records.hold_cause()
     }
 
     pub(super) fn new_folder(&mut self) -> PathBuf {

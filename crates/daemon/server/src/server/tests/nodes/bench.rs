@@ -180,8 +180,8 @@ impl Cluster {
         )
         .await;
         first.nodes().wait_until_serving().await.unwrap();
-        let kms = first.server.kms().unwrap();
-        let root = accounts::create(&kms, "111122223333".parse().unwrap()).await;
+        let core = first.server.core().unwrap();
+        let root = accounts::create(&core, "111122223333".parse().unwrap()).await;
         let mut cluster = Self {
             shared,
             nodes: vec![first],

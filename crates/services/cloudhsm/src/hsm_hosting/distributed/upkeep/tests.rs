@@ -12,20 +12,22 @@ use crate::workbench::Bench;
 #[tokio::test]
 async fn daily_backups_pause_while_backups_fill_their_share() {
     let bench = Bench::new().await;
-    let (kms, storage_id) = (&bench.kms, [1; 16]);
+    let (core, storage_id) = (&bench.core, [1; 16]);
     let due = [store_cluster(&bench, &[]).await];
     fill(&bench, &storage_id).await;
     let next_day = async |limit| {
         bench.clock.run(DAY);
-        let mut head = kms.records.hsm_head(&storage_id).unwrap().unwrap();
+        let mut head = core.records.hsm_head(&storage_id).unwrap().unwrap();
         head.record.sequence += 1;
         let expect = Expect::At(head.version);
         let changes = Changes::default().put_hsm_head(&storage_id, expect, &head.record);
-        kms.records.commit(changes).await.unwrap();
-        back_up_daily(kms, &due, limit).await.unwrap();
-        let skipped = HsmRegistry::of(kms).skipped_backups.load(Ordering::Relaxed);
+        core.records.commit(changes).await.unwrap();
+        back_up_daily(core, &due, limit).await.unwrap();
+        let skipped = HsmRegistry::of(core)
+            .skipped_backups
+            .load(Ordering::Relaxed);
         (
-            kms.records.all_hsm_backups().unwrap().records.len(),
+            core.records.all_hsm_backups().unwrap().records.len(),
             skipped,
         )
     };

@@ -159,7 +159,7 @@ impl Settings {
 }
 
 /// The state of the unsealed server. Code that needs only its [`State`] should take that instead.
-pub struct Kms {
+pub struct Core {
     pub state: State,
     /// Settings that do not change while the server runs.
     pub settings: Settings,
@@ -182,7 +182,7 @@ pub struct Kms {
     deletion_grace: DeletionGrace,
 }
 
-impl Deref for Kms {
+impl Deref for Core {
     type Target = State;
 
     fn deref(&self) -> &State {
@@ -190,7 +190,7 @@ impl Deref for Kms {
     }
 }
 
-impl Kms {
+impl Core {
     /// Opens the server over an unsealed store. If timers or domain time are unreadable, deletions
     /// are suspended, but everything else works.
     pub fn open(
@@ -270,7 +270,7 @@ impl Kms {
         })
     }
 
-    /// Registers `handle` for messages `M` from other nodes, for as long as this `Kms` is open.
+    /// Registers `handle` for messages `M` from other nodes, for as long as this `Core` is open.
     pub fn handle<M, R, F>(
         self: &Arc<Self>,
         handle: impl Fn(Arc<Self>, M) -> F + Send + Sync + 'static,
@@ -278,11 +278,11 @@ impl Kms {
         M: Message<Reply = Option<R>>,
         F: Future<Output = Option<R>> + Send + 'static,
     {
-        let (Some(nodes), kms) = (self.nodes(), Arc::downgrade(self)) else {
+        let (Some(nodes), core) = (self.nodes(), Arc::downgrade(self)) else {
             return;
         };
         nodes.handle(move |_, message| {
-            let running = kms.upgrade().map(|kms| handle(kms, message));
+            let running = core.upgrade().map(|core| handle(core, message));
             async move { running?.await }
         });
     }

@@ -12,7 +12,7 @@ use minicbor::{Decode, Encode};
 use strongroom_crypto::digest::sha256;
 use strongroom_store::{Expect, StoreVersion, folder_of, read_file, replace_file};
 
-use super::{Kms, Machine};
+use super::{Core, Machine};
 use crate::audit::log::AuditLog;
 use crate::failure::{Cause, Failure};
 use crate::restriction::Activity;
@@ -50,21 +50,21 @@ pub struct UseReport {
 impl UseReport {
     /// Builds the report of the standby `name`, and forgets the uses that its store already has.
     /// This function blocks.
-    pub fn collect(kms: &Kms, name: &str) -> Self {
+    pub fn collect(core: &Core, name: &str) -> Self {
         Self {
-            id: kms.standby_id(),
+            id: core.standby_id(),
             name: name.to_owned(),
-            keys: kms.last_uses.unstored(kms),
-            credentials: kms.signers.uses.unstored(kms),
-            secrets: kms.extensions.get::<SecretReads>().unstored(kms),
+            keys: core.last_uses.unstored(core),
+            credentials: core.signers.uses.unstored(core),
+            secrets: core.extensions.get::<SecretReads>().unstored(core),
         }
     }
 
     /// Returns whether something was used that the last report did not name.
-    pub fn has_news(kms: &Kms) -> bool {
-        kms.last_uses.has_added()
-            || kms.signers.uses.has_added()
-            || kms.extensions.get::<SecretReads>().has_added()
+    pub fn has_news(core: &Core) -> bool {
+        core.last_uses.has_added()
+            || core.signers.uses.has_added()
+            || core.extensions.get::<SecretReads>().has_added()
     }
 
     /// Returns the number of its uses.
@@ -72,15 +72,15 @@ impl UseReport {
         self.keys.len() + self.credentials.len() + self.secrets.len()
     }
 
-    /// Notes its uses, as if `kms` had answered those calls.
-    pub fn note(&self, kms: &Kms) {
-        kms.last_uses.note_all(&self.keys);
-        kms.signers.uses.note_all(&self.credentials);
-        kms.extensions.get::<SecretReads>().note_all(&self.secrets);
+    /// Notes its uses, as if `core` had answered those calls.
+    pub fn note(&self, core: &Core) {
+        core.last_uses.note_all(&self.keys);
+        core.signers.uses.note_all(&self.credentials);
+        core.extensions.get::<SecretReads>().note_all(&self.secrets);
     }
 }
 
-impl Kms {
+impl Core {
     /// Returns the standbys that serve or have served, except this server itself.
     pub fn other_standbys(&self) -> Result<Vec<ServingStandby>, Failure> {
         let stored = self

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use strongroom_store::{Name, Table};
 
-use super::Kms;
+use super::Core;
 use crate::failure::Failure;
 use crate::identity::ended_sessions::{self, End, Source};
 use crate::identity::oidc::host_of;
@@ -24,32 +24,32 @@ pub const JOB: &str = "the sessions of removed identity providers";
 struct IsRecorded(AtomicBool);
 
 /// Stores the list of this node's providers, and ends the sessions of those that have left it.
-pub async fn end_sessions(kms: &Kms) -> Result<(), Failure> {
-    let is_recorded = kms.extensions.get::<IsRecorded>();
+pub async fn end_sessions(core: &Core) -> Result<(), Failure> {
+    let is_recorded = core.extensions.get::<IsRecorded>();
     if is_recorded.0.load(Ordering::Relaxed)
-        || !kms.may(Activity::Serve)
-        || !kms.may(Activity::Change)
-        || !ended_sessions::is_possible(&kms.records)?
+        || !core.may(Activity::Serve)
+        || !core.may(Activity::Change)
+        || !ended_sessions::is_possible(&core.records)?
     {
         return Ok(());
     }
     // This table is bookkeeping, so the list alone is no change that a takeover would protect.
-    let node = kms.nodes().map_or("", |nodes| nodes.name());
+    let node = core.nodes().map_or("", |nodes| nodes.name());
     let name = Name::new(
         Table::OidcKeySets,
         &[b"configured".as_slice(), node.as_bytes()],
     );
-    let (expect, before) = kms
+    let (expect, before) = core
         .records
         .read_replaceable::<ConfiguredProvidersRecord>(&name)?;
     let before = before.map(|record| record.issuers).unwrap_or_default();
-    let configured = kms.settings.identity_providers.load_full();
+    let configured = core.settings.identity_providers.load_full();
     let issuers = BTreeSet::from_iter(configured.summaries().map(|provider| provider.issuer));
     if issuers != before {
         let mut ends = Vec::new();
         for issuer in before.difference(&issuers) {
             // A stored provider takes precedence over a table, so its sessions remain valid.
-            if !matches!(kms.records.added_provider(issuer), Ok(Some(_))) {
+            if !matches!(core.records.added_provider(issuer), Ok(Some(_))) {
                 ends.push(End::all(Source::Provider(host_of(issuer))));
             }
         }
@@ -57,9 +57,9 @@ pub async fn end_sessions(kms: &Kms) -> Result<(), Failure> {
             Changes::default().put(name, expect, &ConfiguredProvidersRecord { issuers });
         if !ends.is_empty() {
             ends.push(End::all(Source::UnnamedProvider));
-            changes = ended_sessions::stage(kms, changes.using_reserve(), &ends)?;
+            changes = ended_sessions::stage(core, changes.using_reserve(), &ends)?;
         }
-        match kms.records.commit_from_any_node(changes).await {
+        match core.records.commit_from_any_node(changes).await {
             // Another source has ended meanwhile. The next round tries again.
             Err(Failure::Conflict) => return Ok(()),
             result => result?,

@@ -9,7 +9,7 @@ use std::sync::atomic::AtomicBool;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
 
-use super::Kms;
+use super::Core;
 use crate::failure::Failure;
 use crate::operation::Op;
 use crate::storage::key::KeyName;
@@ -57,14 +57,14 @@ pub trait Hooks: Any + Send + Sync {
     /// A message that names the resource that could not be created, and the cause.
     fn prepare<'k>(
         &'k self,
-        kms: &'k Arc<Kms>,
+        core: &'k Arc<Core>,
     ) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send + 'k>>;
 }
 
 /// A call that fault rules are matched against.
 pub struct FaultSubject<'c> {
     /// The unsealed server.
-    pub kms: &'c Kms,
+    pub core: &'c Core,
     /// The operation.
     pub op: &'static Op,
     /// The caller's account.

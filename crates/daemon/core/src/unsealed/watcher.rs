@@ -5,8 +5,8 @@ use strongroom_audit::Value;
 use crate::audit::log::Arrival;
 use crate::catalog::Task;
 use crate::failure::Failure;
-use crate::kms::Kms;
 use crate::storage::repository::Changes;
+use crate::unsealed::Core;
 
 /// Turns audit records into notifications. It runs in every call, and must not fail one.
 pub trait AuditWatcher: Send + Sync {
@@ -14,7 +14,7 @@ pub trait AuditWatcher: Send + Sync {
     /// record lacks the call's `parameters` if they are too large.
     fn stage<'w>(
         &'w self,
-        kms: &'w Kms,
+        core: &'w Core,
         record: &'w [u8],
         parameters: Option<&'w Value>,
         changes: Changes,
@@ -24,7 +24,7 @@ pub trait AuditWatcher: Send + Sync {
     fn observe(&self, record: &[u8], arrival: Arrival);
 
     /// Stores the notifications that [`Self::observe`] has collected.
-    fn flush<'w>(&'w self, kms: &'w Kms, scope: Flush) -> Task<'w, Result<(), Failure>>;
+    fn flush<'w>(&'w self, core: &'w Core, scope: Flush) -> Task<'w, Result<(), Failure>>;
 }
 
 /// The collected notifications that a flush stores.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_health::{Condition, Finding};
 use tokio::runtime::Handle;
 
-use super::Kms;
+use super::Core;
 use super::provider_keys::{self, Refresher};
 use crate::failure::{Failure, Unreadable, skip_damage};
 use crate::identity::ended_sessions::{self, Source};
@@ -40,7 +40,7 @@ pub struct ListedProvider {
 #[derive(Default)]
 struct Loaded {
     /// Where the tasks that fetch keys run. Absent until the server's jobs start.
-    owner: OnceLock<(Weak<Kms>, Handle)>,
+    owner: OnceLock<(Weak<Core>, Handle)>,
     by_issuer: Mutex<BTreeMap<String, (Origin, Arc<Providers>)>>,
     /// After a promotion, the providers of the former standby, until their successors start.
     predecessors: Mutex<Vec<Arc<Discovery>>>,
@@ -55,24 +55,24 @@ struct Origin {
 }
 
 /// Starts to fetch the keys of the configured and the stored providers.
-pub async fn start(kms: &Arc<Kms>) -> Result<(), Failure> {
+pub async fn start(core: &Arc<Core>) -> Result<(), Failure> {
     // After a failure the sets stay unused, so fetching begins in any case.
-    let deleted = provider_keys::delete_outdated(kms).await;
-    let (runtime, loaded) = (Handle::current(), kms.extensions.get::<Loaded>());
-    for discovery in kms.settings.identity_providers.load().discoveries() {
+    let deleted = provider_keys::delete_outdated(core).await;
+    let (runtime, loaded) = (Handle::current(), core.extensions.get::<Loaded>());
+    for discovery in core.settings.identity_providers.load().discoveries() {
         let predecessor = loaded.predecessor_of(discovery);
         Refresher::start(
-            Arc::downgrade(kms),
+            Arc::downgrade(core),
             discovery,
             predecessor.as_deref(),
             |_, _| true,
             &runtime,
         );
     }
-    loaded.owner.get_or_init(|| (Arc::downgrade(kms), runtime));
+    loaded.owner.get_or_init(|| (Arc::downgrade(core), runtime));
     // An earlier token may have loaded a provider without a task.
     locked(&loaded.by_issuer).clear();
-    if let Err(failure) = kms.added_providers() {
+    if let Err(failure) = core.added_providers() {
         tracing::warn!(%failure, "cannot read the stored identity providers");
     }
     locked(&loaded.predecessors).clear();
@@ -81,46 +81,46 @@ pub async fn start(kms: &Arc<Kms>) -> Result<(), Failure> {
 
 /// Lets a standby load the providers that the main site has added, and drop the keys that it has
 /// seen withdrawn. Call it after the journal has brought changes.
-pub fn follow_main_site(standby: &Kms) {
+pub fn follow_main_site(standby: &Core) {
     for discovery in discoveries(standby) {
         provider_keys::follow_main_site(standby, &discovery);
     }
 }
 
 /// Lets `promoted` begin with the keys that it had as `standby`. Call it before [`start`].
-pub fn hand_over(standby: &Kms, promoted: &Kms) {
+pub fn hand_over(standby: &Core, promoted: &Core) {
     follow_main_site(standby);
     *locked(&promoted.extensions.get::<Loaded>().predecessors) = discoveries(standby);
 }
 
-fn discoveries(kms: &Kms) -> Vec<Arc<Discovery>> {
-    if let Err(failure) = kms.added_providers() {
+fn discoveries(core: &Core) -> Vec<Arc<Discovery>> {
+    if let Err(failure) = core.added_providers() {
         tracing::debug!(%failure, "cannot read the stored identity providers");
     }
-    let configured = kms.settings.identity_providers.load();
+    let configured = core.settings.identity_providers.load();
     let mut all = Vec::from_iter(configured.discoveries().cloned());
-    for (_, providers) in locked(&kms.extensions.get::<Loaded>().by_issuer).values() {
+    for (_, providers) in locked(&core.extensions.get::<Loaded>().by_issuer).values() {
         all.extend(providers.discoveries().cloned());
     }
     all
 }
 
 /// Returns the providers whose keys cannot be fetched, and the `[[oidc]]` tables that are not used.
-pub fn findings(kms: &Kms) -> Vec<Finding> {
-    let configured = kms.settings.identity_providers.load();
+pub fn findings(core: &Core) -> Vec<Finding> {
+    let configured = core.settings.identity_providers.load();
     let mut findings = Vec::from_iter(configured.discoveries().filter_map(|it| it.finding()));
-    let loaded = kms.extensions.get::<Loaded>();
+    let loaded = core.extensions.get::<Loaded>();
     let added = Vec::from_iter(
         locked(&loaded.by_issuer)
             .values()
             .flat_map(|(_, providers)| providers.discoveries().cloned()),
     );
     for discovery in added {
-        findings.extend(discovery.finding().filter(|_| is_in_use(kms, &discovery)));
+        findings.extend(discovery.finding().filter(|_| is_in_use(core, &discovery)));
     }
     for provider in configured.summaries() {
         let issuer = &provider.issuer;
-        if matches!(kms.records.added_provider(issuer), Ok(Some(_))) {
+        if matches!(core.records.added_provider(issuer), Ok(Some(_))) {
             findings.push(Condition::OidcRefreshFailing.found(
                 format!("the [[oidc]] table of {issuer} is not used, because `strongroom provider add` has stored that issuer"),
                 format!("remove the table and restart, or run `strongroom provider remove {issuer}`"),
@@ -130,7 +130,7 @@ pub fn findings(kms: &Kms) -> Vec<Finding> {
     findings
 }
 
-impl Kms {
+impl Core {
     /// Returns the providers among which the tokens of `issuer` are verified.
     pub fn providers_for(&self, issuer: Option<&str>) -> Result<Arc<Providers>, Failure> {
         let added = issuer.map(|issuer| self.added_provider(issuer));
@@ -212,10 +212,10 @@ impl Loaded {
         locked(&self.predecessors).iter().find(is_same).cloned()
     }
 
-    fn parse(&self, kms: &Kms, record: AddedProviderRecord) -> Result<Arc<Providers>, Failure> {
+    fn parse(&self, core: &Core, record: AddedProviderRecord) -> Result<Arc<Providers>, Failure> {
         let source = Source::Provider(host_of(&record.issuer));
         // A damaged record refuses the provider's sessions by itself.
-        let ended = skip_damage(ended_sessions::last_mark(&kms.records, source))?.flatten();
+        let ended = skip_damage(ended_sessions::last_mark(&core.records, source))?.flatten();
         let mut by_issuer = locked(&self.by_issuer);
         if let Some((known, providers)) = by_issuer.get(&record.issuer)
             && known.record == record
@@ -224,11 +224,11 @@ impl Loaded {
             return Ok(Arc::clone(providers));
         }
         let providers = Arc::new(Providers::of_record(&record).map_err(|_| Unreadable)?);
-        if let Some((kms, runtime)) = self.owner.get() {
+        if let Some((core, runtime)) = self.owner.get() {
             for discovery in providers.discoveries() {
                 let predecessor = self.predecessor_of(discovery);
                 Refresher::start(
-                    Weak::clone(kms),
+                    Weak::clone(core),
                     discovery,
                     predecessor.as_deref(),
                     is_in_use,
@@ -245,8 +245,8 @@ impl Loaded {
 }
 
 /// Returns false once the provider of `discovery` has been changed or removed.
-fn is_in_use(kms: &Kms, discovery: &Arc<Discovery>) -> bool {
-    match kms.added_provider(&discovery.options.issuer) {
+fn is_in_use(core: &Core, discovery: &Arc<Discovery>) -> bool {
+    match core.added_provider(&discovery.options.issuer) {
         Ok(found) => {
             found.is_some_and(|it| it.discoveries().any(|own| Arc::ptr_eq(own, discovery)))
         }

@@ -17,7 +17,7 @@ use strongroom_store::{
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::Kms;
+use super::Core;
 use crate::failure::{Cause, Failure};
 use crate::identity::oidc::discovery::Discovery;
 use crate::storage::records::OidcKeySetRecord;
@@ -40,11 +40,11 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 type Saved = Result<(Expect, Option<OidcKeySetRecord>), Failure>;
 
 /// Returns whether the keys of a provider are still needed.
-type IsInUse = fn(&Kms, &Arc<Discovery>) -> bool;
+type IsInUse = fn(&Core, &Arc<Discovery>) -> bool;
 
 pub(super) struct Refresher {
     /// Not held during a fetch, so that a slow provider cannot delay sealing.
-    kms: Weak<Kms>,
+    core: Weak<Core>,
     discovery: Arc<Discovery>,
     is_in_use: IsInUse,
     name: Name,
@@ -64,18 +64,20 @@ pub fn mark_outdated(data: &Path) -> Result<(), Failure> {
 }
 
 /// Deletes the sets that a promoted standby has from the former main site.
-pub(super) async fn delete_outdated(kms: &Kms) -> Result<(), Failure> {
-    if kms.records.following().is_some() || !are_outdated(kms) {
+pub(super) async fn delete_outdated(core: &Core) -> Result<(), Failure> {
+    if core.records.following().is_some() || !are_outdated(core) {
         return Ok(());
     }
-    kms.records.delete_table(Table::OidcKeySets).await?;
-    remove_file(folder_of(kms.audit.folder()), MARKER_FILE).map_err(marker_failed)
+    core.records.delete_table(Table::OidcKeySets).await?;
+    remove_file(folder_of(core.audit.folder()), MARKER_FILE).map_err(marker_failed)
 }
 
 /// Lets a standby drop the keys whose withdrawal the main site has stored.
-pub(super) fn follow_main_site(kms: &Kms, discovery: &Discovery) {
-    if kms.records.following().is_some()
-        && let Ok(Some(stored)) = kms.records.read::<OidcKeySetRecord>(&store_name(discovery))
+pub(super) fn follow_main_site(core: &Core, discovery: &Discovery) {
+    if core.records.following().is_some()
+        && let Ok(Some(stored)) = core
+            .records
+            .read::<OidcKeySetRecord>(&store_name(discovery))
     {
         discovery.narrow(stored.record.set);
     }
@@ -90,8 +92,8 @@ fn store_name(discovery: &Discovery) -> Name {
     key_set_name(&discovery.options.issuer, &discovery.options.url)
 }
 
-fn are_outdated(kms: &Kms) -> bool {
-    let marker = kms.audit.folder().with_file_name(MARKER_FILE);
+fn are_outdated(core: &Core) -> bool {
+    let marker = core.audit.folder().with_file_name(MARKER_FILE);
     marker.try_exists().unwrap_or(true)
 }
 
@@ -100,10 +102,10 @@ fn marker_failed(error: io::Error) -> Failure {
 }
 
 impl Refresher {
-    /// Starts a task that ends after `kms` is closed, or once the provider is not in use. Until its
+    /// Starts a task that ends after `core` is closed, or once the provider is not in use. Until its
     /// first fetch, the provider has only the keys of `predecessor`.
     pub(super) fn start(
-        kms: Weak<Kms>,
+        core: Weak<Core>,
         discovery: &Arc<Discovery>,
         predecessor: Option<&Discovery>,
         is_in_use: IsInUse,
@@ -111,11 +113,11 @@ impl Refresher {
     ) {
         discovery.reset(predecessor);
         // Before the first fetch, which is newer than this set.
-        if let Some(kms) = kms.upgrade() {
-            follow_main_site(&kms, discovery);
+        if let Some(core) = core.upgrade() {
+            follow_main_site(&core, discovery);
         }
         let task = Self {
-            kms,
+            core,
             discovery: Arc::clone(discovery),
             is_in_use,
             name: store_name(discovery),
@@ -139,8 +141,8 @@ impl Refresher {
     }
 
     fn read(&self) -> Option<Saved> {
-        let kms = self.kms.upgrade()?;
-        (self.is_in_use)(&kms, &self.discovery).then(|| kms.records.read_replaceable(&self.name))
+        let core = self.core.upgrade()?;
+        (self.is_in_use)(&core, &self.discovery).then(|| core.records.read_replaceable(&self.name))
     }
 
     /// Returns the pause before a retry, unless the keys were fetched and stored.
@@ -149,7 +151,7 @@ impl Refresher {
         let set = match self.fetch().await {
             Ok(set) => set,
             Err(error) => {
-                if let Some(now) = self.kms.upgrade().map(|kms| kms.later_time()) {
+                if let Some(now) = self.core.upgrade().map(|core| core.later_time()) {
                     self.fall_back(now);
                     if now.since(*self.confirmed.get_or_insert(now)) > AGE_MAX {
                         self.discovery.forget_keys();
@@ -160,11 +162,11 @@ impl Refresher {
             }
         };
         self.discovery.finish_round(None);
-        let Some(kms) = self.kms.upgrade() else {
+        let Some(core) = self.core.upgrade() else {
             return Some(RETRY_PAUSE);
         };
-        let outcome = self.store(&kms, saved, set).await;
-        kms.record_job(JOB, outcome.as_ref().err());
+        let outcome = self.store(&core, saved, set).await;
+        core.record_job(JOB, outcome.as_ref().err());
         match outcome {
             Ok(()) => None,
             Err(Failure::Conflict) => {
@@ -182,7 +184,7 @@ impl Refresher {
     /// missed a withdrawal. It therefore retries instead of failing, at the latest when it has
     /// caught up.
     async fn fetch(&self) -> Result<String, String> {
-        let is_behind = || self.kms.upgrade().is_some_and(|kms| !kms.is_current());
+        let is_behind = || self.core.upgrade().is_some_and(|core| !core.is_current());
         loop {
             let was_behind = is_behind();
             let fetched = self.discovery.fetch().await;
@@ -198,8 +200,9 @@ impl Refresher {
 
     /// Uses the keys that an earlier run or another node has stored.
     fn fall_back(&mut self, now: UnixMillis) {
-        let is_unusable = |kms: Arc<Kms>| kms.records.following().is_some() || are_outdated(&kms);
-        if self.kms.upgrade().is_none_or(is_unusable) {
+        let is_unusable =
+            |core: Arc<Core>| core.records.following().is_some() || are_outdated(&core);
+        if self.core.upgrade().is_none_or(is_unusable) {
             return;
         }
         let issuer = &self.discovery.options.issuer;
@@ -221,19 +224,19 @@ impl Refresher {
         }
     }
 
-    async fn store(&mut self, kms: &Kms, saved: Saved, set: String) -> Result<(), Failure> {
-        let now = kms.later_time();
+    async fn store(&mut self, core: &Core, saved: Saved, set: String) -> Result<(), Failure> {
+        let now = core.later_time();
         self.confirmed = Some(now);
         let (expect, saved) = saved?;
         self.superseded = expect;
-        let fetched = (kms.records.version()? >= StoreVersion::V5).then_some(now.into());
+        let fetched = (core.records.version()? >= StoreVersion::V5).then_some(now.into());
         let same = saved.filter(|saved| saved.set == set);
         let is_new = same.is_none();
         let is_recent = |time: UnixMillis| time.since(now).max(now.since(time)) < RENEWAL_INTERVAL;
         let is_stored = same.is_some_and(|same| {
             fetched.is_none() || same.fetched.is_some_and(|time| is_recent(time.into()))
         });
-        if is_stored || kms.records.following().is_some() {
+        if is_stored || core.records.following().is_some() {
             return Ok(());
         }
         // A withdrawal ends access, so it may use the reserve of a full store.
@@ -242,7 +245,7 @@ impl Refresher {
             expect,
             &OidcKeySetRecord { set, fetched },
         );
-        let commit = timeout(COMMIT_TIMEOUT, kms.records.commit_from_any_node(changes));
+        let commit = timeout(COMMIT_TIMEOUT, core.records.commit_from_any_node(changes));
         commit.await.map_err(|_| StoreError::Uncertain)??;
         if is_new {
             let issuer = &self.discovery.options.issuer;

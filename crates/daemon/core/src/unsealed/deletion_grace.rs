@@ -10,7 +10,7 @@ use std::time::Duration;
 use strongroom_base::UnixMillis;
 use strongroom_base::durable::Draft;
 
-use super::Kms;
+use super::Core;
 use crate::restriction::Activity;
 use crate::storage::records::Millis;
 use crate::threads::sharded::locked;
@@ -114,7 +114,7 @@ impl DeletionGrace {
     }
 }
 
-impl Kms {
+impl Core {
     /// Checks whether the store is full, and returns the end of the grace period if one is running.
     pub fn observe_deletion_grace(&self) -> Option<UnixMillis> {
         self.update_deletion_grace(self.records.is_full() || !self.audit.has_room())

@@ -8,9 +8,9 @@ use minicbor::{Decode, Encode};
 use tokio::time::timeout;
 
 use crate::failure::Failure;
-use crate::kms::Kms;
 use crate::nodes::Message;
 use crate::storage::records::standbys::ServingStandby;
+use crate::unsealed::Core;
 
 /// How long stopping the key process may be delayed to wait for the journal. Calls already fail
 /// meanwhile.
@@ -28,11 +28,11 @@ impl Message for Halt {
     type Reply = Option<bool>;
 }
 
-pub(crate) fn register(kms: &Arc<Kms>) {
-    kms.handle(|kms, Halt| async move { Some(halt_as_writer(&kms).await) });
+pub(crate) fn register(core: &Arc<Core>) {
+    core.handle(|core, Halt| async move { Some(halt_as_writer(&core).await) });
 }
 
-impl Kms {
+impl Core {
     /// Asks the standbys to stop until this site serves again. Returns whether the request has
     /// reached the journal.
     pub async fn halt_standbys(&self) -> bool {
@@ -51,19 +51,19 @@ impl Kms {
     }
 }
 
-async fn halt_as_writer(kms: &Kms) -> bool {
-    if !kms.records.writes_journal() {
+async fn halt_as_writer(core: &Core) -> bool {
+    if !core.records.writes_journal() {
         return false;
     }
-    let now = kms.env.clock.now();
+    let now = core.env.clock.now();
     let halt = |standbys: &mut Vec<ServingStandby>| {
         for standby in standbys {
             standby.halted.get_or_insert(now.into());
         }
     };
     for _ in 0..ATTEMPTS_MAX {
-        match kms.update_standbys(halt).await {
-            Ok(()) => return kms.records.copy_to_journal().await,
+        match core.update_standbys(halt).await {
+            Ok(()) => return core.records.copy_to_journal().await,
             Err(Failure::Conflict) => {}
             Err(failure) => {
                 tracing::warn!(%failure, "cannot tell the standbys to stop");
