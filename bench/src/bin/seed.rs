@@ -90,7 +90,7 @@ async fn fill(data: &Path, program: PathBuf, keys: usize) -> Outcome<()> {
     let process = Program::at(program)
         .start(1)
         .map_err(fault("the key process"))?;
-    let (client, replies) = Client::connect_patiently(process.socket, Arc::default())
+    let (client, replies) = Client::connect_without_timeout(process.socket, Arc::default())
         .map_err(fault("the key process"))?;
     tokio::spawn(replies);
     let seeder = Arc::new(Seeder::open(&folder, client).await?);

@@ -15,7 +15,7 @@ use strongroom_http_client::S3Client;
 
 use crate::config_paths::place_file;
 use crate::input::fields::Scalar;
-use crate::{Failed, delivery};
+use crate::{BoxError, delivery};
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 const INTERVAL_SECONDS: RangeInclusive<u64> = 1..=366 * DAY_SECONDS;
@@ -62,7 +62,7 @@ pub(crate) struct BackupArguments {
 
 impl Configured {
     /// Resolves paths relative to `base`.
-    pub(crate) fn place(&mut self, base: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, base: &Path) -> Result<(), BoxError> {
         if let Some(folder) = &mut self.folder {
             place_file(base, "[backup] folder", folder)?;
         }
@@ -74,7 +74,7 @@ impl Configured {
 
     /// Checks the settings for the data folder `data`. The target is not contacted, so that it
     /// cannot prevent a start.
-    pub(crate) fn open(&self, data: &Path, env: &Env) -> Result<Schedule, Failed> {
+    pub(crate) fn open(&self, data: &Path, env: &Env) -> Result<Schedule, BoxError> {
         let interval = self
             .interval
             .as_ref()
@@ -95,7 +95,7 @@ impl Configured {
     }
 
     /// Returns the journal, unless it is off.
-    pub(crate) fn journal(&self) -> Result<Option<Arc<Journal>>, Failed> {
+    pub(crate) fn journal(&self) -> Result<Option<Arc<Journal>>, BoxError> {
         match self.journal.as_ref().map(|Scalar(text)| input::trim(text)) {
             // `setup` of version 0.7.0 wrote "preferred".
             None | Some("required" | "preferred") => Ok(Some(Arc::default())),
@@ -105,7 +105,7 @@ impl Configured {
     }
 
     /// Returns the target for a command that only reads it.
-    pub(crate) fn source(&self, data: &Path, env: &Env) -> Result<Arc<dyn Target>, Failed> {
+    pub(crate) fn source(&self, data: &Path, env: &Env) -> Result<Arc<dyn Target>, BoxError> {
         let target = self.target(data, env)?;
         Ok(match &self.folder {
             // Without the guard, which writes to the data folder.
@@ -114,7 +114,7 @@ impl Configured {
         })
     }
 
-    fn target(&self, data: &Path, env: &Env) -> Result<Arc<dyn Target>, Failed> {
+    fn target(&self, data: &Path, env: &Env) -> Result<Arc<dyn Target>, BoxError> {
         match (&self.folder, &self.bucket, &self.s3) {
             (Some(folder), None, None) if self.prefix.is_none() && self.addressing.is_none() => {
                 folder_target(folder, data)
@@ -140,7 +140,7 @@ impl Configured {
 
 impl BackupArguments {
     /// Returns the schedule, if a folder was given.
-    pub(crate) fn open(&self, data: &Path) -> Result<Option<Schedule>, Failed> {
+    pub(crate) fn open(&self, data: &Path) -> Result<Option<Schedule>, BoxError> {
         let Some(folder) = &self.backup_folder else {
             return Ok(None);
         };
@@ -152,7 +152,7 @@ impl BackupArguments {
     }
 }
 
-fn folder_target(folder: &Path, data: &Path) -> Result<Arc<dyn Target>, Failed> {
+fn folder_target(folder: &Path, data: &Path) -> Result<Arc<dyn Target>, BoxError> {
     if folder.to_string_lossy().contains("s3://") {
         return Err("a backup folder cannot be an S3 URL; set [backup] bucket instead".into());
     }
@@ -170,7 +170,7 @@ fn folder_target(folder: &Path, data: &Path) -> Result<Arc<dyn Target>, Failed> 
 }
 
 /// Returns `path` as an absolute path without `..`. Links stay, because following them may hang.
-pub(crate) fn normalize(path: &Path) -> Result<PathBuf, Failed> {
+pub(crate) fn normalize(path: &Path) -> Result<PathBuf, BoxError> {
     let mut normal = PathBuf::new();
     for part in std::path::absolute(path)?.components() {
         if part == Component::ParentDir {

@@ -18,7 +18,7 @@ use strongroom_store_etcd::{Etcd, Location, Options};
 
 use crate::config_paths::place_file;
 use crate::input::fields;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 use identity::{check_address, check_name};
 pub(crate) use join_table::JoinTable;
 
@@ -76,7 +76,7 @@ pub(crate) struct Destination {
 
 impl Configured {
     /// Checks the values, and resolves paths relative to `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         for (setting, name) in [
             ("[cluster] name", &self.name),
             ("[cluster] zone", &self.zone),
@@ -122,7 +122,7 @@ impl Configured {
 
     /// Returns the client of the store that `file` names, with the members that the data folder
     /// `data` remembers.
-    pub(crate) fn connect_to(&self, file: &NodeFile, data: &Path) -> Result<Etcd, Failed> {
+    pub(crate) fn connect_to(&self, file: &NodeFile, data: &Path) -> Result<Etcd, BoxError> {
         let recorded: Location = file.store.parse().map_err(|error| format!("{error}"))?;
         let (Some(endpoints), Some((_, prefix))) =
             (&self.etcd.endpoints, file.store.rsplit_once('/'))
@@ -134,7 +134,7 @@ impl Configured {
         self.connect(&location, Some(data))
     }
 
-    fn connect(&self, location: &Location, data: Option<&Path>) -> Result<Etcd, Failed> {
+    fn connect(&self, location: &Location, data: Option<&Path>) -> Result<Etcd, BoxError> {
         let options = Options {
             ca: self.etcd.ca.clone(),
             certificate: self.etcd.certificate.clone(),
@@ -153,7 +153,7 @@ impl Destination {
     pub(crate) fn connect(
         cluster: Option<&Configured>,
         location: &Location,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         Ok(Self {
             etcd: required(cluster)?.connect(location, None)?,
             location: location.clone(),
@@ -164,7 +164,7 @@ impl Destination {
     pub(crate) async fn check(
         cluster: Option<&Configured>,
         location: &Location,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         let Self { etcd, .. } = Self::connect(cluster, location)?;
         for warning in etcd.check().await? {
             output::note(&format!("strongroom: warning: {warning}"));
@@ -177,7 +177,7 @@ impl Destination {
         &self,
         env: &Env,
         copy: &dyn Engine,
-    ) -> Result<(NodeFile, u64), Failed> {
+    ) -> Result<(NodeFile, u64), BoxError> {
         let file = NodeFile::first(env, self.location.to_string());
         let rows = transfer::upload(copy, &self.etcd, &file.history).await?;
         Ok((file, rows))
@@ -185,7 +185,7 @@ impl Destination {
 }
 
 /// Returns the table, which every node must have.
-pub(crate) fn required(cluster: Option<&Configured>) -> Result<&Configured, Failed> {
+pub(crate) fn required(cluster: Option<&Configured>) -> Result<&Configured, BoxError> {
     cluster.ok_or_else(|| {
         "a cluster node needs a [cluster] table in its configuration; add one with at least \
          `name` and `listen`"
@@ -194,7 +194,7 @@ pub(crate) fn required(cluster: Option<&Configured>) -> Result<&Configured, Fail
 }
 
 /// Fails if the records in the data folder `data` may need a newer seal than its `hsm.seal`.
-pub(crate) fn check_seal(data: &Path) -> Result<(), Failed> {
+pub(crate) fn check_seal(data: &Path) -> Result<(), BoxError> {
     match staged_seals(data)?.first() {
         None => Ok(()),
         Some(staged) => Err(format!(

@@ -24,7 +24,7 @@ use crate::identity_provider::IdentityProvider;
 use crate::input::fields;
 use crate::server::LogFormat;
 use crate::{
-    Failed, backup_schedule, cluster, delivery, documents, forward_proxy, package,
+    BoxError, backup_schedule, cluster, delivery, documents, forward_proxy, package,
     rotation_functions, secret_source, tokens, webhooks, xks_endpoints, xks_proxy,
 };
 
@@ -127,7 +127,7 @@ pub(crate) struct Config {
 
 impl Config {
     /// Returns what `[seal]` names; nothing without that table.
-    pub(crate) fn unseal_sources(&self) -> Result<secret_source::Sources, Failed> {
+    pub(crate) fn unseal_sources(&self) -> Result<secret_source::Sources, BoxError> {
         let sources = self.seal.as_ref().map(secret_source::Configured::sources);
         let sources = sources.transpose()?.unwrap_or_default();
         if let Some(tamper) = &self.tamper {
@@ -338,7 +338,7 @@ pub(crate) struct Tls {
 
 impl Tls {
     /// Returns how long before the chain's expiry that is announced.
-    pub(crate) fn expiry_notice(&self) -> Result<Duration, Failed> {
+    pub(crate) fn expiry_notice(&self) -> Result<Duration, BoxError> {
         match self.expiry_notice_hours {
             None => Ok(EXPIRY_NOTICE),
             Some(0) => Err("[tls] expiry_notice_hours must be at least 1".into()),
@@ -358,7 +358,7 @@ fn default_connections() -> usize {
 
 /// Reads the file at `path`. The first read also sets the proxy of this process, so that a command
 /// that acts for a server takes that server's route.
-pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
+pub(crate) fn read(path: &Path) -> Result<Config, BoxError> {
     if path == Path::new(package::CONFIG) && matches!(path.try_exists(), Ok(false)) {
         let path = path.display();
         return Err(format!("the configuration {path} does not exist; pass --config FILE").into());
@@ -426,7 +426,7 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
 /// Reads the identity providers in the file at `path`; without one there are none.
 pub(crate) fn read_identity_providers(
     path: Option<&Path>,
-) -> Result<Vec<IdentityProvider>, Failed> {
+) -> Result<Vec<IdentityProvider>, BoxError> {
     let Some(path) = path else {
         return Ok(Vec::new());
     };
@@ -443,7 +443,7 @@ struct OnlyDelivery {
 }
 
 /// Reads the table `[delivery]` in the file at `path`.
-pub(crate) fn read_delivery(path: &Path) -> Result<Configured, Failed> {
+pub(crate) fn read_delivery(path: &Path) -> Result<Configured, BoxError> {
     let OnlyDelivery { mut delivery } = read_toml(path)?;
     delivery.place(folder(path))?;
     Ok(delivery)
@@ -457,14 +457,14 @@ struct OnlyXksProxy {
 }
 
 /// Reads the table `[xks_proxy]` in the file at `path`.
-pub(crate) fn read_xks_proxy(path: &Path) -> Result<xks_proxy::Configured, Failed> {
+pub(crate) fn read_xks_proxy(path: &Path) -> Result<xks_proxy::Configured, BoxError> {
     let OnlyXksProxy { mut xks_proxy } = read_toml(path)?;
     xks_proxy.place(folder(path))?;
     Ok(xks_proxy)
 }
 
 /// Reads what is to go wrong in a development server, and its quotas.
-pub(crate) fn read_faults(path: &Path) -> Result<faults::Written, Failed> {
+pub(crate) fn read_faults(path: &Path) -> Result<faults::Written, BoxError> {
     read_toml(path)
 }
 
@@ -473,14 +473,14 @@ fn folder(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new(""))
 }
 
-fn place_keys(providers: &mut [IdentityProvider], folder: &Path) -> Result<(), Failed> {
+fn place_keys(providers: &mut [IdentityProvider], folder: &Path) -> Result<(), BoxError> {
     for provider in providers {
         provider.place(folder)?;
     }
     Ok(())
 }
 
-fn read_toml<T: for<'de> Deserialize<'de>>(path: &Path) -> Result<T, Failed> {
+fn read_toml<T: for<'de> Deserialize<'de>>(path: &Path) -> Result<T, BoxError> {
     let fault = |fault: FileFault| format!("the configuration {fault}");
     let text = documents::read_text(path, CONFIG_BYTES_MAX).map_err(fault)?;
     Ok(documents::from_toml(path, &text).map_err(fault)?)

@@ -11,7 +11,7 @@ use strongroom_server::http::root_of;
 use strongroom_server::http::tls::Certificate;
 
 use crate::settings_file::{Ca, SettingsFile};
-use crate::{Failed, input};
+use crate::{BoxError, input};
 
 /// The kernel chooses the port. Any fixed port could be the one that another server needs.
 pub(crate) const DEFAULT_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
@@ -50,7 +50,7 @@ impl Listen {
 
 impl ConsoleArguments {
     /// Returns the console of a development server, which offers its credentials `test`/`test`.
-    pub(crate) fn listen(&self) -> Result<Option<Listen>, Failed> {
+    pub(crate) fn listen(&self) -> Result<Option<Listen>, BoxError> {
         if self.no_console {
             return Ok(None);
         }

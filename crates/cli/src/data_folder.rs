@@ -15,13 +15,13 @@ use strongroom_store::{Folder, FolderDraft, FolderError, Kind, folder_of};
 
 use crate::backup_schedule::MOUNT_RECORD;
 use crate::config::Config;
-use crate::{Failed, output, ownership};
+use crate::{BoxError, output, ownership};
 
 /// Marks a folder that `strongroom zeroize` has erased. It is empty until that is complete.
 pub(crate) const ZEROIZED_FILE: &str = "zeroized";
 
 /// Fails for a folder that `strongroom zeroize` has erased.
-pub(crate) fn refuse_zeroized(data: &Path) -> Result<(), Failed> {
+pub(crate) fn refuse_zeroized(data: &Path) -> Result<(), BoxError> {
     let Ok(marker) = data.join(ZEROIZED_FILE).metadata() else {
         return Ok(());
     };
@@ -41,12 +41,12 @@ pub(crate) fn refuse_zeroized(data: &Path) -> Result<(), Failed> {
 }
 
 /// Opens and locks the folder of a production server.
-pub(crate) fn open(data: &Path) -> Result<Folder, Failed> {
+pub(crate) fn open(data: &Path) -> Result<Folder, BoxError> {
     Folder::open(data, Kind::Server).map_err(|error| explain(data, &error))
 }
 
 /// Checks that this user can initialize the configured folder, before a secret is asked for.
-pub(crate) fn check_new(config: &Config) -> Result<(), Failed> {
+pub(crate) fn check_new(config: &Config) -> Result<(), BoxError> {
     let data = &config.data;
     refuse_zeroized(data)?;
     let fault = |error: FolderError| explain(data, &error);
@@ -97,7 +97,7 @@ pub(crate) fn warn_of_history(target: &dyn Target) {
 }
 
 /// Returns `error` with the folder's path, and with the owners if access was denied.
-pub(crate) fn explain(data: &Path, error: &FolderError) -> Failed {
+pub(crate) fn explain(data: &Path, error: &FolderError) -> BoxError {
     let name = data.display();
     match error {
         FolderError::Io(error) if error.kind() == ErrorKind::PermissionDenied => {

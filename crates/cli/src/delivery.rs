@@ -14,7 +14,7 @@ use strongroom_service_cloudtrail::delivery::s3::{S3Options, S3Sink};
 use strongroom_service_cloudtrail::delivery::sink::Sink;
 use strongroom_service_cloudtrail::delivery::syslog::{SyslogAddress, SyslogSink};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config_paths::{place_file, place_folder};
 use crate::input::{fields, url};
 
@@ -80,7 +80,7 @@ impl Configured {
     }
 
     /// Makes relative paths relative to `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         if let Some(s3) = &mut self.s3 {
             s3.place(folder, S3_TABLE)?;
         }
@@ -98,7 +98,7 @@ impl Configured {
     }
 
     /// Opens what is configured; nothing is sent yet.
-    pub(crate) fn open(&self, env: &Env, usual: Duration) -> Result<Arc<Delivery>, Failed> {
+    pub(crate) fn open(&self, env: &Env, usual: Duration) -> Result<Arc<Delivery>, BoxError> {
         let folder = self.folder.as_deref().map(open_folder).transpose()?;
         self.open_with(env, usual, folder)
     }
@@ -116,7 +116,7 @@ impl Configured {
         env: &Env,
         usual: Duration,
         folder: Option<FolderSink>,
-    ) -> Result<Arc<Delivery>, Failed> {
+    ) -> Result<Arc<Delivery>, BoxError> {
         let sink: Option<Arc<dyn Sink>> = match (folder, &self.s3) {
             (Some(_), Some(_)) => {
                 return Err("[delivery]: set either a folder or an S3 endpoint, not both".into());
@@ -137,7 +137,7 @@ impl Configured {
     }
 }
 
-fn interval(seconds: Option<u64>, usual: Duration) -> Result<Duration, Failed> {
+fn interval(seconds: Option<u64>, usual: Duration) -> Result<Duration, BoxError> {
     match seconds {
         None => Ok(usual),
         Some(seconds @ 1..=INTERVAL_SECONDS_MAX) => Ok(Duration::from_secs(seconds)),
@@ -148,13 +148,13 @@ fn interval(seconds: Option<u64>, usual: Duration) -> Result<Duration, Failed> {
     }
 }
 
-fn open_folder(folder: &Path) -> Result<FolderSink, Failed> {
+fn open_folder(folder: &Path) -> Result<FolderSink, BoxError> {
     let opened = FolderSink::open(folder);
     let fault = |error| format!("the delivery folder {}: {error}", folder.display());
     Ok(opened.map_err(fault)?)
 }
 
-fn open_s3(s3: &S3, env: &Env) -> Result<Arc<dyn Sink>, Failed> {
+fn open_s3(s3: &S3, env: &Env) -> Result<Arc<dyn Sink>, BoxError> {
     let sink = S3Sink::new(s3.options(env, S3_TABLE)?);
     let sink = sink.map_err(|error| format!("{S3_TABLE} endpoint: {error}"))?;
     Ok(Arc::new(sink))
@@ -162,7 +162,7 @@ fn open_s3(s3: &S3, env: &Env) -> Result<Arc<dyn Sink>, Failed> {
 
 impl S3 {
     /// Resolves the paths of the table called `table` relative to `folder`.
-    pub(crate) fn place(&mut self, folder: &Path, table: &str) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path, table: &str) -> Result<(), BoxError> {
         place_file(folder, "access_key_id_file", &mut self.access_key_id_file)?;
         place_file(
             folder,
@@ -176,7 +176,7 @@ impl S3 {
     }
 
     /// Reads the files that the table called `table` names.
-    pub(crate) fn options(&self, env: &Env, table: &str) -> Result<S3Options, Failed> {
+    pub(crate) fn options(&self, env: &Env, table: &str) -> Result<S3Options, BoxError> {
         let endpoint = url(&self.endpoint);
         let access_key_id = read_secret(
             &self.access_key_id_file,
@@ -224,7 +224,7 @@ pub(crate) fn read_secret(path: &Path, setting: &'static str) -> Result<Secret<S
     Ok(Secret::new(text.to_owned()))
 }
 
-fn open_syslog(syslog: &Syslog) -> Result<SyslogSink, Failed> {
+fn open_syslog(syslog: &Syslog) -> Result<SyslogSink, BoxError> {
     let address = match (&syslog.address, &syslog.socket) {
         (Some(address), None) => {
             let invalid = |expected| format!("[delivery.syslog] address: expected {expected}");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use strongroom_http_client::{Exemption, Proxy, set_proxy};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config_paths::place_file;
 
 /// The `[proxy]` table.
@@ -34,21 +34,21 @@ pub(crate) struct ProxyArguments {
 }
 
 /// Sets the proxy of this process from a configuration. It reads no file.
-pub(crate) fn apply_table(table: Option<&Configured>) -> Result<(), Failed> {
+pub(crate) fn apply_table(table: Option<&Configured>) -> Result<(), BoxError> {
     set_proxy(table.map(Configured::open).transpose()?);
     Ok(())
 }
 
 impl Configured {
     /// Makes a relative path relative to `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         match &mut self.credentials_file {
             Some(file) => place_file(folder, "[proxy] credentials_file", file),
             None => Ok(()),
         }
     }
 
-    pub(crate) fn open(&self) -> Result<Proxy, Failed> {
+    pub(crate) fn open(&self) -> Result<Proxy, BoxError> {
         let exemptions = exemptions("[proxy] no_proxy", &self.no_proxy)?;
         Proxy::new(&self.url, self.credentials_file.clone(), exemptions)
             .map_err(|error| format!("[proxy] url: {error}").into())
@@ -57,8 +57,8 @@ impl Configured {
 
 impl ProxyArguments {
     /// Sets the proxy of this process.
-    pub(crate) fn apply(&self) -> Result<(), Failed> {
-        let open = |url: &str| -> Result<Proxy, Failed> {
+    pub(crate) fn apply(&self) -> Result<(), BoxError> {
+        let open = |url: &str| -> Result<Proxy, BoxError> {
             let exemptions = exemptions("--no-proxy", &self.no_proxy)?;
             let proxy = Proxy::new(url, self.proxy_credentials.clone(), exemptions)
                 .map_err(|error| format!("--proxy: {error}"))?;
@@ -70,7 +70,7 @@ impl ProxyArguments {
     }
 }
 
-fn exemptions(setting: &str, entries: &[String]) -> Result<Vec<Exemption>, Failed> {
+fn exemptions(setting: &str, entries: &[String]) -> Result<Vec<Exemption>, BoxError> {
     let parse = |entry: &String| {
         Exemption::parse(entry).ok_or_else(|| {
             format!("{setting}: {entry:?} is not a domain, an IP address or a CIDR block").into()

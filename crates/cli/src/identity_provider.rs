@@ -16,7 +16,7 @@ use strongroom_server::protocol::sign_in::SignIn;
 use crate::config_paths::place_file;
 use crate::delivery::read_secret;
 use crate::input::fields;
-use crate::{Failed, sign_in};
+use crate::{BoxError, sign_in};
 
 const REFRESH_SECONDS: RangeInclusive<u64> = 1..=86_400;
 const TOKEN_FILE: &str = "[[oidc]] token_file";
@@ -43,7 +43,7 @@ pub(crate) struct IdentityProvider {
 }
 
 /// Returns single sign-on with the provider that has an `[oidc.sign_in]` table, if any.
-pub(crate) fn sign_in_of(providers: &[IdentityProvider]) -> Result<Option<Arc<SignIn>>, Failed> {
+pub(crate) fn sign_in_of(providers: &[IdentityProvider]) -> Result<Option<Arc<SignIn>>, BoxError> {
     let mut tables = providers
         .iter()
         .filter_map(|provider| Some((provider, provider.sign_in.as_ref()?)));
@@ -63,7 +63,7 @@ pub(crate) fn sign_in_of(providers: &[IdentityProvider]) -> Result<Option<Arc<Si
 
 impl IdentityProvider {
     /// Resolves relative paths against `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         let secret = self
             .sign_in
             .as_mut()
@@ -82,7 +82,7 @@ impl IdentityProvider {
     }
 
     /// Refuses the settings that a provider with a key file would ignore.
-    pub(crate) fn check_offline(&self) -> Result<(), Failed> {
+    pub(crate) fn check_offline(&self) -> Result<(), BoxError> {
         let settings = [
             ("ca", self.ca.is_some()),
             ("token_file", self.token_file.is_some()),
@@ -103,7 +103,7 @@ impl IdentityProvider {
     }
 
     /// Checks the settings for fetching keys, and reads their files. Nothing is sent.
-    pub(crate) fn discovery(&self) -> Result<Discovery, Failed> {
+    pub(crate) fn discovery(&self) -> Result<Discovery, BoxError> {
         let seconds = self.refresh_seconds.unwrap_or(REFRESH_INTERVAL.as_secs());
         if !REFRESH_SECONDS.contains(&seconds) {
             let (least, most) = REFRESH_SECONDS.into_inner();
@@ -118,7 +118,7 @@ impl IdentityProvider {
         }))
     }
 
-    fn discovery_url(&self) -> Result<String, Failed> {
+    fn discovery_url(&self) -> Result<String, BoxError> {
         let nested = self
             .sign_in
             .as_ref()
@@ -143,7 +143,10 @@ impl IdentityProvider {
 }
 
 /// Checks the file now, and reads it again for each use: Kubernetes replaces a pod's token hourly.
-fn secret_reader(file: Option<&Path>, setting: &'static str) -> Result<Option<ReadSecret>, Failed> {
+fn secret_reader(
+    file: Option<&Path>,
+    setting: &'static str,
+) -> Result<Option<ReadSecret>, BoxError> {
     let Some(file) = file.map(Path::to_owned) else {
         return Ok(None);
     };

@@ -9,7 +9,7 @@ use strongroom_base::saved;
 use strongroom_core::identity::oidc::Providers;
 use strongroom_core::identity::oidc::discovery::Discovery;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::identity_provider::IdentityProvider;
 
 /// The longest file of an identity provider's keys.
@@ -27,7 +27,7 @@ enum Keys {
 
 impl KeySets {
     /// Reads all of them.
-    pub(crate) fn read(configured: Vec<IdentityProvider>) -> Result<Self, Failed> {
+    pub(crate) fn read(configured: Vec<IdentityProvider>) -> Result<Self, BoxError> {
         let read = configured.into_iter().map(|provider| {
             let keys = match &provider.keys {
                 Some(file) => read_keys(&provider, file)?,
@@ -40,11 +40,11 @@ impl KeySets {
             };
             Ok((provider, keys))
         });
-        read.collect::<Result<_, Failed>>().map(Self)
+        read.collect::<Result<_, BoxError>>().map(Self)
     }
 
     /// Whom the server trusts with these keys.
-    pub(crate) fn providers(&self) -> Result<Arc<Providers>, Failed> {
+    pub(crate) fn providers(&self) -> Result<Arc<Providers>, BoxError> {
         let mut providers = Providers::default();
         for (provider, keys) in &self.0 {
             add(&mut providers, provider, keys)?;
@@ -53,7 +53,7 @@ impl KeySets {
     }
 
     /// Reads all of them again. Those that cannot be used stay as they were, and the error names them.
-    pub(crate) fn renew(&mut self) -> Result<(), Failed> {
+    pub(crate) fn renew(&mut self) -> Result<(), BoxError> {
         let mut faults = Vec::new();
         for (provider, keys) in &mut self.0 {
             let Some(file) = &provider.keys else { continue };
@@ -78,7 +78,7 @@ impl KeySets {
     }
 }
 
-fn read_keys(provider: &IdentityProvider, file: &Path) -> Result<Keys, Failed> {
+fn read_keys(provider: &IdentityProvider, file: &Path) -> Result<Keys, BoxError> {
     provider
         .check_offline()
         .map_err(|error| fault(provider, &error))?;
@@ -90,7 +90,11 @@ fn read_keys(provider: &IdentityProvider, file: &Path) -> Result<Keys, Failed> {
     Ok(keys)
 }
 
-fn add(providers: &mut Providers, provider: &IdentityProvider, keys: &Keys) -> Result<(), Failed> {
+fn add(
+    providers: &mut Providers,
+    provider: &IdentityProvider,
+    keys: &Keys,
+) -> Result<(), BoxError> {
     let audiences = provider.audiences.clone();
     let added = match keys {
         Keys::File(set) => providers.add(&provider.issuer, audiences, set),
@@ -99,7 +103,7 @@ fn add(providers: &mut Providers, provider: &IdentityProvider, keys: &Keys) -> R
     added.map_err(|error| fault(provider, &error))
 }
 
-fn fault(provider: &IdentityProvider, reason: &dyn std::fmt::Display) -> Failed {
+fn fault(provider: &IdentityProvider, reason: &dyn std::fmt::Display) -> BoxError {
     let file = provider
         .keys
         .as_ref()

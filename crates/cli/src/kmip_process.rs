@@ -10,7 +10,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Child;
 use tokio::time::{sleep, timeout};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::server::LogFormat;
 
 /// The principal of the socket for the account of the credentials test/test.
@@ -30,7 +30,7 @@ pub(crate) struct KmipProcess {
 
 impl KmipProcess {
     /// Starts the gateway, and returns its address. It restarts there after each exit.
-    pub(crate) async fn start(mut self) -> Result<SocketAddr, Failed> {
+    pub(crate) async fn start(mut self) -> Result<SocketAddr, BoxError> {
         let child = self.spawn().await?;
         let address = self.address;
         strongroom_workers::spawn(async move {
@@ -41,7 +41,7 @@ impl KmipProcess {
         Ok(address)
     }
 
-    async fn supervise(&mut self, mut child: Child) -> Result<(), Failed> {
+    async fn supervise(&mut self, mut child: Child) -> Result<(), BoxError> {
         loop {
             // `wait` would close standard input, which tells the gateway to stop.
             let _input = child.stdin.take();
@@ -52,7 +52,7 @@ impl KmipProcess {
         }
     }
 
-    async fn spawn(&mut self) -> Result<Child, Failed> {
+    async fn spawn(&mut self) -> Result<Child, BoxError> {
         let (service, certificate, key) = (
             absolute(&self.service)?,
             absolute(&self.certificate)?,

@@ -15,7 +15,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use strongroom_aws::pem::{CERTIFICATE, encode};
 use strongroom_base::{Env, Secret, UnixMillis, hex, input};
 
-use crate::Failed;
+use crate::BoxError;
 
 pub(crate) const CA_KEY_FILE: &str = "ca.key";
 const CA_NAME_PREFIX: &str = "Strongroom CA ";
@@ -40,7 +40,7 @@ pub(crate) struct Authority {
 }
 
 impl Authority {
-    pub(crate) fn generate(env: &Env) -> Result<Self, Failed> {
+    pub(crate) fn generate(env: &Env) -> Result<Self, BoxError> {
         Ok(Self {
             // Browsers confuse CAs that have the same name.
             name: format!("{CA_NAME_PREFIX}{}", hex::encode(&env.random_bytes::<4>())),
@@ -53,7 +53,7 @@ impl Authority {
     }
 
     /// Returns a root certificate in PEM that can certify only `names` and their subdomains.
-    pub(crate) fn root(&self, env: &Env, names: &[String]) -> Result<String, Failed> {
+    pub(crate) fn root(&self, env: &Env, names: &[String]) -> Result<String, BoxError> {
         let mut root = parameters(env, &self.name, &[], CA_VALIDITY)?;
         root.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         root.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -71,7 +71,7 @@ impl Authority {
         env: &Env,
         names: &[String],
         key: &KeyPair,
-    ) -> Result<String, Failed> {
+    ) -> Result<String, BoxError> {
         let mut server = parameters(env, SERVER_NAME, names, SERVER_VALIDITY)?;
         server.is_ca = IsCa::ExplicitNoCa;
         server.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -104,7 +104,7 @@ pub(crate) fn parameters(
     subject: &str,
     names: &[String],
     validity: Duration,
-) -> Result<CertificateParams, Failed> {
+) -> Result<CertificateParams, BoxError> {
     let now = date_time_ymd(1970, 1, 1) + env.clock.now().since(UnixMillis(0));
     let mut parameters = CertificateParams::new(names)?;
     parameters

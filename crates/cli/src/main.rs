@@ -52,10 +52,10 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use mimalloc::MiMalloc;
-use strongroom_cli_common::{Failed, input, output};
+use strongroom_cli_common::{BoxError, input, output};
 use strongroom_commands::commands::Command as ClientCommand;
 use strongroom_commands::{
-    confirmation, customer, envelope, files, help, json, name_lookups, package, progress,
+    api_client, confirmation, envelope, files, help, json, name_lookups, package, progress,
     settings_file, table, uncopied,
 };
 use strongroom_hsm_cli as cloudhsm_cli;

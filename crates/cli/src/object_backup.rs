@@ -19,7 +19,7 @@ use strongroom_crypto::digest::Sha256;
 use strongroom_s3_gateway::store::folder::{FREE_BYTES_RESERVE, Snapshot};
 use strongroom_store::folder_of;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// The server's backup file in the directory.
 pub(crate) const SERVER: &str = "server";
@@ -42,8 +42,8 @@ pub(crate) fn has_parts(folder: &Path) -> bool {
 pub(crate) fn create<T>(
     folder: &Path,
     target: &Path,
-    back_up_server: impl FnOnce(&Path) -> Result<T, Failed>,
-) -> Result<(T, u64), Failed> {
+    back_up_server: impl FnOnce(&Path) -> Result<T, BoxError>,
+) -> Result<(T, u64), BoxError> {
     if target.symlink_metadata().is_ok() {
         return Err(format!(
             "{} already exists\n  name a new directory",
@@ -109,7 +109,7 @@ pub(crate) fn verify(backup: &Path) -> io::Result<u64> {
 }
 
 /// Fails unless `folder` is missing or empty.
-pub(crate) fn require_empty(folder: &Path) -> Result<(), Failed> {
+pub(crate) fn require_empty(folder: &Path) -> Result<(), BoxError> {
     let entries = match fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         entries => entries.map_err(at(folder))?,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use strongroom_admin::proof::from_hex;
 use strongroom_admin::socket::reply::{Answer, Slots};
-use strongroom_admin::socket::request::{self, Question, Request};
+use strongroom_admin::socket::request::{self, AdminRequest, Request};
 use strongroom_admin::socket::{Refusal, SOCKET_FILE, socket_path};
 use strongroom_base::access;
 use strongroom_http_client::uncopied;
@@ -17,10 +17,10 @@ use strongroom_key_protocol::slot::SlotStatus;
 use strongroom_key_protocol::wire::List;
 use strongroom_store::{Folder, FolderError, Kind};
 
-use crate::customer::Selected;
-pub(crate) use crate::customer::unexpected;
+use crate::api_client::Selected;
+pub(crate) use crate::api_client::unexpected;
 use crate::secret_source::Sources;
-use crate::{Failed, config, output, ownership, package};
+use crate::{BoxError, config, output, ownership, package};
 use default::DEFAULT;
 
 /// How often, and how long each time, a server is waited for that is starting: ten seconds in all.
@@ -89,7 +89,7 @@ impl Server {
     }
 
     /// The data folder.
-    pub(crate) fn data(&self) -> Result<PathBuf, Failed> {
+    pub(crate) fn data(&self) -> Result<PathBuf, BoxError> {
         if !self.is_named() {
             DEFAULT.announce()?;
         }
@@ -106,7 +106,7 @@ impl Server {
     }
 
     /// What `[seal]` of the configuration file names; nothing if no file was named.
-    pub(crate) fn unseal_sources(&self) -> Result<Sources, Failed> {
+    pub(crate) fn unseal_sources(&self) -> Result<Sources, BoxError> {
         match self.config() {
             Some(path) => config::read(path)?.unseal_sources(),
             None => Ok(Sources::default()),
@@ -114,7 +114,7 @@ impl Server {
     }
 
     /// The slots of the server's seal.
-    pub(crate) fn slots(&self) -> Result<Vec<SlotStatus>, Failed> {
+    pub(crate) fn slots(&self) -> Result<Vec<SlotStatus>, BoxError> {
         let Slots { slots } = self.ask(request::ListSlots {})?;
         let List(slots) = from_hex(&slots).ok_or_else(unexpected)?;
         Ok(slots)
@@ -129,7 +129,7 @@ impl Server {
     }
 
     /// Asks the server. A refusal is an error.
-    pub(crate) fn ask<R: Request>(&self, request: R) -> Result<R::Reply, Failed> {
+    pub(crate) fn ask<R: Request>(&self, request: R) -> Result<R::Reply, BoxError> {
         self.connect()?.ask(request)
     }
 
@@ -138,21 +138,21 @@ impl Server {
         &self,
         request: R,
         timeout: Option<Duration>,
-    ) -> Result<R::Reply, Failed> {
+    ) -> Result<R::Reply, BoxError> {
         let mut conversation = self.connect()?;
         conversation.0.get_ref().set_read_timeout(timeout)?;
         conversation.ask(request)
     }
 
     /// Begins a conversation of several questions.
-    pub(crate) fn connect(&self) -> Result<Conversation, Failed> {
+    pub(crate) fn connect(&self) -> Result<Conversation, BoxError> {
         let data = self.data()?;
         crate::confirmation::name_server(&format!("that of {}", data.display()));
         open(&data)?.map_err(|error| self.no_answer(&data, &error))
     }
 
     /// The same with a server that may still be starting.
-    pub(crate) async fn connect_when_started(&self) -> Result<Conversation, Failed> {
+    pub(crate) async fn connect_when_started(&self) -> Result<Conversation, BoxError> {
         let data = self.data()?;
         let mut looks = 0;
         loop {
@@ -173,7 +173,7 @@ impl Server {
         }
     }
 
-    fn no_answer(&self, data: &Path, error: &io::Error) -> Failed {
+    fn no_answer(&self, data: &Path, error: &io::Error) -> BoxError {
         let cause = match error.kind() {
             ErrorKind::NotFound | ErrorKind::ConnectionRefused => self.why_absent(data),
             _ => access::explain(&data.join(SOCKET_FILE), error),
@@ -272,24 +272,30 @@ pub(crate) struct Conversation(BufReader<UnixStream>);
 
 impl Conversation {
     /// Asks the server. A refusal is an error.
-    pub(crate) fn ask<R: Request>(&mut self, request: R) -> Result<R::Reply, Failed> {
+    pub(crate) fn ask<R: Request>(&mut self, request: R) -> Result<R::Reply, BoxError> {
         Ok(self.try_ask(request)??)
     }
 
     /// As [`Conversation::ask`], but tells a refusal from a lost reply, after which nobody knows
     /// what the server did.
-    pub(crate) fn try_ask<R: Request>(&mut self, request: R) -> Result<Outcome<R::Reply>, Failed> {
+    pub(crate) fn try_ask<R: Request>(
+        &mut self,
+        request: R,
+    ) -> Result<Outcome<R::Reply>, BoxError> {
         let question = request.into();
         let answer = self.exchange(&question)?;
         // A resumed server reports its missing copy itself, and has revoked nothing.
-        let resumes = matches!(question, Question::Resume(_) | Question::ResumeKeeping(_));
+        let resumes = matches!(
+            question,
+            AdminRequest::Resume(_) | AdminRequest::ResumeKeeping(_)
+        );
         if matches!(answer, Answer::Uncopied { .. }) && !resumes {
             uncopied::note();
         }
         Ok(answer.into_reply())
     }
 
-    fn exchange(&mut self, question: &Question) -> Result<Answer, Failed> {
+    fn exchange(&mut self, question: &AdminRequest) -> Result<Answer, BoxError> {
         let Self(stream) = self;
         let mut line = serde_json::to_vec(question)?;
         line.push(b'\n');

@@ -10,7 +10,7 @@ use strongroom_base::access::{nearest_visible, user_name};
 use strongroom_core::domain::SEAL_FILE;
 use strongroom_store::folder_of;
 
-use crate::{Failed, ownership, package, server};
+use crate::{BoxError, ownership, package, server};
 
 /// The user and group IDs of the server, unless it runs as the caller.
 #[derive(Clone, Copy)]
@@ -18,7 +18,7 @@ pub(crate) struct Owner(Option<(u32, u32)>);
 
 impl Owner {
     /// Root acts for the owner of the folder above `data`. Other callers act for themselves.
-    pub(crate) fn of(data: &Path) -> Result<Self, Failed> {
+    pub(crate) fn of(data: &Path) -> Result<Self, BoxError> {
         let parent = folder_of(data);
         let metadata = parent.metadata().map_err(|error| {
             let parent = parent.display();
@@ -57,13 +57,13 @@ impl Owner {
     /// processes that it starts inherit, so the calling thread remains root.
     pub(crate) fn run<T: Send>(
         self,
-        work: impl FnOnce() -> Result<T, Failed> + Send,
-    ) -> Result<T, Failed> {
+        work: impl FnOnce() -> Result<T, BoxError> + Send,
+    ) -> Result<T, BoxError> {
         let Some((uid, gid)) = self.0 else {
             return work();
         };
         std::thread::scope(|scope| {
-            let thread = scope.spawn(move || -> Result<T, Failed> {
+            let thread = scope.spawn(move || -> Result<T, BoxError> {
                 become_user(uid, gid).map_err(|error| {
                     format!("cannot act as user {uid} ({error}); run this command as that user")
                 })?;

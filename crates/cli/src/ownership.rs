@@ -13,7 +13,7 @@ use strongroom_base::access::{self, user_name};
 use strongroom_store::LOST_AND_FOUND;
 
 use crate::operator::quoted;
-use crate::{Failed, output, package};
+use crate::{BoxError, output, package};
 
 /// How many files of a folder are examined.
 const FILES_MAX: usize = 256;
@@ -35,7 +35,7 @@ pub(crate) const GATEWAY: Service = Service {
 };
 
 /// Fails if root is about to write among the files of a `service` that runs as another user.
-pub(crate) fn refuse_root(folder: &Path, service: &Service) -> Result<(), Failed> {
+pub(crate) fn refuse_root(folder: &Path, service: &Service) -> Result<(), BoxError> {
     let Some(owner) = other_user(folder, service) else {
         return Ok(());
     };

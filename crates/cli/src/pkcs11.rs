@@ -10,7 +10,7 @@ use strongroom_service_cloudhsm::hsm_hosting::{DEVELOPMENT, DevelopmentHsm, Host
 use strongroom_store::Folder;
 
 use self::library::Library;
-use crate::Failed;
+use crate::BoxError;
 use crate::operator;
 
 /// The shell script with the environment variables.
@@ -34,7 +34,7 @@ pub(crate) fn hosting(folder: PathBuf, socket: PathBuf) -> Hosting {
 }
 
 /// Writes the configuration and shell script for the HSM at `socket` to `folder`.
-pub(crate) fn write_files(folder: &Folder, socket: &Path) -> Result<(), Failed> {
+pub(crate) fn write_files(folder: &Folder, socket: &Path) -> Result<(), BoxError> {
     // No key is pinned: anyone who can create a socket there can already read this server's keys.
     let socket = toml::Value::from(socket.to_string_lossy().into_owned());
     let configuration = format!("[[cluster]]\nname = \"{DEVELOPMENT}\"\nsocket = {socket}\n");
@@ -49,7 +49,7 @@ pub(crate) fn write_files(folder: &Folder, socket: &Path) -> Result<(), Failed> 
 }
 
 /// Returns the shell exports for PKCS#11 programs, with instructions if the library is missing.
-pub(crate) fn variables(data: &Path) -> Result<String, Failed> {
+pub(crate) fn variables(data: &Path) -> Result<String, BoxError> {
     let library = Library::find();
     let exports = exports(data, &library)?;
     Ok(match library.advice {
@@ -58,7 +58,7 @@ pub(crate) fn variables(data: &Path) -> Result<String, Failed> {
     })
 }
 
-fn exports(data: &Path, library: &Library) -> Result<String, Failed> {
+fn exports(data: &Path, library: &Library) -> Result<String, BoxError> {
     let configuration = operator::quoted(&std::path::absolute(data)?.join(CONFIGURATION_FILE));
     let mut text = format!("export STRONGROOM_PKCS11={configuration}\n");
     if let Some(path) = library.path.as_deref().map(operator::quoted) {

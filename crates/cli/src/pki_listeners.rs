@@ -9,7 +9,7 @@ use strongroom_server::http::PkiListeners;
 use tokio::net::TcpListener;
 
 use crate::input::{self, fields};
-use crate::{Failed, base_url, server};
+use crate::{BoxError, base_url, server};
 
 /// The `[crl]` table.
 #[derive(Deserialize)]
@@ -69,7 +69,7 @@ impl Listen {
         &self,
         scheme: &str,
         settings: &mut Settings,
-    ) -> Result<(PkiListeners, Addresses), Failed> {
+    ) -> Result<(PkiListeners, Addresses), BoxError> {
         let (crl, acme) = (bind(self.crl).await?, bind(self.acme).await?);
         let addresses = Addresses {
             crl: crl.as_ref().map(TcpListener::local_addr).transpose()?,
@@ -104,7 +104,7 @@ impl Addresses {
     }
 }
 
-async fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListener>, Failed> {
+async fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListener>, BoxError> {
     match address {
         Some(address) => Ok(Some(server::bind(address).await?)),
         None => Ok(None),

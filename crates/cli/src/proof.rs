@@ -16,7 +16,7 @@ use strongroom_key_protocol::wire::List;
 use crate::commands::dev::KEY_FILE;
 use crate::operator::{Outcome, Server, unexpected};
 use crate::unseal_secret::Kind;
-use crate::{Failed, output, server, terminal};
+use crate::{BoxError, output, server, terminal};
 
 /// A recovery that the server has not refused.
 pub(crate) enum Recovery {
@@ -39,7 +39,7 @@ impl Prover {
         server: &Server,
         slots: &[SlotStatus],
         file: Option<&Path>,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         server::forbid_dumps()?;
         let file = terminal::unless_terminal(file);
         let current = if slots.iter().any(|it| it.info.kind == SealKind::KeyFile) {
@@ -81,8 +81,8 @@ impl Prover {
         &mut self,
         server: &Server,
         subject: Subject<'_>,
-        mut send: impl FnMut(String) -> Result<Outcome<T>, Failed>,
-    ) -> Result<Outcome<T>, Failed> {
+        mut send: impl FnMut(String) -> Result<Outcome<T>, BoxError>,
+    ) -> Result<Outcome<T>, BoxError> {
         self.until_enough(|secrets| {
             let Challenge { challenge } = server.ask(request::NewChallenge {})?;
             let challenge = from_hex(&challenge).ok_or_else(unexpected)?;
@@ -98,7 +98,7 @@ impl Prover {
         server: &Server,
         subject: Subject<'_>,
         request: &str,
-    ) -> Result<Recovery, Failed> {
+    ) -> Result<Recovery, BoxError> {
         let outcome = self.prove(server, subject, |proof| {
             let (request, proof) = (request.to_owned(), Some(proof));
             let outcome = server
@@ -120,8 +120,8 @@ impl Prover {
     /// Repeats `attempt` with one more share each time, until the server has enough.
     pub(crate) fn until_enough<T>(
         &mut self,
-        mut attempt: impl FnMut(&Secrets) -> Result<Outcome<T>, Failed>,
-    ) -> Result<Outcome<T>, Failed> {
+        mut attempt: impl FnMut(&Secrets) -> Result<Outcome<T>, BoxError>,
+    ) -> Result<Outcome<T>, BoxError> {
         loop {
             if self.secrets.current.0.len() > SECRETS_MAX {
                 return Err(format!("give at most {SECRETS_MAX} shares").into());
@@ -137,7 +137,7 @@ impl Prover {
 }
 
 /// Asks again after a typing error, so that earlier holders need not repeat their shares.
-pub(crate) fn ask_for_share() -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+pub(crate) fn ask_for_share() -> Result<Vec<Secret<Vec<u8>>>, BoxError> {
     loop {
         let text = terminal::unseal_secret(Kind::Shares, None)?;
         match Kind::Shares.parts(text.expose(), None) {

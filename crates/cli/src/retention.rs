@@ -6,7 +6,7 @@ use strongroom_audit::retention::Retention;
 use strongroom_aws::time::typed;
 use strongroom_base::input;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::input::fields::Scalar;
 
 #[derive(clap::Args)]
@@ -32,7 +32,7 @@ impl RetentionArguments {
 pub(crate) fn configured(
     max_age: Option<&Scalar>,
     max_bytes: Option<&Scalar>,
-) -> Result<Retention, Failed> {
+) -> Result<Retention, BoxError> {
     let max_age = max_age.map(|Scalar(text)| age(text)).transpose();
     let max_bytes = max_bytes.map(|Scalar(text)| bytes(text)).transpose();
     Ok(Retention {

@@ -9,7 +9,7 @@ use strongroom_base::Secret;
 use strongroom_core::unsealed::{FunctionOptions, RotationFunctions};
 use strongroom_http_client::{Endpoint, roots};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config_paths::place_file;
 use crate::delivery::read_secret;
 use crate::input::{self, fields};
@@ -45,7 +45,7 @@ pub(crate) struct RotationArguments {
 
 impl RotationArguments {
     /// Returns the functions on the command line.
-    pub(crate) fn open(&self) -> Result<Arc<RotationFunctions>, Failed> {
+    pub(crate) fn open(&self) -> Result<Arc<RotationFunctions>, BoxError> {
         let mut functions = self.rotation.clone();
         for function in &mut functions {
             function.token_file.clone_from(&self.rotation_token_file);
@@ -56,7 +56,7 @@ impl RotationArguments {
 
 impl Function {
     /// Resolves relative paths against `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         if let Some(file) = &mut self.token_file {
             place_file(folder, "[[rotation]] token_file", file)?;
         }
@@ -66,7 +66,7 @@ impl Function {
         Ok(())
     }
 
-    fn options(&self) -> Result<FunctionOptions, Failed> {
+    fn options(&self) -> Result<FunctionOptions, BoxError> {
         let uri = input::url(&self.url)?;
         if uri
             .authority()
@@ -98,7 +98,7 @@ impl Function {
 }
 
 /// Checks the functions and reads their files. Nothing is sent.
-pub(crate) fn open(configured: &[Function]) -> Result<Arc<RotationFunctions>, Failed> {
+pub(crate) fn open(configured: &[Function]) -> Result<Arc<RotationFunctions>, BoxError> {
     let mut functions = RotationFunctions::default();
     for one in configured {
         let added = one

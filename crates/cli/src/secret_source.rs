@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::{FileFault, Secret};
 
 use crate::input::fields;
-use crate::{Failed, config_paths, unseal_secret};
+use crate::{BoxError, config_paths, unseal_secret};
 use hardware::{Hardware, Token, Tpm};
 use kms::Kms;
 
@@ -59,7 +59,7 @@ impl Sources {
     }
 
     /// Reads the files of the source. Only the service itself gets a systemd credential.
-    pub(crate) fn check_files(&self) -> Result<(), Failed> {
+    pub(crate) fn check_files(&self) -> Result<(), BoxError> {
         match &self.secret {
             Some(Source::File(path)) => Ok(read_file(path).map(drop)?),
             Some(Source::Kms(kms)) => kms.check_files(),
@@ -78,7 +78,7 @@ pub(crate) enum Source {
 
 impl Configured {
     /// Makes relative paths relative to `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         if let Some(file) = &mut self.file {
             config_paths::place_file(folder, "[seal] file", file)?;
         }
@@ -97,7 +97,7 @@ impl Configured {
     }
 
     /// Those that are configured.
-    pub(crate) fn sources(&self) -> Result<Sources, Failed> {
+    pub(crate) fn sources(&self) -> Result<Sources, BoxError> {
         let hardware = Hardware {
             tpm: self.tpm.clone(),
             token: self.pkcs11.clone(),
@@ -137,7 +137,7 @@ impl Source {
     }
 
     /// The secret that unseals `domain`, whose data are in the folder `data`.
-    async fn read(&self, data: &Path, domain: &str) -> Result<Secret<String>, Failed> {
+    async fn read(&self, data: &Path, domain: &str) -> Result<Secret<String>, BoxError> {
         match self {
             Self::Credential(name) => read_credential(name),
             Self::File(path) => Ok(read_file(path)?),
@@ -152,7 +152,7 @@ fn credential_path(name: &str) -> Option<PathBuf> {
     Some(Path::new(&folder).join(name))
 }
 
-fn read_credential(name: &str) -> Result<Secret<String>, Failed> {
+fn read_credential(name: &str) -> Result<Secret<String>, BoxError> {
     let path = credential_path(name).ok_or(
         "systemd provided no credentials; add LoadCredentialEncrypted= or LoadCredential= to the \
          service unit",

@@ -14,7 +14,7 @@ use strongroom_core::keys::chosen::Material;
 use strongroom_server::development::seeds::{KeyName, Seed};
 
 use crate::documents::Lines;
-use crate::{Failed, documents};
+use crate::{BoxError, documents};
 
 const SEED_BYTES_MAX: u64 = 4 * 1024 * 1024;
 const DEFAULT_ACCOUNT: &str = "000000000000";
@@ -37,7 +37,7 @@ pub(crate) struct SeedArguments {
 }
 
 /// Reads the seed that the arguments name, if they name one.
-pub(crate) fn read(arguments: &SeedArguments) -> Result<Option<Seed>, Failed> {
+pub(crate) fn read(arguments: &SeedArguments) -> Result<Option<Seed>, BoxError> {
     let Some(path) = &arguments.seed else {
         warn_of_unused_options(arguments);
         return Ok(None);
@@ -74,7 +74,7 @@ fn told(fault: &FileFault) -> String {
     format!("the seed {fault}")
 }
 
-fn refuse_doubles(seed: &Seed) -> Result<(), Failed> {
+fn refuse_doubles(seed: &Seed) -> Result<(), BoxError> {
     let mut secrets = HashSet::new();
     for secret in &seed.secrets {
         if !secrets.insert((secret.account, &secret.region, &secret.name)) {

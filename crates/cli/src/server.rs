@@ -30,7 +30,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::xks_proxy::XksProxy;
-use crate::{Failed, console, log_filter, pki_listeners, ports, supervision};
+use crate::{BoxError, console, log_filter, pki_listeners, ports, supervision};
 
 /// How long a start waits for auto-unseal, and then for a node's lease.
 const START_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -106,7 +106,7 @@ pub(crate) fn metrics_told(addresses: Addresses) -> String {
 }
 
 /// Runs `work` on a runtime of its own.
-pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failed>>) -> Result<T, Failed> {
+pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?
@@ -143,8 +143,8 @@ pub(crate) async fn run(
     listen: Listen,
     mut options: Options,
     stop: impl Future<Output = ()> + Send,
-    ready: impl FnOnce(Addresses, &Arc<Server>) -> Result<(), Failed>,
-) -> Result<(), Failed> {
+    ready: impl FnOnce(Addresses, &Arc<Server>) -> Result<(), BoxError>,
+) -> Result<(), BoxError> {
     let listener = bind(listen.address).await?;
     let metrics = match listen.metrics {
         Some(address) => Some(bind(address).await?),
@@ -285,13 +285,12 @@ async fn wait_briefly(is_done: impl Fn() -> bool) {
 }
 
 /// Fails only for an address that was configured: 127.0.0.1 may not exist, as on an IPv6-only host.
-async fn bind_console(address: Option<SocketAddr>) -> Result<Option<TcpListener>, Failed> {
+async fn bind_console(address: Option<SocketAddr>) -> Result<Option<TcpListener>, BoxError> {
     if let Some(address) = address {
         return bind(address).await.map(Some);
     }
     let bound = bind(console::DEFAULT_ADDRESS.into()).await;
-    let warn =
-        |error: &Failed| tracing::warn!(%error, "cannot start the web console; set --console ADDR");
+    let warn = |error: &BoxError| tracing::warn!(%error, "cannot start the web console; set --console ADDR");
     Ok(bound.inspect_err(warn).ok())
 }
 
@@ -299,7 +298,7 @@ async fn bind_console(address: Option<SocketAddr>) -> Result<Option<TcpListener>
 fn bind_sockets(
     server: &Arc<Server>,
     services: &[(String, PathBuf)],
-) -> Result<Vec<service_sockets::ServiceSocket>, Failed> {
+) -> Result<Vec<service_sockets::ServiceSocket>, BoxError> {
     let operators = socket::bind(server)?;
     strongroom_workers::spawn(socket::serve(Arc::clone(server), operators));
     let mut sockets = service_sockets::bind_all(services)?;
@@ -335,7 +334,7 @@ pub(crate) fn told_to_end() -> std::io::Result<impl Future<Output = ()>> {
 }
 
 /// The roots of attestation documents in the PEM file at `path`, AWS's root without one.
-pub(crate) fn attestation_roots(path: Option<&Path>) -> Result<Arc<TrustRoots>, Failed> {
+pub(crate) fn attestation_roots(path: Option<&Path>) -> Result<Arc<TrustRoots>, BoxError> {
     let Some(path) = path else {
         return Ok(Arc::new(TrustRoots::aws_nitro()));
     };
@@ -346,7 +345,7 @@ pub(crate) fn attestation_roots(path: Option<&Path>) -> Result<Arc<TrustRoots>, 
     Ok(Arc::new(roots))
 }
 
-pub(crate) async fn bind(address: SocketAddr) -> Result<TcpListener, Failed> {
+pub(crate) async fn bind(address: SocketAddr) -> Result<TcpListener, BoxError> {
     let bound = TcpListener::bind(address).await.and_then(|listener| {
         // The default backlog of 128 drops connections in a burst. Linux caps this at `somaxconn`.
         rustix::net::listen(&listener, i32::MAX)?;

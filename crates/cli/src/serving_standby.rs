@@ -9,7 +9,7 @@ use strongroom_base::input::trim;
 use strongroom_core::storage::following::ServingOptions;
 
 use crate::input::fields::Scalar;
-use crate::{Failed, webhooks};
+use crate::{BoxError, webhooks};
 
 /// From the end of one working day to the start of the next.
 const AGE_DEFAULT: Duration = Duration::from_secs(16 * 60 * 60);
@@ -29,7 +29,7 @@ pub(crate) struct Configured {
 
 impl Configured {
     /// Returns the settings, unless the standby does not serve.
-    pub(crate) fn open(&self) -> Result<Option<ServingOptions>, Failed> {
+    pub(crate) fn open(&self) -> Result<Option<ServingOptions>, BoxError> {
         let max_age = match &self.max_age {
             Some(Scalar(text)) => typed::duration(text)
                 .filter(|age| *age >= AGE_MIN)

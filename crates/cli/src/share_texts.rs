@@ -6,12 +6,12 @@ use strongroom_base::Secret;
 use strongroom_commands::Masking;
 use strongroom_key_process::share::UnsealShare;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// More than the most shares and an access key take as text.
 const SECRETS_BYTES_MAX: usize = 64 * 1024;
 
-pub(crate) fn share_text(share: &Secret<Vec<u8>>) -> Result<Secret<String>, Failed> {
+pub(crate) fn share_text(share: &Secret<Vec<u8>>) -> Result<Secret<String>, BoxError> {
     let share = UnsealShare::from_bytes(share.expose());
     Ok(share
         .map_err(|_| "the key process returned an invalid share")?
@@ -19,7 +19,7 @@ pub(crate) fn share_text(share: &Secret<Vec<u8>>) -> Result<Secret<String>, Fail
 }
 
 /// Hides new shares in the log of a job.
-pub(crate) fn hide_shares(masking: &Masking, shares: &[Secret<Vec<u8>>]) -> Result<(), Failed> {
+pub(crate) fn hide_shares(masking: &Masking, shares: &[Secret<Vec<u8>>]) -> Result<(), BoxError> {
     if shares.is_empty() {
         return Ok(());
     }
@@ -28,7 +28,7 @@ pub(crate) fn hide_shares(masking: &Masking, shares: &[Secret<Vec<u8>>]) -> Resu
 }
 
 /// Returns new shares under their heading, or an empty text if there are none.
-pub(crate) fn shares_text(shares: &[Secret<Vec<u8>>]) -> Result<Secret<String>, Failed> {
+pub(crate) fn shares_text(shares: &[Secret<Vec<u8>>]) -> Result<Secret<String>, BoxError> {
     // There is room for all of it: growing would leave copies.
     let mut secrets = Secret::new(String::with_capacity(SECRETS_BYTES_MAX));
     let text = secrets.expose_mut();

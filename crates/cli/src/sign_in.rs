@@ -8,7 +8,7 @@ use serde::Deserialize;
 use strongroom_aws::strongroom::sign_in::{self, Settings};
 use strongroom_base::id::AccountId;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::input::fields;
 
 const ROLES_MAX: usize = 100;
@@ -46,7 +46,7 @@ impl Configured {
         issuer: &str,
         audiences: &[String],
         discovery_url: String,
-    ) -> Result<Settings, Failed> {
+    ) -> Result<Settings, BoxError> {
         if !audiences.contains(&self.client_id) {
             return Err("add client_id to the audiences of its [[oidc]] table".into());
         }
@@ -80,7 +80,7 @@ impl Configured {
 }
 
 impl Role {
-    fn check(&self) -> Result<sign_in::Role, Failed> {
+    fn check(&self) -> Result<sign_in::Role, BoxError> {
         let arn = &self.arn;
         let parts: Vec<&str> = arn.splitn(6, ':').collect();
         let is_role = matches!(

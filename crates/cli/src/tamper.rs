@@ -11,7 +11,7 @@ use strongroom_server::server::sensor::{Reading, Sensor};
 use strongroom_server::server::tamper::{SlotDestruction, TamperOptions};
 use strongroom_store::folder_of;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config_paths::place_file;
 use crate::secret_source::hardware::Stored;
 use crate::secret_source::{Sources, UNSEAL_FILE, kms};
@@ -33,7 +33,7 @@ pub(crate) struct Configured {
 
 impl Configured {
     /// Makes relative paths relative to `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         if !(1..=SENSORS_MAX).contains(&self.sensors.len()) {
             return Err(format!("[tamper] sensors must list 1 to {SENSORS_MAX} files").into());
         }
@@ -43,7 +43,7 @@ impl Configured {
     }
 
     /// Refuses a source that would outlast the destruction of the slots.
-    pub(crate) fn check_sources(&self, sources: &Sources) -> Result<(), Failed> {
+    pub(crate) fn check_sources(&self, sources: &Sources) -> Result<(), BoxError> {
         match &sources.secret {
             Some(source) if self.destroy_slots => Err(format!(
                 "[tamper] destroy_slots: [seal] takes a passphrase or shares from {}, which an \
@@ -85,7 +85,7 @@ impl Configured {
     }
 
     /// Reads each sensor, and describes those that are not quiet.
-    pub(crate) async fn warnings(&self) -> Result<Vec<String>, Failed> {
+    pub(crate) async fn warnings(&self) -> Result<Vec<String>, BoxError> {
         let (clock, mut warnings) = (Env::system().clock, Vec::new());
         for path in &self.sensors {
             let problem = match Sensor::watch(path, &clock, |_| {})?.read_now().await {

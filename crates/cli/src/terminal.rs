@@ -11,10 +11,10 @@ pub(crate) use strongroom_cli_common::terminal::{
 use strongroom_key_process::keys::seal::{PASSPHRASE_LENGTH_MAX, PASSPHRASE_LENGTH_MIN};
 
 use crate::unseal_secret::{self, Kind, shares};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// Reads a passphrase or shares from `file`, or asks for them.
-pub(crate) fn unseal_secret(kind: Kind, file: Option<&Path>) -> Result<Secret<String>, Failed> {
+pub(crate) fn unseal_secret(kind: Kind, file: Option<&Path>) -> Result<Secret<String>, BoxError> {
     match (kind, unless_terminal(file)) {
         (Kind::Shares, None) => ask(kind.prompt(), read_shares),
         (Kind::Either, None) => ask(kind.prompt(), read_line_or_shares),
@@ -23,7 +23,10 @@ pub(crate) fn unseal_secret(kind: Kind, file: Option<&Path>) -> Result<Secret<St
 }
 
 /// Reads a new passphrase from `file`, or asks for it twice.
-pub(crate) fn new_passphrase(prompt: &str, file: Option<&Path>) -> Result<Secret<String>, Failed> {
+pub(crate) fn new_passphrase(
+    prompt: &str,
+    file: Option<&Path>,
+) -> Result<Secret<String>, BoxError> {
     let file = unless_terminal(file);
     loop {
         let first = secret(prompt, file)?;
@@ -41,7 +44,7 @@ pub(crate) fn new_passphrase(prompt: &str, file: Option<&Path>) -> Result<Secret
 }
 
 /// Prints `fault` if a person can correct the secret at the next prompt, and otherwise returns it.
-pub(crate) fn ask_again(fault: Failed, file: Option<&Path>) -> Result<(), Failed> {
+pub(crate) fn ask_again(fault: BoxError, file: Option<&Path>) -> Result<(), BoxError> {
     if unless_terminal(file).is_some() || !std::io::stdin().is_terminal() {
         return Err(fault);
     }
@@ -49,7 +52,7 @@ pub(crate) fn ask_again(fault: Failed, file: Option<&Path>) -> Result<(), Failed
     Ok(())
 }
 
-fn check_passphrase(passphrase: &str) -> Result<(), Failed> {
+fn check_passphrase(passphrase: &str) -> Result<(), BoxError> {
     if unseal_secret::is_fragile(passphrase) {
         return Err(
             "a passphrase must be one line with no white space except plain spaces between words, \
@@ -66,7 +69,7 @@ fn check_passphrase(passphrase: &str) -> Result<(), Failed> {
     Ok(())
 }
 
-fn read_line_or_shares() -> Result<Secret<String>, Failed> {
+fn read_line_or_shares() -> Result<Secret<String>, BoxError> {
     let has_share = shares::has_prefix(std::io::stdin().lock().fill_buf()?);
     match has_share {
         true => read_shares(),
@@ -75,7 +78,7 @@ fn read_line_or_shares() -> Result<Secret<String>, Failed> {
 }
 
 /// Reads until the shares are complete and no further input is waiting.
-fn read_shares() -> Result<Secret<String>, Failed> {
+fn read_shares() -> Result<Secret<String>, BoxError> {
     let stdin = std::io::stdin();
     // UTF-16 needs two bytes per character.
     let mut input = stdin.lock().take(2 * SECRET_BYTES_MAX + 4);

@@ -12,7 +12,7 @@ use strongroom_base::input::account_id;
 use strongroom_core::unsealed::TokenSocket;
 use strongroom_token_api::seal::DEFAULT_SOCKET;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config_paths::place_file;
 use crate::input::{self, fields};
 
@@ -47,11 +47,11 @@ impl Token {
     }
 
     /// Resolves a relative path against `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         place_file(folder, "[[token]] socket", &mut self.socket)
     }
 
-    fn check(&self) -> Result<TokenSocket, Failed> {
+    fn check(&self) -> Result<TokenSocket, BoxError> {
         let id = Json::String(self.cluster_id.as_str().into());
         if shape::decode_json::<CloudHsmClusterIdType>(&id).is_err() {
             return Err(
@@ -72,7 +72,7 @@ impl Token {
 }
 
 /// Checks the tokens. Nothing is sent: the server starts and serves other keys without them.
-pub(crate) fn open(configured: &[Token]) -> Result<Arc<[TokenSocket]>, Failed> {
+pub(crate) fn open(configured: &[Token]) -> Result<Arc<[TokenSocket]>, BoxError> {
     if configured.len() > TOKENS_MAX {
         return Err(format!("there are more than {TOKENS_MAX} tokens; remove some").into());
     }

@@ -11,7 +11,7 @@ use strongroom_key_process::share::UnsealShare;
 use strongroom_key_protocol::slot::SlotStatus;
 use strongroom_key_protocol::status::SealKind;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// What some editors write before a text.
 const BYTE_ORDER_MARK: char = '\u{feff}';
@@ -65,7 +65,7 @@ impl Kind {
         self,
         text: &str,
         file: Option<&Path>,
-    ) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+    ) -> Result<Vec<Secret<Vec<u8>>>, BoxError> {
         match self.of_text(text) {
             Self::Passphrase | Self::Either => Ok(passphrase_candidates(text)),
             Self::Shares => match (shares::parse(text), file) {

@@ -22,7 +22,7 @@ use strongroom_service_notifications::mail::{MailUrl, Relay};
 use strongroom_service_notifications::template::{Template, ready_for, ready_names};
 use strongroom_service_notifications::{Automation, Rule, Scope, Subscription, check_limits};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config_paths::place_file;
 use crate::delivery::read_secret;
 use crate::input::{self, fields};
@@ -104,7 +104,7 @@ impl Webhook {
     }
 
     /// Resolves relative paths against `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         place_all(
             folder,
             [
@@ -134,7 +134,7 @@ impl Webhook {
     }
 
     /// Returns the remedy for a receiver that has rejected the body of a request.
-    pub(crate) fn body_remedy(&self) -> Result<String, Failed> {
+    pub(crate) fn body_remedy(&self) -> Result<String, BoxError> {
         let ready = match self.options()?.receiver {
             Receiver::Http(endpoint, target) => template_for(&endpoint, &target),
             Receiver::Mail(_) => None,
@@ -154,7 +154,7 @@ impl Webhook {
         })
     }
 
-    fn options(&self) -> Result<WebhookOptions, Failed> {
+    fn options(&self) -> Result<WebhookOptions, BoxError> {
         let url = read_url(self.url.as_deref(), self.url_file.as_deref())?;
         let token = self.token_file.as_deref();
         let token = token.map(|file| read_secret(file, "the token file"));
@@ -180,7 +180,7 @@ impl Webhook {
         })
     }
 
-    fn subscription(&self, webhooks: &Webhooks) -> Result<Subscription, Failed> {
+    fn subscription(&self, webhooks: &Webhooks) -> Result<Subscription, BoxError> {
         let scope = match self.scope {
             Audience::Server => Scope::Server,
             Audience::Account => Scope::Account(
@@ -208,14 +208,14 @@ impl Webhook {
         })
     }
 
-    fn fault(&self, error: &Failed) -> Failed {
+    fn fault(&self, error: &BoxError) -> BoxError {
         format!("webhook {:?}: {error}", self.topic).into()
     }
 }
 
 impl HeartbeatTable {
     /// Resolves relative paths against `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         place_all(
             folder,
             [
@@ -226,7 +226,7 @@ impl HeartbeatTable {
     }
 
     /// Checks the table and reads its files. Nothing is sent.
-    pub(crate) fn open(&self) -> Result<Heartbeat, Failed> {
+    pub(crate) fn open(&self) -> Result<Heartbeat, BoxError> {
         let seconds = self.interval_seconds.unwrap_or(HEARTBEAT_SECONDS);
         if !(1..=HEARTBEAT_SECONDS_MAX).contains(&seconds) {
             return Err(format!(
@@ -246,7 +246,7 @@ impl HeartbeatTable {
 }
 
 /// Checks the webhooks and reads their files. Nothing is sent.
-pub(crate) fn open(configured: &[Webhook]) -> Result<Arc<Webhooks>, Failed> {
+pub(crate) fn open(configured: &[Webhook]) -> Result<Arc<Webhooks>, BoxError> {
     let (env, mut webhooks) = (Env::system(), Webhooks::default());
     for webhook in configured {
         let added = webhook.options().and_then(|it| Ok(webhooks.add(&env, it)?));
@@ -259,7 +259,7 @@ pub(crate) fn open(configured: &[Webhook]) -> Result<Arc<Webhooks>, Failed> {
 pub(crate) fn subscriptions(
     configured: &[Webhook],
     webhooks: &Webhooks,
-) -> Result<Vec<Subscription>, Failed> {
+) -> Result<Vec<Subscription>, BoxError> {
     let subscribe = |webhook: &Webhook| {
         webhook
             .subscription(webhooks)
@@ -281,7 +281,7 @@ pub(crate) fn sender(
     data: &Path,
     machine: Option<&Machine>,
     node: Option<&NodeOptions>,
-) -> Result<Sender, Failed> {
+) -> Result<Sender, BoxError> {
     let id = |parts: &[&[u8]]| hex::encode(sha256(parts).get(..ID_BYTES).unwrap_or_default());
     let found = data.metadata()?;
     let birth = found.created().ok();
@@ -313,7 +313,7 @@ pub(crate) fn receiver(
     url: &str,
     ca: Option<&Path>,
     token: &mut Option<Secret<String>>,
-) -> Result<Receiver, Failed> {
+) -> Result<Receiver, BoxError> {
     if !MailUrl::is_meant(url) {
         return parse_url(url, ca).map(|(endpoint, target)| Receiver::Http(endpoint, target));
     }
@@ -329,7 +329,10 @@ pub(crate) fn receiver(
 }
 
 /// Splits a URL into the receiver and the target of its requests.
-pub(crate) fn parse_url(url: &str, ca: Option<&Path>) -> Result<(Endpoint, PathAndQuery), Failed> {
+pub(crate) fn parse_url(
+    url: &str,
+    ca: Option<&Path>,
+) -> Result<(Endpoint, PathAndQuery), BoxError> {
     let uri: Uri = url.trim().parse().map_err(|_| INVALID_URL)?;
     let (scheme, authority) = uri.scheme_str().zip(uri.authority()).ok_or(INVALID_URL)?;
     if authority.as_str().contains('@') {
@@ -356,7 +359,7 @@ pub(crate) fn template_for(endpoint: &Endpoint, target: &PathAndQuery) -> Option
     ready_for(endpoint.uri().host()?, target.path())
 }
 
-fn read_url(url: Option<&str>, file: Option<&Path>) -> Result<Secret<String>, Failed> {
+fn read_url(url: Option<&str>, file: Option<&Path>) -> Result<Secret<String>, BoxError> {
     match (url, file) {
         (Some(url), None) => Ok(Secret::new(url.to_owned())),
         (None, Some(file)) => Ok(read_secret(file, "the URL file")?),
@@ -367,7 +370,7 @@ fn read_url(url: Option<&str>, file: Option<&Path>) -> Result<Secret<String>, Fa
 fn place_all<const N: usize>(
     folder: &Path,
     files: [(&'static str, &mut Option<PathBuf>); N],
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     for (setting, file) in files {
         if let Some(file) = file {
             place_file(folder, setting, file)?;

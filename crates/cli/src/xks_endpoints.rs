@@ -9,7 +9,7 @@ use strongroom_base::input::address;
 use strongroom_core::unsealed::XksEndpoints;
 use strongroom_http_client::{Endpoint, certificates, private_key, roots};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config_paths::place_file;
 use crate::input::{self, fields};
 
@@ -49,7 +49,7 @@ pub(crate) struct XksArguments {
 
 impl XksArguments {
     /// Returns the endpoints on the command line.
-    pub(crate) fn open(&self) -> Result<Arc<XksEndpoints>, Failed> {
+    pub(crate) fn open(&self) -> Result<Arc<XksEndpoints>, BoxError> {
         let mut endpoints = self.xks_endpoint.clone();
         for endpoint in &mut endpoints {
             endpoint.ca.clone_from(&self.xks_ca);
@@ -60,7 +60,7 @@ impl XksArguments {
 
 impl XksEndpoint {
     /// Resolves relative paths against `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         let files = [
             ("[[xks_endpoint]] ca", &mut self.ca),
             ("[[xks_endpoint]] certificate", &mut self.certificate),
@@ -74,7 +74,7 @@ impl XksEndpoint {
         Ok(())
     }
 
-    fn endpoint(&self) -> Result<Endpoint, Failed> {
+    fn endpoint(&self) -> Result<Endpoint, BoxError> {
         let trusted = self.ca.as_deref().map(roots).transpose()?;
         let mut endpoint = Endpoint::new(input::url(&self.uri)?, trusted)?;
         if let Some(text) = &self.address {
@@ -95,7 +95,7 @@ impl XksEndpoint {
 }
 
 /// Checks the endpoints and reads their files. Nothing is sent.
-pub(crate) fn open(configured: &[XksEndpoint]) -> Result<Arc<XksEndpoints>, Failed> {
+pub(crate) fn open(configured: &[XksEndpoint]) -> Result<Arc<XksEndpoints>, BoxError> {
     let mut endpoints = XksEndpoints::default();
     for one in configured {
         let service = one.vpc_endpoint_service.clone();

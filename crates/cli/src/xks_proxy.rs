@@ -18,7 +18,7 @@ use strongroom_xks::{API_PATH, is_uri_path};
 
 use crate::config_paths::place_file;
 use crate::input::fields;
-use crate::{Failed, certificate_files};
+use crate::{BoxError, certificate_files};
 
 /// The table `[xks_proxy]`.
 #[derive(Clone, Deserialize)]
@@ -68,7 +68,7 @@ pub(crate) struct XksProxy {
 
 impl Configured {
     /// Resolves relative paths against `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         place_file(folder, "[xks_proxy] certificate", &mut self.certificate)?;
         place_file(folder, "[xks_proxy] key", &mut self.key)?;
         if let Some(clients) = &mut self.client_certificates {
@@ -88,7 +88,7 @@ impl Configured {
     }
 
     /// Validates the settings and reads the files. The renewals reload those that may change.
-    pub(crate) fn open(self) -> Result<(XksProxy, Vec<Renewal>), Failed> {
+    pub(crate) fn open(self) -> Result<(XksProxy, Vec<Renewal>), BoxError> {
         self.validate()?;
         let setting = "the file named by [xks_proxy] key";
         let certificate = Certificate::read_for(setting, &self.certificate, &self.key)?;
@@ -96,7 +96,7 @@ impl Configured {
         let clients = clients.map(|clients| (clients.ca.as_path(), &*clients.common_names));
         let tls = xks::acceptor(&certificate, clients)?;
         let key_stores = self.key_store.into_iter().map(ConfiguredKeyStore::open);
-        let key_stores = key_stores.collect::<Result<Vec<_>, Failed>>()?;
+        let key_stores = key_stores.collect::<Result<Vec<_>, BoxError>>()?;
 
         let mut renewals = vec![Arc::new(certificate).renewal(EXPIRY_NOTICE)];
         renewals.extend(clients.and_then(|(ca, _)| certificate_files::report(ca, Role::Trusted)));
@@ -109,7 +109,7 @@ impl Configured {
         Ok((proxy, renewals))
     }
 
-    fn validate(&self) -> Result<(), Failed> {
+    fn validate(&self) -> Result<(), BoxError> {
         if self.key_store.is_empty() {
             return Err("[xks_proxy] needs at least one [[xks_proxy.key_store]]".into());
         }
@@ -161,7 +161,7 @@ impl ConfiguredKeyStore {
         }
     }
 
-    fn open(self) -> Result<Arc<KeyStore>, Failed> {
+    fn open(self) -> Result<Arc<KeyStore>, BoxError> {
         Ok(Arc::new(KeyStore::read(KeyStoreOptions {
             uri_path: self.uri_path,
             credentials_file: self.credentials_file,

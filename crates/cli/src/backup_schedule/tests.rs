@@ -3,7 +3,7 @@ use super::*;
 const S3: &str = "[s3]\nendpoint = 'http://127.0.0.1:1'\nregion = 'r'\n\
                   access_key_id_file = 'id'\nsecret_access_key_file = 'secret'";
 
-fn open(table: &str) -> Result<Schedule, Failed> {
+fn open(table: &str) -> Result<Schedule, BoxError> {
     let mut configured: Configured = toml::from_str(table).unwrap();
     configured.place(Path::new("/etc"))?;
     configured.open(Path::new("/etc/data"), &Env::system())

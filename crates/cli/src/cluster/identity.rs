@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use super::Configured;
-use crate::Failed;
+use crate::BoxError;
 
 const NAME_VARIABLE: &str = "STRONGROOM_NODE_NAME";
 const ZONE_VARIABLE: &str = "STRONGROOM_NODE_ZONE";
@@ -25,12 +25,12 @@ pub(crate) struct Identity {
 
 impl Configured {
     /// Returns this node's identity, from the table and the environment.
-    pub(crate) fn identity(&self) -> Result<Identity, Failed> {
+    pub(crate) fn identity(&self) -> Result<Identity, BoxError> {
         self.identity_from(&variable)
     }
 
     /// Checks the identity of a server whose unit also reads variables from `file`, if it exists.
-    pub(crate) fn check_identity(&self, file: &Path) -> Result<(), Failed> {
+    pub(crate) fn check_identity(&self, file: &Path) -> Result<(), BoxError> {
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let lookup = |name: &str| {
             let mut assignments = text.lines().filter_map(|line| line.split_once('='));
@@ -45,8 +45,8 @@ impl Configured {
 
     fn identity_from(
         &self,
-        variable: &dyn Fn(&str) -> Result<Option<String>, Failed>,
-    ) -> Result<Identity, Failed> {
+        variable: &dyn Fn(&str) -> Result<Option<String>, BoxError>,
+    ) -> Result<Identity, BoxError> {
         let name = either(
             "name",
             self.name.as_deref(),
@@ -83,7 +83,7 @@ impl Configured {
 }
 
 /// Returns the value of a variable; a blank one counts as absent.
-fn variable(name: &str) -> Result<Option<String>, Failed> {
+fn variable(name: &str) -> Result<Option<String>, BoxError> {
     #[expect(
         clippy::disallowed_methods,
         reason = "the environment is the documented source"
@@ -103,7 +103,7 @@ fn either(
     configured: Option<&str>,
     variable: &str,
     value: Option<String>,
-) -> Result<Option<String>, Failed> {
+) -> Result<Option<String>, BoxError> {
     match (configured, value) {
         (Some(configured), Some(value)) if configured != value => Err(format!(
             "[cluster] {setting} is {configured:?}, but {variable} is {value:?}; remove one of them"
@@ -136,7 +136,7 @@ pub(super) fn is_address(address: &str) -> bool {
     }
 }
 
-pub(super) fn check_address(address: &str) -> Result<(), Failed> {
+pub(super) fn check_address(address: &str) -> Result<(), BoxError> {
     match is_address(address) {
         true => Ok(()),
         false => Err(format!(
@@ -147,7 +147,7 @@ pub(super) fn check_address(address: &str) -> Result<(), Failed> {
     }
 }
 
-pub(crate) fn check_name(setting: &str, name: &str) -> Result<(), Failed> {
+pub(crate) fn check_name(setting: &str, name: &str) -> Result<(), BoxError> {
     match is_word(name, NAME_BYTES_MAX) {
         true => Ok(()),
         false => Err(format!(
@@ -163,7 +163,7 @@ fn is_word(text: &str, bytes_max: usize) -> bool {
 }
 
 /// Returns the kernel's boot ID. `ProcSubset=pid` hides its file, so the unit passes it.
-pub(crate) fn boot_id() -> Result<Option<Vec<u8>>, Failed> {
+pub(crate) fn boot_id() -> Result<Option<Vec<u8>>, BoxError> {
     let given = variable(BOOT_ID_VARIABLE)?.map(|text| {
         parse_boot_id(&text).ok_or_else(|| {
             format!("{BOOT_ID_VARIABLE} must have 32 hexadecimal digits; set it to %b in the unit, or unset it")

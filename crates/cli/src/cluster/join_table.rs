@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use super::identity::is_address;
-use crate::Failed;
+use crate::BoxError;
 use crate::config_paths::place_file;
 use crate::input::fields;
 
@@ -27,7 +27,7 @@ pub(crate) struct JoinTable {
 
 impl JoinTable {
     /// Checks the values, and resolves paths relative to `folder`.
-    pub(super) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(super) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         if !(1..=NODES_MAX).contains(&self.nodes.len()) {
             return Err(
                 format!("[cluster.join] nodes must list 1 to {NODES_MAX} addresses").into(),

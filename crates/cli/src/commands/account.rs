@@ -14,7 +14,7 @@ use strongroom_server::accounts::parse_user_name;
 
 use crate::operator::Server;
 use crate::output::{self, Standard};
-use crate::{Failed, json};
+use crate::{BoxError, json};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -120,7 +120,7 @@ struct OfAccount {
     account: String,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::Create {
             server,
@@ -145,7 +145,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
 }
 
-fn account_id(text: &str) -> Result<String, Failed> {
+fn account_id(text: &str) -> Result<String, BoxError> {
     Ok(input::account_id(text)?.as_str().to_owned())
 }
 
@@ -155,7 +155,7 @@ fn create(
     administrator: Option<String>,
     masking: &Masking,
     as_json: bool,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let holder = match &administrator {
         Some(name) => format!("administrator {name}"),
         None => "root".to_owned(),
@@ -167,7 +167,7 @@ fn create(
         access_key_id,
         secret_access_key,
     } = conversation.ask(request::DraftAccount { id, administrator })?;
-    let void = |error: Failed| {
+    let void = |error: BoxError| {
         output::note(&format!(
             "strongroom: account {id} was not created; any credentials shown are invalid"
         ));
@@ -200,7 +200,7 @@ fn show_credentials(
     secret_access_key: &str,
     masking: &Masking,
     as_json: bool,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     masking.hide([secret_access_key].into_iter())?;
     if as_json {
         let credentials = json!({ "Account": id, "AccessKeyId": access_key_id, "SecretAccessKey": secret_access_key });
@@ -211,7 +211,7 @@ fn show_credentials(
     ))?)
 }
 
-fn list(server: &Server, as_json: bool) -> Result<(), Failed> {
+fn list(server: &Server, as_json: bool) -> Result<(), BoxError> {
     let mut found = Vec::new();
     let mut after = None;
     loop {
@@ -240,12 +240,12 @@ fn list(server: &Server, as_json: bool) -> Result<(), Failed> {
     Ok(())
 }
 
-fn audit(server: &Server, account: &str, strict: bool) -> Result<(), Failed> {
+fn audit(server: &Server, account: &str, strict: bool) -> Result<(), BoxError> {
     let account = account_id(account)?;
     server.ask(request::SetStrictAudit { account, strict })
 }
 
-fn guardrail(action: &GuardrailAction) -> Result<(), Failed> {
+fn guardrail(action: &GuardrailAction) -> Result<(), BoxError> {
     match action {
         GuardrailAction::Set { of, file } => {
             let (account, document) = (account_id(&of.account)?, file.document()?);

@@ -11,7 +11,7 @@ use super::resume;
 use super::unseal::hsms;
 use crate::operator::Server;
 use crate::output::Standard;
-use crate::{Failed, admin_env};
+use crate::{BoxError, admin_env};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -47,7 +47,7 @@ enum Action {
     },
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::Show { server, json } => {
             let found = server.ask(request::ShowAnchor {})?;
@@ -85,7 +85,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     Ok(())
 }
 
-fn go_back(server: &Server, backup: &str) -> Result<(), Failed> {
+fn go_back(server: &Server, backup: &str) -> Result<(), BoxError> {
     // For any other text, the server's error names the time of the backup.
     let backup = typed::time(backup).map_or_else(|_| backup.to_owned(), iso8601);
     let question = request::GoBack {
@@ -110,7 +110,7 @@ fn show(found: &AnchorAnswer) -> io::Result<()> {
 }
 
 /// Names the command that opens a server whose store does not fit.
-fn advise(server: &Server, found: &AnchorAnswer) -> Result<(), Failed> {
+fn advise(server: &Server, found: &AnchorAnswer) -> Result<(), BoxError> {
     if found.fit == "fits" {
         return Ok(());
     }

@@ -106,7 +106,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-fn verified(result: Result<Verdict, crate::Failed>) -> ExitCode {
+fn verified(result: Result<Verdict, crate::BoxError>) -> ExitCode {
     match result {
         Ok(Verdict::Intact) => ExitCode::SUCCESS,
         Ok(Verdict::Fault) => ExitCode::from(FAULT),

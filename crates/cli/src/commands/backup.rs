@@ -8,7 +8,7 @@ mod recover;
 pub(super) mod scratch;
 mod verify;
 
-use crate::Failed;
+use crate::BoxError;
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -35,7 +35,7 @@ enum Action {
     Recover(Box<recover::Arguments>),
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         None => create::run(&arguments.create),
         Some(Action::Create(arguments)) => create::run(arguments),

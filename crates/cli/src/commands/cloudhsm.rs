@@ -8,7 +8,7 @@ use strongroom_hsm_cli::BackupServer;
 
 use super::serve::HSM_FOLDER;
 use crate::operator::Server;
-use crate::{Failed, config};
+use crate::{BoxError, config};
 
 #[derive(clap::Args)]
 pub(crate) struct LocalServer {
@@ -17,7 +17,7 @@ pub(crate) struct LocalServer {
 }
 
 impl BackupServer for LocalServer {
-    fn back_up(&self, cluster: String) -> Result<String, Failed> {
+    fn back_up(&self, cluster: String) -> Result<String, BoxError> {
         Ok(self.server.ask(request::BackUpHsms { cluster })?.id)
     }
 

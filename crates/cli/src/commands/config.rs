@@ -18,7 +18,7 @@ use super::serve::node;
 use crate::config::{self, Config};
 use crate::local_ca::installed::Installed;
 use crate::owner::Owner;
-use crate::{Failed, output, package, server};
+use crate::{BoxError, output, package, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -40,7 +40,7 @@ enum Action {
     },
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let Action::Check { config: path } = &arguments.action;
     server::forbid_dumps()?;
     let config = config::read(path)?;
@@ -65,7 +65,7 @@ fn renewal_warning(config: &Config) -> Option<String> {
     Some(format!("the certificate cannot renew itself: {fault}"))
 }
 
-async fn check(path: &Path, config: &Config) -> Result<(), Failed> {
+async fn check(path: &Path, config: &Config) -> Result<(), BoxError> {
     // The server's user must be able to read it too. A pipe can be read only once.
     if path.is_file() {
         config::read(path)?;
@@ -80,7 +80,7 @@ async fn check(path: &Path, config: &Config) -> Result<(), Failed> {
         errors.extend(
             service_sockets::check_all(&loaded.listen.services)
                 .err()
-                .map(Failed::from),
+                .map(BoxError::from),
         );
     }
     errors.extend(loaded.sources.check_files().err());

@@ -42,7 +42,7 @@ use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
 use crate::settings_file::{Ca, SettingsFile};
 use crate::{
-    Failed, config, console, data_folder, input, ownership, pkcs11, rotation_functions, seed,
+    BoxError, config, console, data_folder, input, ownership, pkcs11, rotation_functions, seed,
     server, tokens, webhooks, xks_endpoints,
 };
 
@@ -155,7 +155,7 @@ struct Ready<'a> {
     ca: Option<&'a Path>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let level = if arguments.quiet {
         Level::ERROR
@@ -173,7 +173,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::block_on(start(arguments, env, data.path()))
 }
 
-async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Failed> {
+async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), BoxError> {
     let attestation_roots = server::attestation_roots(arguments.attestation_roots.as_deref())?;
     let providers = config::read_identity_providers(arguments.oidc.as_deref())?;
     let sign_in = sign_in_of(&providers)?;
@@ -311,7 +311,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
 }
 
 /// Reports a data path that is not UTF-8, which neither JSON nor `pkcs11.toml` can represent.
-fn check_encoding(arguments: &Arguments, data: &Path) -> Result<(), Failed> {
+fn check_encoding(arguments: &Arguments, data: &Path) -> Result<(), BoxError> {
     const PROBLEM: &str = "the path of the data folder is not UTF-8; choose another with --data";
     if arguments.json && data.to_str().is_none() {
         return Err(PROBLEM.into());
@@ -345,7 +345,7 @@ fn gateway(
     Some(Arc::new(S3Process::new(data, service.clone(), sockets)))
 }
 
-fn delivery(arguments: &Arguments, env: &Env) -> Result<Option<Arc<Delivery>>, Failed> {
+fn delivery(arguments: &Arguments, env: &Env) -> Result<Option<Arc<Delivery>>, BoxError> {
     let configured = match (&arguments.delivery, &arguments.delivery_config) {
         (Some(folder), _) => Configured::into_folder(folder),
         (None, Some(file)) => config::read_delivery(file)?,
@@ -355,7 +355,7 @@ fn delivery(arguments: &Arguments, env: &Env) -> Result<Option<Arc<Delivery>>, F
 }
 
 /// The key that seals the root key: made once, kept beside the data.
-fn key_file(folder: &Folder, env: &Env) -> Result<Secret<[u8; 32]>, Failed> {
+fn key_file(folder: &Folder, env: &Env) -> Result<Secret<[u8; 32]>, BoxError> {
     if let Some(bytes) = folder.read_file(KEY_FILE, 64)? {
         let bytes = Secret::from(bytes);
         return Secret::from_slice(bytes.expose()).ok_or_else(|| {
@@ -386,7 +386,7 @@ fn announce(
     path: &Path,
     ca: Option<&Path>,
     kmip: Option<SocketAddr>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let kmip_ca = path.with_file_name(CA_FILE);
     let (address, scheme) = (addresses.public, arguments.tls.scheme());
     let endpoint = |address| endpoint(scheme, address);

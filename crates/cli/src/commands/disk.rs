@@ -8,8 +8,8 @@ use std::io::Write;
 use serde_json::{Value, json};
 use strongroom_service_disks::{ALIAS_PREFIX, NETWORKS_TAG, Network, is_name};
 
-use crate::Failed;
-use crate::customer::{Api, Asked, Customer};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::output::{self, Standard};
 use crate::table::{printable, table};
 use machine::{Machine, text};
@@ -81,7 +81,7 @@ struct Target {
     api: Api,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::Add {
             target,
@@ -89,23 +89,23 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             key,
             json,
         } => {
-            let mut customer = target.api.open_for(key.as_deref().unwrap_or_default())?;
-            let url = machine::listener_url(&mut customer)?;
+            let mut api_client = target.api.open_for(key.as_deref().unwrap_or_default())?;
+            let url = machine::listener_url(&mut api_client)?;
             let networks = match allow.as_slice() {
                 [] if url.contains("://127.0.0.1:") => "127.0.0.1/32".to_owned(),
                 [] => return Err("name the machine's network, as in --allow 192.0.2.0/24".into()),
                 networks => tag_value(networks)?,
             };
             let name = &target.name;
-            add::add(&mut customer, name, &networks, key.as_deref())?;
+            add::add(&mut api_client, name, &networks, key.as_deref())?;
             let added = format!("strongroom: {name} was added; run `strongroom disk show {name}`");
-            show(&mut customer, name, &url, *json).inspect_err(|_| output::note(&added))
+            show(&mut api_client, name, &url, *json).inspect_err(|_| output::note(&added))
         }
         Action::List { api, json } => list(&mut api.open()?, *json),
         Action::Show { target, json } => {
-            let mut customer = target.api.open()?;
-            let url = machine::listener_url(&mut customer)?;
-            show(&mut customer, &target.name, &url, *json)
+            let mut api_client = target.api.open()?;
+            let url = machine::listener_url(&mut api_client)?;
+            show(&mut api_client, &target.name, &url, *json)
         }
         Action::Allow { target, networks } => {
             let tag = json!({ "TagKey": NETWORKS_TAG, "TagValue": tag_value(networks)? });
@@ -124,23 +124,23 @@ fn change(
     target: &Target,
     operation: &str,
     input: impl FnOnce(&str) -> Value,
-) -> Result<(), Failed> {
-    let mut customer = target.api.open()?;
-    let key = Machine::find(&mut customer, &target.name)?.arn;
-    customer.call(&Asked::about(operation, &key), &input(&key))?;
+) -> Result<(), BoxError> {
+    let mut api_client = target.api.open()?;
+    let key = Machine::find(&mut api_client, &target.name)?.arn;
+    api_client.call(&Asked::about(operation, &key), &input(&key))?;
     Ok(())
 }
 
 /// A machine that cannot be read does not hide the others, but makes the command fail.
-fn list(customer: &mut Customer, as_json: bool) -> Result<(), Failed> {
-    let aliases = alias::list(customer)?;
+fn list(api_client: &mut ApiClient, as_json: bool) -> Result<(), BoxError> {
+    let aliases = alias::list(api_client)?;
     let names = aliases.iter().map(|alias| text(alias, "AliasName"));
     let names = names.filter_map(|alias| alias.strip_prefix(ALIAS_PREFIX));
     let mut names: Vec<&str> = names.filter(|name| is_name(name)).collect();
     names.sort_unstable();
     let (mut machines, mut failure) = (Vec::new(), None);
     for name in names {
-        match Machine::find(customer, name).and_then(|machine| machine.summary(customer)) {
+        match Machine::find(api_client, name).and_then(|machine| machine.summary(api_client)) {
             Ok(summary) => machines.push(summary),
             Err(error) => failure = failure.or(Some(error)),
         }
@@ -156,10 +156,10 @@ fn list(customer: &mut Customer, as_json: bool) -> Result<(), Failed> {
     failure.map_or(Ok(()), Err)
 }
 
-fn show(customer: &mut Customer, name: &str, url: &str, as_json: bool) -> Result<(), Failed> {
-    let machine = Machine::find(customer, name)?;
-    let pin = json!({ "url": machine.address(url), "thp": machine::thumbprint(customer)? });
-    let mut summary = machine.summary(customer)?;
+fn show(api_client: &mut ApiClient, name: &str, url: &str, as_json: bool) -> Result<(), BoxError> {
+    let machine = Machine::find(api_client, name)?;
+    let pin = json!({ "url": machine.address(url), "thp": machine::thumbprint(api_client)? });
+    let mut summary = machine.summary(api_client)?;
     if as_json {
         if let Some(members) = summary.as_object_mut() {
             members.insert("Clevis".to_owned(), pin);
@@ -192,7 +192,7 @@ fn shown(object: &Value, name: &str) -> String {
     }
 }
 
-fn tag_value(networks: &[Network]) -> Result<String, Failed> {
+fn tag_value(networks: &[Network]) -> Result<String, BoxError> {
     let networks: Vec<String> = networks.iter().map(Network::to_string).collect();
     let value = networks.join(" ");
     if value.len() > NETWORKS_LENGTH_MAX {

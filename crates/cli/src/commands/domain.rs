@@ -9,7 +9,7 @@ use strongroom_base::Env;
 
 use crate::operator::Server;
 use crate::output::Standard;
-use crate::{Failed, json};
+use crate::{BoxError, json};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -46,7 +46,7 @@ enum Action {
     },
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::Rotate { server, json } => rotate(server, *json),
         Action::Retire { server, epoch } => {
@@ -57,7 +57,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
 }
 
-fn rotate(server: &Server, is_json: bool) -> Result<(), Failed> {
+fn rotate(server: &Server, is_json: bool) -> Result<(), BoxError> {
     let Rotated {
         epoch,
         rewrapped,
@@ -74,7 +74,7 @@ fn rotate(server: &Server, is_json: bool) -> Result<(), Failed> {
     Ok(())
 }
 
-fn confirm_clock(server: &Server) -> Result<(), Failed> {
+fn confirm_clock(server: &Server) -> Result<(), BoxError> {
     let now = Env::system().clock.now().0;
     match server.ask(request::ConfirmClock { now })?.before {
         Some(before) => writeln!(

@@ -12,7 +12,7 @@ use strongroom_key_protocol::command::UnsealOutcome;
 use crate::secret_source::Source;
 use crate::secret_source::kms::{self, CONTEXT_KEY, Kms};
 use crate::unseal_secret::{Kind, shares};
-use crate::{Failed, config, customer, output, package, server, terminal};
+use crate::{BoxError, api_client, config, output, package, server, terminal};
 
 /// More than the most shares take as text.
 const SECRET_BYTES_MAX: usize = 64 * 1024;
@@ -28,7 +28,7 @@ pub(crate) struct Arguments {
     secret_file: Option<PathBuf>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let config = config::read(&arguments.config)?;
     let Some(Source::Kms(kms)) = config.unseal_sources()?.secret else {
@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 /// The server must be able to read what is made here, and the credentials that are tried.
-fn require_own(data: &Path) -> Result<(), Failed> {
+fn require_own(data: &Path) -> Result<(), BoxError> {
     let found = std::fs::metadata(data).map_err(|error| FileFault::unreadable(data, &error))?;
     if found.uid() == rustix::process::geteuid().as_raw() {
         return Ok(());
@@ -67,11 +67,11 @@ pub(super) async fn encrypt(
     kms: &Kms,
     data: &Path,
     secret_file: Option<&Path>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let trial = Trial::begin(program, data).await?;
     let secret = ask(&trial, secret_file).await?;
     let domain = hex::encode(&trial.status().domain);
-    let credentials = customer::credentials_of_environment();
+    let credentials = api_client::credentials_of_environment();
     let encrypted = kms.encrypt(credentials, &domain, &secret).await?;
     let decrypted = kms.decrypt(&encrypted.ciphertext, &domain).await;
     let decrypted = decrypted.map_err(|error| {
@@ -92,7 +92,7 @@ pub(super) async fn encrypt(
 }
 
 /// The passphrase, or as many shares as unseal, one a line. They were tried.
-async fn ask(trial: &Trial, file: Option<&Path>) -> Result<Secret<String>, Failed> {
+async fn ask(trial: &Trial, file: Option<&Path>) -> Result<Secret<String>, BoxError> {
     let mut kind = Kind::of(&trial.status().slots.0).unwrap_or(Kind::Either);
     // There is room for all of it: growing would leave copies.
     let mut whole = Secret::new(String::with_capacity(SECRET_BYTES_MAX));

@@ -7,11 +7,11 @@ use strongroom_admin::socket::request;
 use strongroom_commands::commands::explain;
 
 use super::audit::source::Source;
-use crate::Failed;
+use crate::BoxError;
 
 pub(crate) type Arguments = Source<explain::Arguments>;
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let Source { server, options } = arguments;
     if arguments.is_remote(&options.api)? {
         return explain::run(options);

@@ -22,7 +22,9 @@ use crate::cluster::Destination;
 use crate::config::Config;
 use crate::owner::Owner;
 use crate::share_texts::{hide_shares, share_text, shares_text};
-use crate::{Failed, config, data_folder, operator, output, ownership, package, server, terminal};
+use crate::{
+    BoxError, config, data_folder, operator, output, ownership, package, server, terminal,
+};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -60,7 +62,7 @@ pub(crate) struct Arguments {
     masking: Masking,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let config = config::read(&arguments.config)?;
     let env = Env::system();
@@ -140,7 +142,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 /// Makes the new data folder the first node of a cluster.
-async fn share(config: &Config, env: &Env, store: &Location) -> Result<(), Failed> {
+async fn share(config: &Config, env: &Env, store: &Location) -> Result<(), BoxError> {
     let folder = Folder::open(&config.data, Kind::Server)?;
     let copy = Sqlite::open(&folder, SqliteOptions::default())?;
     let destination = Destination::connect(config.cluster.as_ref(), store)?;
@@ -155,7 +157,7 @@ async fn make(
     seal: &NewSeal<'_>,
     account: AccountId,
     arguments: &Arguments,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let data = &config.data;
     // What cannot be looked at cannot be opened either, which says why.
     let is_new = data.try_exists().is_ok_and(|exists| !exists);
@@ -193,7 +195,7 @@ async fn fill(
     anchor: &Path,
     account: AccountId,
     arguments: &Arguments,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let data = folder.path().display();
     if domain::exists(folder)? {
         return Err(format!("{data} is already initialized; choose another folder").into());
@@ -216,7 +218,7 @@ async fn fill(
     Ok(())
 }
 
-fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, Failed> {
+fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, BoxError> {
     let text = match &arguments.account {
         Some(text) => text.clone(),
         None => format!(
@@ -228,7 +230,7 @@ fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, Failed> {
 }
 
 /// Prints the secrets of a new server.
-fn show(arguments: &Arguments, draft: &Draft) -> Result<(), Failed> {
+fn show(arguments: &Arguments, draft: &Draft) -> Result<(), BoxError> {
     let text = match arguments.json {
         true => secrets_json(draft)?,
         false => secrets(draft)?,
@@ -240,7 +242,7 @@ fn show(arguments: &Arguments, draft: &Draft) -> Result<(), Failed> {
 }
 
 /// What is shown this once.
-fn secrets(draft: &Draft) -> Result<Secret<String>, Failed> {
+fn secrets(draft: &Draft) -> Result<Secret<String>, BoxError> {
     let mut secrets = shares_text(&draft.shares)?;
     let text = secrets.expose_mut();
     if !draft.shares.is_empty() {
@@ -259,7 +261,7 @@ fn secrets(draft: &Draft) -> Result<Secret<String>, Failed> {
     Ok(secrets)
 }
 
-fn secrets_json(draft: &Draft) -> Result<Secret<String>, Failed> {
+fn secrets_json(draft: &Draft) -> Result<Secret<String>, BoxError> {
     let shares: Vec<_> = draft
         .shares
         .iter()

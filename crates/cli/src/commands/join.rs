@@ -9,7 +9,7 @@ use strongroom_core::nodes::files::Invitation;
 use crate::joining::invitations;
 use crate::owner::Owner;
 use crate::secret_source::Source;
-use crate::{Failed, config, operator, output, ownership, package, server};
+use crate::{BoxError, config, operator, output, ownership, package, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
     config: PathBuf,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let config = config::read(&arguments.config)?;
     let invitation = Invitation::read(&arguments.invitation)?;
     if invitation.expires <= Env::system().clock.now().0 {

@@ -7,7 +7,7 @@ mod moving;
 mod objects;
 mod space;
 
-use crate::{Failed, server, supervision};
+use crate::{BoxError, server, supervision};
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -38,7 +38,7 @@ enum Action {
     Move(moving::Move),
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let Some(action) = &arguments.action else {
         return gateway::run(&arguments.gateway);

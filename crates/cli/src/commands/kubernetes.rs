@@ -17,11 +17,11 @@ use strongroom_server::http::service_sockets::{self, Reach};
 use tokio::net::UnixListener;
 use tracing::Level;
 
-use crate::customer::Api;
+use crate::api_client::Api;
 use crate::envelope::{Pair, context, pair};
 use crate::forward_proxy::ProxyArguments;
 use crate::input::identifier;
-use crate::{Failed, output, server, supervision};
+use crate::{BoxError, output, server, supervision};
 
 const GROUP_MAY_ENTER: u32 = 0o010;
 
@@ -78,7 +78,7 @@ fn region_of_key(arn: &Arn) -> Option<Region> {
     arn.region().parse().ok().filter(|_| arn.service() == "kms")
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let (key, previous) = (&arguments.key, &arguments.previous_key);
     if let Some(other) = previous.iter().find(|other| other.region != key.region) {
@@ -112,7 +112,7 @@ fn lock_memory() -> rustix::io::Result<()> {
     mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT)
 }
 
-async fn serve(arguments: &Arguments, keys: Keys, new_client: NewClient) -> Result<(), Failed> {
+async fn serve(arguments: &Arguments, keys: Keys, new_client: NewClient) -> Result<(), BoxError> {
     let mut stop = pin!(server::told_to_end()?);
     // There is nothing to reload, and the default action would end the plugin.
     drop(supervision::reload_requests()?);

@@ -16,7 +16,7 @@ use strongroom_store_etcd::{Location, forget_members};
 
 use crate::cluster::{self, Destination};
 use crate::config::Config;
-use crate::{Failed, config, data_folder, operator, output, ownership, package, server};
+use crate::{BoxError, config, data_folder, operator, output, ownership, package, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -49,7 +49,7 @@ impl FromStr for Target {
     }
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let config = config::read(&arguments.config)?;
     ownership::refuse_root(&config.data, &ownership::SERVER)?;
     ownership::note_if_foreign(&config.data);
@@ -97,7 +97,7 @@ async fn move_store(
     config: &Config,
     copy: &dyn Engine,
     old: Option<&NodeFile>,
-) -> Result<String, Failed> {
+) -> Result<String, BoxError> {
     // The prefix of a copy belongs to its original, which may be running.
     let is_copy = config.data.join(MARKER_FILE).try_exists()?;
     let close_old = async || {
@@ -107,7 +107,7 @@ async fn move_store(
             outlast(lease).await;
         }
         let noted = note_move(&config.data, copy, old.is_some()).await;
-        noted.map_err(|failure| Failed::from(failure.to_string()))
+        noted.map_err(|failure| BoxError::from(failure.to_string()))
     };
     let Target::Etcd(location) = &arguments.to else {
         close_old().await?;
@@ -165,7 +165,7 @@ async fn close(
     config: &Config,
     copy: &dyn Engine,
     old: &NodeFile,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let etcd = cluster::required(config.cluster.as_ref())
         .and_then(|cluster| Ok((cluster.connect_to(old, &config.data)?, cluster.lease())));
     let node = (&old.history, old.id);

@@ -12,7 +12,7 @@ use crate::joining::credential::Credential;
 use crate::joining::invitations;
 use crate::operator::{Server, quoted};
 use crate::output::Standard;
-use crate::{Failed, config, package};
+use crate::{BoxError, config, package};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -63,7 +63,7 @@ enum Action {
 const READ_ONLY_RISK: &str = "If a missing node or etcd has later changes than these nodes, or \
     still makes changes, disabled keys and revoked credentials keep working here.";
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::Invite { server, output } => invite(server, output),
         Action::Remove { server, name } => remove(server, name),
@@ -81,7 +81,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
 }
 
-fn invite(server: &Server, output: &Path) -> Result<(), Failed> {
+fn invite(server: &Server, output: &Path) -> Result<(), BoxError> {
     let shown = quoted(output);
     // First, so that no invitation stays open that nobody has.
     let created = (OpenOptions::new().write(true).create_new(true).mode(0o600)).open(output);
@@ -106,7 +106,7 @@ fn invite(server: &Server, output: &Path) -> Result<(), Failed> {
     Ok(())
 }
 
-fn remove(server: &Server, name: &str) -> Result<(), Failed> {
+fn remove(server: &Server, name: &str) -> Result<(), BoxError> {
     let name = name.trim().to_owned();
     // Only for the advice below.
     let slots = server.slots().unwrap_or_default();
@@ -136,7 +136,7 @@ fn remove(server: &Server, name: &str) -> Result<(), Failed> {
     Ok(())
 }
 
-fn revoke_credential(path: &Path) -> Result<(), Failed> {
+fn revoke_credential(path: &Path) -> Result<(), BoxError> {
     let table = config::read(path)?.cluster.and_then(|cluster| cluster.join);
     let table = table.ok_or(
         "the configuration has no [cluster.join] table, so this node accepts no join credential",
@@ -152,7 +152,7 @@ fn revoke_credential(path: &Path) -> Result<(), Failed> {
     Ok(())
 }
 
-fn resume(server: &Server) -> Result<(), Failed> {
+fn resume(server: &Server) -> Result<(), BoxError> {
     server.ask(request::ResumeNode {})?;
     writeln!(
         Standard,
@@ -161,7 +161,7 @@ fn resume(server: &Server) -> Result<(), Failed> {
     Ok(())
 }
 
-fn serve_read_only(server: &Server) -> Result<(), Failed> {
+fn serve_read_only(server: &Server) -> Result<(), BoxError> {
     let outcome = server.ask(request::ServeReadOnly {})?;
     for (name, cause) in &outcome.refusing {
         writeln!(Standard, "Node {name} does not serve: {cause}")?;

@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use crate::{Failed, output, server};
+use crate::{BoxError, output, server};
 
 /// The first argument. Only the Helm chart passes it, so the help does not list it.
 pub(crate) const COMMAND: &str = "pause";
@@ -15,7 +15,7 @@ pub(crate) fn run() -> ExitCode {
     }
 }
 
-async fn wait() -> Result<(), Failed> {
+async fn wait() -> Result<(), BoxError> {
     let ended = server::told_to_end()?;
     output::note("strongroom: paused for maintenance; the server is not running");
     ended.await;

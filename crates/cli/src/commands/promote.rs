@@ -10,7 +10,7 @@ use super::{restore, resume, unseal};
 use crate::confirmation::Confirmation;
 use crate::operator::Server;
 use crate::output::{self, Standard};
-use crate::{Failed, admin_env};
+use crate::{BoxError, admin_env};
 
 const CONFIRMATION: Confirmation = Confirmation {
     warning: "A promotion cannot be undone, so never use it as a drill. If the main server is \
@@ -35,7 +35,7 @@ pub(crate) struct Arguments {
     force: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let server = &arguments.server;
     if !arguments.yes {
         let lag = ask_and_show(server, request::CatchUp {})?;
@@ -87,7 +87,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     unseal::hsms::report_sealed(server)
 }
 
-fn ask_and_show(server: &Server, question: impl Request<Reply = Lag>) -> Result<Lag, Failed> {
+fn ask_and_show(server: &Server, question: impl Request<Reply = Lag>) -> Result<Lag, BoxError> {
     let lag = server.ask(question)?;
     writeln!(
         Standard,

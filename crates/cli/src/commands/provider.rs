@@ -13,7 +13,7 @@ use strongroom_base::saved;
 use crate::confirmation::Confirmation;
 use crate::operator::Server;
 use crate::table::{printable, table};
-use crate::{Failed, files, input, json, output};
+use crate::{BoxError, files, input, json, output};
 
 const GITHUB: &str = "https://token.actions.githubusercontent.com";
 const CLONE: &str = "If this is another cluster, such as a clone, each can assume the other's roles: \
@@ -104,7 +104,7 @@ struct Metadata {
     issuer: String,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::Add(arguments) => add(arguments),
         Action::List { json, server } => print(&list(server)?, *json),
@@ -112,7 +112,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
 }
 
-fn add(arguments: &Add) -> Result<(), Failed> {
+fn add(arguments: &Add) -> Result<(), BoxError> {
     let named = arguments.issuer.as_deref();
     let (issuer, keys) = match named.or(arguments.github.then_some(GITHUB)) {
         Some(issuer) => {
@@ -177,11 +177,11 @@ fn next_step(issuer: &str, has_fixed_keys: bool) -> String {
     format!("{renewal}Next, create a role:\n  strongroom role add NAME {trust}")
 }
 
-fn list(server: &Server) -> Result<Vec<ListedProvider>, Failed> {
+fn list(server: &Server) -> Result<Vec<ListedProvider>, BoxError> {
     Ok(server.ask(request::ListProviders {})?.providers)
 }
 
-fn print(providers: &[ListedProvider], is_json: bool) -> Result<(), Failed> {
+fn print(providers: &[ListedProvider], is_json: bool) -> Result<(), BoxError> {
     if is_json {
         return Ok(json::print(&serde_json::to_value(providers)?)?);
     }
@@ -207,7 +207,7 @@ fn remove(
         yes,
         server,
     }: &Remove,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     // Roles and IAM name a provider without its scheme.
     let issuer = format!("https://{}", issuer.trim_start_matches("https://"));
     let mut entries = list(server)?;
@@ -258,13 +258,13 @@ fn report_sessions(ended: Option<SessionsEnded>) {
     }
 }
 
-fn read_keys(file: &Path) -> Result<String, Failed> {
+fn read_keys(file: &Path) -> Result<String, BoxError> {
     let text = saved::read_text(files::open(file)?.content, KEY_SET_BYTES_MAX as u64)
         .map_err(|error| format!("{}: {error}", file.display()))?;
     Ok(text.expose().clone())
 }
 
-fn kubectl(context: Option<&str>, path: &str) -> Result<String, Failed> {
+fn kubectl(context: Option<&str>, path: &str) -> Result<String, BoxError> {
     let remedy = "select the cluster with --context, or pass --issuer and --keys";
     let output = Command::new("kubectl")
         .args(context.map(|name| format!("--context={name}")))

@@ -25,7 +25,7 @@ use crate::confirmation::Confirmation;
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::owner::Owner;
-use crate::{Failed, config, data_folder, files, object_backup, ownership, server, terminal};
+use crate::{BoxError, config, data_folder, files, object_backup, ownership, server, terminal};
 use process::Process;
 use source::Source;
 use verdict::Verdict;
@@ -83,7 +83,7 @@ struct Restored {
     doubts: Vec<String>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let mut out = Findings::new(arguments.json, keys::LABEL_COLUMNS);
     let result = recover(&mut out, arguments);
     if let Err(error) = &result {
@@ -93,7 +93,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     result
 }
 
-fn recover(out: &mut Findings, arguments: &Arguments) -> Result<(), Failed> {
+fn recover(out: &mut Findings, arguments: &Arguments) -> Result<(), BoxError> {
     let (server, secret_file) = (&arguments.server, arguments.secret_file.as_deref());
     server::forbid_dumps()?;
     terminal::check_secret_file(secret_file)?;
@@ -163,7 +163,7 @@ pub(super) fn drill_end(
     server: &Server,
     folder: Option<&Path>,
     secret_file: Option<&Path>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     drill(
         out,
         Source::find(server, folder, &JournalPoint::default())?,
@@ -179,7 +179,7 @@ fn drill(
     source: Source<'_>,
     secret_file: Option<&Path>,
     accepts_risk: bool,
-) -> Result<Verdict, Failed> {
+) -> Result<Verdict, BoxError> {
     let scratch = Scratch::new()?;
     let draft = FolderDraft::begin(&scratch.data())?;
     let (summary, verdict) = source.fill(out, &draft, accepts_risk)?;
@@ -188,7 +188,7 @@ fn drill(
 }
 
 impl Arguments {
-    fn find_source(&self) -> Result<Source<'_>, Failed> {
+    fn find_source(&self) -> Result<Source<'_>, BoxError> {
         Source::find(&self.server, self.source.as_deref(), &self.point)
     }
 
@@ -198,7 +198,7 @@ impl Arguments {
         out: &mut Findings,
         config: &Config,
         owner: Owner,
-    ) -> Result<Restored, Failed> {
+    ) -> Result<Restored, BoxError> {
         let (data, request) = (&config.data, format!("{:?} {:?}", self.source, self.point));
         crate::confirmation::name_server(&format!("that of {}", data.display()));
         let explain = |error| data_folder::explain(data, &error);
@@ -233,7 +233,7 @@ impl Arguments {
     }
 
     /// Asks for the secret of the seal in `folder`, and then for the operator's agreement.
-    fn confirm(&self, folder: &Path) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+    fn confirm(&self, folder: &Path) -> Result<Vec<Secret<Vec<u8>>>, BoxError> {
         let opening = keys::open(folder, self.secret_file.as_deref(), EARLIER_SECRET);
         let secrets = server::block_on(async { Ok(opening.await?.1) })?;
         if !self.yes {
@@ -244,7 +244,7 @@ impl Arguments {
 }
 
 /// Fails unless `data` is the result of an incomplete recovery with the same `request`, whose doubts it returns.
-fn check_interrupted(data: &Path, request: &str) -> Result<Vec<String>, Failed> {
+fn check_interrupted(data: &Path, request: &str) -> Result<Vec<String>, BoxError> {
     let progress = read_file(&data.join(PROGRESS_FILE), PROGRESS_BYTES_MAX)?.unwrap_or_default();
     let progress = String::from_utf8_lossy(&progress);
     let mut lines = progress.lines();

@@ -14,7 +14,7 @@ use crate::operator::Server;
 use crate::output::Standard;
 use crate::owner::Owner;
 use crate::progress::Progress;
-use crate::{Failed, data_folder, files, object_backup, output, ownership};
+use crate::{BoxError, data_folder, files, object_backup, output, ownership};
 
 pub(crate) use journal::{
     JournalPoint, Scheduled, ask_target, doubt_if_ahead, doubt_if_old, find_scheduled, target,
@@ -47,7 +47,7 @@ pub(crate) struct Arguments {
     server: Server,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let Arguments {
         file: source,
         objects,
@@ -123,7 +123,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     Ok(())
 }
 
-fn restore_journal(arguments: &Arguments, server: &Server, data: &Path) -> Result<(), Failed> {
+fn restore_journal(arguments: &Arguments, server: &Server, data: &Path) -> Result<(), BoxError> {
     ownership::note_if_foreign(data);
     let folder = arguments.file.as_deref();
     let restored = arguments
@@ -162,7 +162,7 @@ fn restore_journal(arguments: &Arguments, server: &Server, data: &Path) -> Resul
 }
 
 /// Returns the server's backup file. A backup with objects is verified before anything is written.
-fn server_file(backup: &Path, objects: Option<&Path>) -> Result<PathBuf, Failed> {
+fn server_file(backup: &Path, objects: Option<&Path>) -> Result<PathBuf, BoxError> {
     let (name, inner) = (backup.display(), backup.join(object_backup::SERVER));
     match objects {
         Some(folder) if backup.is_dir() => {

@@ -10,7 +10,7 @@ use strongroom_admin::socket::request;
 use strongroom_backup::takeover::{Comparison, Side};
 
 use super::unseal::hsms;
-use crate::Failed;
+use crate::BoxError;
 use crate::confirmation::Confirmation;
 use crate::operator::Server;
 use crate::output::{self, Standard};
@@ -48,7 +48,7 @@ pub(super) enum Keep {
     Journal,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let server = &arguments.server;
     if arguments.json {
         let (groups, comparison) = ask(server, arguments.keep, arguments.dry_run, None)?;
@@ -131,7 +131,7 @@ pub(super) fn ask(
     keep: Option<Keep>,
     is_dry_run: bool,
     listed_keys: Option<usize>,
-) -> Result<(Option<Vec<WorkGroup>>, Comparison), Failed> {
+) -> Result<(Option<Vec<WorkGroup>>, Comparison), BoxError> {
     let side = keep.map(|keep| match keep {
         Keep::Store => Side::Store,
         Keep::Journal => Side::Journal,

@@ -35,7 +35,7 @@ use tracing::Level;
 use self::location::{Backend, Location, read_credentials};
 use crate::operator::Server;
 use crate::output::Standard;
-use crate::{Failed, input, ownership, server, supervision};
+use crate::{BoxError, input, ownership, server, supervision};
 
 /// A descriptor for each connection, and as many for files and connections to the store.
 const OPEN_FILES: u64 = 2 * CONNECTIONS_MAX as u64;
@@ -101,7 +101,7 @@ enum Action {
     ForgetStore(Box<Server>),
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     if arguments.action.is_some() {
         supervision::deliver_reloads()?;
@@ -156,7 +156,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::block_on(start(arguments, service, Env::system()))
 }
 
-async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Failed> {
+async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), BoxError> {
     // Install the handlers first: as PID 1 of a container, a process receives only the signals that
     // it handles.
     let mut stop = pin!(server::told_to_end()?);
@@ -314,7 +314,7 @@ fn store(
     location: &Location,
     env: &Env,
     renewals: &mut Vec<Renewal>,
-) -> Result<(Arc<dyn Store>, String, StoreLocation), Failed> {
+) -> Result<(Arc<dyn Store>, String, StoreLocation), BoxError> {
     match location.backend(env)? {
         Backend::Folder(path) => {
             let folder = Folder::open(path, env).map_err(|error| explain(path, &error))?;
@@ -359,7 +359,7 @@ fn explain(folder: &Path, error: &OpenError) -> String {
 async fn listener(
     arguments: &Arguments,
     renewals: &mut Vec<Renewal>,
-) -> Result<(Listener, String), Failed> {
+) -> Result<(Listener, String), BoxError> {
     if let Some(path) = &arguments.socket {
         let reach = match arguments.socket_group {
             true => Reach::Group,
@@ -384,7 +384,11 @@ async fn listener(
 }
 
 /// Configures TLS as `serve` does, but offers only HTTP/1.1, as S3 does.
-fn acceptor(chain: &Path, key: &Path, renewals: &mut Vec<Renewal>) -> Result<TlsAcceptor, Failed> {
+fn acceptor(
+    chain: &Path,
+    key: &Path,
+    renewals: &mut Vec<Renewal>,
+) -> Result<TlsAcceptor, BoxError> {
     let certificate = Certificate::read_for("the file named by --key", chain, key)?;
     let acceptor = certificate.acceptor()?;
     renewals.push(Arc::new(certificate).renewal(EXPIRY_NOTICE));

@@ -7,7 +7,7 @@ use strongroom_admin::socket::request;
 use strongroom_core::nodes::files::NODE_FILE;
 use strongroom_core::unsealed::standbys;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::operator::Server;
 use crate::output::{self, Standard};
 
@@ -23,7 +23,7 @@ pub(crate) struct Arguments {
     _hold: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let server = &arguments.server;
     warn_of_standbys(arguments);
     if arguments.all {
@@ -57,7 +57,7 @@ fn warn_of_standbys(arguments: &Arguments) {
     }
 }
 
-fn seal_all(server: &Server) -> Result<(), Failed> {
+fn seal_all(server: &Server) -> Result<(), BoxError> {
     let SealedAll { unreached } = server.ask(request::SealAndHoldAll {})?;
     if !unreached.is_empty() {
         return Err(format!(

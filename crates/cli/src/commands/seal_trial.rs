@@ -11,7 +11,7 @@ use strongroom_key_protocol::command::UnsealOutcome;
 
 use crate::proof::ask_for_share;
 use crate::unseal_secret::Kind;
-use crate::{Failed, output, terminal};
+use crate::{BoxError, output, terminal};
 
 /// How often a terminal is asked for a secret.
 const ATTEMPTS_MAX: usize = 3;
@@ -21,7 +21,7 @@ pub(crate) async fn open(
     data: &Path,
     file: Option<&Path>,
     remedy: &str,
-) -> Result<(Trial, Vec<Secret<Vec<u8>>>), Failed> {
+) -> Result<(Trial, Vec<Secret<Vec<u8>>>), BoxError> {
     let file = terminal::unless_terminal(file);
     let mut attempts = if file.is_none() && io::stdin().is_terminal() {
         ATTEMPTS_MAX
@@ -52,7 +52,7 @@ async fn unseal(
     mut parts: VecDeque<Secret<Vec<u8>>>,
     file: Option<&Path>,
     remedy: &str,
-) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+) -> Result<Vec<Secret<Vec<u8>>>, BoxError> {
     let (mut accepted, mut missing) = (Vec::new(), None);
     while let Some(part) = parts.pop_front() {
         let progress = trial.offer(part.expose()).await?;

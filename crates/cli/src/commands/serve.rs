@@ -29,7 +29,7 @@ use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
 use crate::supervision::reload_requests;
 use crate::{
-    Failed, config, data_folder, object_backup, operator, output, ownership, package, ports,
+    BoxError, config, data_folder, object_backup, operator, output, ownership, package, ports,
     server, webhooks,
 };
 use strongroom_core::state::hold;
@@ -49,7 +49,7 @@ pub(crate) struct Arguments {
     hold: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let config = config::read(&arguments.config)?;
     server::start_logging(config.log.format, Level::INFO);
@@ -70,7 +70,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::block_on(start(&arguments.config, config))
 }
 
-async fn start(path: &Path, config: Config) -> Result<(), Failed> {
+async fn start(path: &Path, config: Config) -> Result<(), BoxError> {
     let (asked, check_sources) = (reload_requests()?, reload_requests()?);
     let mut stop = pin!(server::told_to_end()?);
     let env = Env::system();
@@ -159,7 +159,7 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
     .await
 }
 
-fn hosting(config: &Config) -> Result<Hosting, Failed> {
+fn hosting(config: &Config) -> Result<Hosting, BoxError> {
     let sockets = config.hsm.sockets.clone();
     Ok(Hosting {
         folder: sockets.unwrap_or_else(|| config.data.join(HSM_FOLDER)),
@@ -169,7 +169,7 @@ fn hosting(config: &Config) -> Result<Hosting, Failed> {
 }
 
 /// Where applications on other machines reach HSMs.
-fn listen_for_applications(address: SocketAddr) -> Result<TcpListener, Failed> {
+fn listen_for_applications(address: SocketAddr) -> Result<TcpListener, BoxError> {
     let listener = TcpListener::bind(address);
     let fault = |error| format!("[hsm] listen: {}", ports::explain(address, &error));
     let listener = listener.map_err(fault)?;

@@ -19,14 +19,14 @@ use strongroom_base::id::AccountId;
 
 use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
 use crate::secret_source::UNSEAL_FILE;
-use crate::{Failed, data_folder, output, server, terminal};
+use crate::{BoxError, data_folder, output, server, terminal};
 use plan::{Layout, PACKAGE_FOLDER, Plan, WEBHOOK_FILE, WEBHOOK_TOKEN_FILE};
 use staging::{Access, Staging};
 use store::{Seal, TpmSlot};
 
 pub(crate) use arguments::Arguments;
 
-pub(crate) fn run(mut arguments: Arguments) -> Result<(), Failed> {
+pub(crate) fn run(mut arguments: Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let is_interactive = questions::are_wanted(&arguments);
     let folder = match arguments.folder.take() {
@@ -51,7 +51,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<(), Failed> {
 }
 
 /// Drafts the files and the data folder, and returns the summary to print once they are in place.
-fn draft(arguments: &Arguments, plan: &Plan, staging: &mut Staging) -> Result<String, Failed> {
+fn draft(arguments: &Arguments, plan: &Plan, staging: &mut Staging) -> Result<String, BoxError> {
     let (env, layout) = (Env::system(), &plan.layout);
     let has_ca = certificate::draft(arguments, plan, staging, &env)?;
     data_folder::warn_of_history(&FolderTarget::new(plan.backups.clone()));
@@ -94,7 +94,7 @@ fn draft(arguments: &Arguments, plan: &Plan, staging: &mut Staging) -> Result<St
     Ok(texts::summary(plan, &account))
 }
 
-fn seal(arguments: &Arguments) -> Result<Seal, Failed> {
+fn seal(arguments: &Arguments) -> Result<Seal, BoxError> {
     let Some((count, threshold)) = arguments.shares.zip(arguments.threshold) else {
         let prompt = "Passphrase that will unseal the server";
         let passphrase = terminal::new_passphrase(prompt, arguments.secret_file.as_deref())?;

@@ -24,7 +24,7 @@ use crate::proof::Prover;
 use crate::secret_source::Source;
 use crate::secret_source::hardware::Stored;
 use crate::secret_source::slot_key::SlotKey;
-use crate::{Failed, server, terminal};
+use crate::{BoxError, server, terminal};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -80,7 +80,7 @@ struct Removal {
 #[error("{0}")]
 struct Uncertain(String);
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::Add(arguments) => add::run(arguments),
         Action::Test {
@@ -104,7 +104,7 @@ pub(super) fn parse_name(name: &str) -> Result<String, String> {
     }
 }
 
-pub(super) fn find<'s>(slots: &'s [SlotStatus], name: &str) -> Result<&'s SlotStatus, Failed> {
+pub(super) fn find<'s>(slots: &'s [SlotStatus], name: &str) -> Result<&'s SlotStatus, BoxError> {
     let slot = slots.iter().find(|slot| slot.info.name == name);
     slot.ok_or_else(|| Code::NoSuchSlot.to_string().into())
 }
@@ -114,7 +114,7 @@ pub(super) fn ask_device(
     server: &Server,
     slot: &SlotInfo,
     file: Option<&Path>,
-) -> Result<Secret<Vec<u8>>, Failed> {
+) -> Result<Secret<Vec<u8>>, BoxError> {
     server::forbid_dumps()?;
     let stored = Stored::of(slot)?;
     let hardware = server.unseal_sources()?.hardware;
@@ -129,7 +129,7 @@ pub(super) fn ask_device(
     Ok(Secret::new(secret.expose().to_vec()))
 }
 
-fn test(server: &Server, name: &str, file: Option<&Path>) -> Result<(), Failed> {
+fn test(server: &Server, name: &str, file: Option<&Path>) -> Result<(), BoxError> {
     let (status, slots) = open_server(server)?;
     let slot = find(&slots, name)?;
     let key = exchange_key(&status)?;
@@ -159,7 +159,7 @@ fn test(server: &Server, name: &str, file: Option<&Path>) -> Result<(), Failed> 
     Ok(writeln!(Standard, "Slot {name} unseals the server.")?)
 }
 
-fn remove(removal: &Removal) -> Result<(), Failed> {
+fn remove(removal: &Removal) -> Result<(), BoxError> {
     let (server, name) = (&removal.server, removal.name.as_str());
     let (status, slots) = open_server(server)?;
     let (slot, data) = (&find(&slots, name)?.info, server.data()?);
@@ -209,7 +209,7 @@ fn refuse_if_needed(
     removal: &Removal,
     slots: &[SlotStatus],
     removed: &SlotInfo,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let (server, name) = (&removal.server, removed.name.as_str());
     let is_other_recovery = |slot: &SlotStatus| {
         slot.info.name != name && slot.is_tested && !slot.info.kind.is_hardware()
@@ -255,7 +255,7 @@ fn refuse_if_needed(
 }
 
 /// Returns the status and the slots, or fails before anybody types a secret.
-fn open_server(server: &Server) -> Result<(StatusAnswer, Vec<SlotStatus>), Failed> {
+fn open_server(server: &Server) -> Result<(StatusAnswer, Vec<SlotStatus>), BoxError> {
     let status = server.ask(request::Status {})?;
     match (status.state.as_str(), status.seal.as_deref()) {
         (_, Some("key-file")) => Err(Code::DevelopmentSeal.to_string().into()),
@@ -272,7 +272,11 @@ fn open_server(server: &Server) -> Result<(StatusAnswer, Vec<SlotStatus>), Faile
 }
 
 /// Returns the encrypted shares of a new slot.
-fn apply(server: &Server, prover: &mut Prover, change: &SlotChange) -> Result<Vec<String>, Failed> {
+fn apply(
+    server: &Server,
+    prover: &mut Prover,
+    change: &SlotChange,
+) -> Result<Vec<String>, BoxError> {
     let outcome = prover.prove(server, Subject::Slots(change), |proof| {
         let change = to_hex(change);
         let outcome = server

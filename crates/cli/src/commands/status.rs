@@ -15,7 +15,7 @@ use strongroom_admin::socket::{AuditAnswer, StatusAnswer};
 use strongroom_core::restriction::Restriction;
 use strongroom_key_protocol::launch::SECRET_MEMORY;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::operator::Server;
 use crate::output::Standard;
 
@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     check: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let mut status = arguments.ask(request::Status {})?;
     if arguments.all {
         let cluster = arguments.ask(request::ListNodes {})?;
@@ -65,14 +65,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 impl Arguments {
-    fn ask<R: Request>(&self, request: R) -> Result<R::Reply, Failed> {
+    fn ask<R: Request>(&self, request: R) -> Result<R::Reply, BoxError> {
         let timeout = self.check.then_some(CHECK_TIMEOUT);
         self.server.ask_within(request, timeout)
     }
 }
 
 /// Adds the conditions of the other nodes, and names the node of each.
-fn add_other_nodes(arguments: &Arguments, status: &mut StatusAnswer) -> Result<(), Failed> {
+fn add_other_nodes(arguments: &Arguments, status: &mut StatusAnswer) -> Result<(), BoxError> {
     let all = &mut status.conditions;
     for finding in all.iter_mut() {
         finding.node = status.node.as_ref().map(|node| node.name.clone());

@@ -7,7 +7,7 @@ use strongroom_base::Env;
 
 use crate::local_ca::installed::Installed;
 use crate::local_ca::parse_name;
-use crate::{Failed, config, operator, output, package, server};
+use crate::{BoxError, config, operator, output, package, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -45,7 +45,7 @@ struct Renew {
     if_due: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let (env, tls) = (Env::system(), config::read(&arguments.config)?.tls);
     let installed = tls.as_ref().map(|tls| Installed::find(&tls.certificate));
@@ -92,7 +92,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 impl Renew {
-    fn apply(&self, mut names: Vec<String>) -> Result<Vec<String>, Failed> {
+    fn apply(&self, mut names: Vec<String>) -> Result<Vec<String>, BoxError> {
         for name in &self.remove_name {
             if self.add_name.contains(name) {
                 return Err(format!("{name} cannot be both added and removed; choose one").into());
@@ -112,7 +112,7 @@ impl Renew {
     }
 }
 
-fn describe(file: &Path) -> Result<String, Failed> {
+fn describe(file: &Path) -> Result<String, BoxError> {
     let renewed = Installed::find(file)?.ok_or_else(|| foreign(file))?;
     Ok(format!(
         "Renewed {} until {}, for {}. A running server loads it within seconds.\n",

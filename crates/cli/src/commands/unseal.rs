@@ -13,14 +13,14 @@ use strongroom_core::restriction::Activity;
 use strongroom_crypto::exchange::seal_to;
 use strongroom_key_protocol::command::PURPOSE_UNSEAL;
 use strongroom_server::server::StartError;
-use strongroom_server::server::notices::ForClients;
+use strongroom_server::server::notices::ClientSettings;
 
 use super::slot;
 use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
 use crate::settings_file::{export_ca, export_endpoint};
 use crate::unseal_secret::{Kind, is_fragile};
-use crate::{Failed, server, terminal};
+use crate::{BoxError, server, terminal};
 
 /// How often, and how long each time, a key process is waited for that is starting: ten seconds in all.
 const LOOKS_MAX: usize = 100;
@@ -44,7 +44,7 @@ pub(crate) struct Arguments {
     slot: Option<String>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let status = server::block_on(status_when_started(&arguments.server))?;
     match status.state.as_str() {
         "sealed" => {}
@@ -130,7 +130,7 @@ fn has_accepted_a_secret(server: &Server, before: &StatusAnswer) -> bool {
 }
 
 /// Warns of a hold, which may have begun with the unsealing.
-fn report_hold(server: &Server) -> Result<(), Failed> {
+fn report_hold(server: &Server) -> Result<(), BoxError> {
     let status = server.ask(request::Status {})?;
     if status
         .restrictions
@@ -152,7 +152,7 @@ struct Secrets {
 }
 
 impl Secrets {
-    fn ask(arguments: &Arguments, status: &StatusAnswer) -> Result<Self, Failed> {
+    fn ask(arguments: &Arguments, status: &StatusAnswer) -> Result<Self, BoxError> {
         let (server, file) = (&arguments.server, arguments.secret_file.as_deref());
         if let Some(name) = &arguments.slot {
             if status.tamper.seal_hold {
@@ -184,8 +184,8 @@ impl Secrets {
     fn offer(
         &self,
         key: &[u8; 32],
-        offer: impl Fn(String) -> Result<Option<UnsealProgress>, Failed>,
-    ) -> Result<Progress, Failed> {
+        offer: impl Fn(String) -> Result<Option<UnsealProgress>, BoxError>,
+    ) -> Result<Progress, BoxError> {
         for (left, part) in (0..self.parts.len()).rev().zip(&self.parts) {
             let Some(answer) = offer(boxed(key, part)?)? else {
                 return Ok(Progress::AlreadyOpen);
@@ -206,20 +206,20 @@ impl Secrets {
 }
 
 /// The key of the server's key process, to which secrets are encrypted.
-pub(super) fn exchange_key(status: &StatusAnswer) -> Result<[u8; 32], Failed> {
+pub(super) fn exchange_key(status: &StatusAnswer) -> Result<[u8; 32], BoxError> {
     let key = hex::decode(&status.exchange_key).and_then(|key| key.try_into().ok());
     Ok(key.ok_or("the server has no exchange key")?)
 }
 
 /// A secret in a box to `key`, in hexadecimal.
-pub(super) fn boxed(key: &[u8; 32], secret: &Secret<Vec<u8>>) -> Result<String, Failed> {
+pub(super) fn boxed(key: &[u8; 32], secret: &Secret<Vec<u8>>) -> Result<String, BoxError> {
     let sealed = seal_to(key, PURPOSE_UNSEAL, secret.expose());
     let sealed = sealed.map_err(|_| "the server's exchange key is invalid")?;
     Ok(hex::encode(&sealed))
 }
 
 /// How the server is, as soon as it has started, and has finished any unsealing that is under way.
-async fn status_when_started(server: &Server) -> Result<StatusAnswer, Failed> {
+async fn status_when_started(server: &Server) -> Result<StatusAnswer, BoxError> {
     let mut looks = 0;
     loop {
         let mut conversation = server.connect_when_started().await?;
@@ -248,7 +248,7 @@ enum Progress {
     Sealed,
 }
 
-fn tell(answer: &UnsealProgress) -> Result<Progress, Failed> {
+fn tell(answer: &UnsealProgress) -> Result<Progress, BoxError> {
     let UnsealProgress {
         outcome,
         share,
@@ -274,7 +274,7 @@ fn tell(answer: &UnsealProgress) -> Result<Progress, Failed> {
 }
 
 /// Tells what clients need. That the server is open was told already.
-fn tell_clients(server: &Server) -> Result<(), Failed> {
+fn tell_clients(server: &Server) -> Result<(), BoxError> {
     let Ok(status) = server.ask(request::Status {}) else {
         return Ok(());
     };
@@ -282,8 +282,8 @@ fn tell_clients(server: &Server) -> Result<(), Failed> {
     Ok(output::print(&text.unwrap_or_default())?)
 }
 
-fn for_clients(clients: &ForClients) -> String {
-    let ForClients { endpoint, ca } = clients;
+fn for_clients(clients: &ClientSettings) -> String {
+    let ClientSettings { endpoint, ca } = clients;
     let ca = match ca {
         Some(file) => export_ca(file),
         None if endpoint.starts_with("https") => {

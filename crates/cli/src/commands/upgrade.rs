@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use strongroom_admin::socket::request;
 use strongroom_admin::upgrade::{UpgradeState, UpgradeStatus};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::confirmation::Confirmation;
 use crate::operator::Server;
 use crate::output::Standard;
@@ -50,7 +50,7 @@ enum Action {
     },
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let (status, json) = match &arguments.action {
         Action::Status { server, json } => (read(server)?, *json),
         Action::Finalize { server, yes, json } => (finalize(server, *yes)?, *json),
@@ -83,7 +83,7 @@ pub(super) fn show(status: &UpgradeStatus) -> io::Result<()> {
     }
 }
 
-fn read(server: &Server) -> Result<UpgradeStatus, Failed> {
+fn read(server: &Server) -> Result<UpgradeStatus, BoxError> {
     let status = server.ask(request::Status {})?;
     if let Some(upgrade) = status.upgrade {
         return Ok(upgrade);
@@ -100,7 +100,7 @@ fn read(server: &Server) -> Result<UpgradeStatus, Failed> {
     Err(reason.into())
 }
 
-fn finalize(server: &Server, is_confirmed: bool) -> Result<UpgradeStatus, Failed> {
+fn finalize(server: &Server, is_confirmed: bool) -> Result<UpgradeStatus, BoxError> {
     let before = read(server)?;
     match before.state {
         UpgradeState::Finalized => return Ok(before),

@@ -18,7 +18,7 @@ use strongroom_service_cloudtrail::copies::registry::Registry;
 
 use super::audit::segments;
 use crate::operator::Server;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 use printed::Printed;
 
 #[derive(clap::Args)]
@@ -64,7 +64,7 @@ enum Format {
     Json,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let prices = arguments.prices.as_deref().map(prices::read).transpose()?;
     let scope = scope(arguments)?;
     let data = arguments.server.data()?;
@@ -97,7 +97,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     Ok(output::print(&text(&printed, format)?)?)
 }
 
-fn text(printed: &Printed, format: Format) -> Result<String, Failed> {
+fn text(printed: &Printed, format: Format) -> Result<String, BoxError> {
     match format {
         Format::Table => printed.table(),
         Format::Csv => Ok(printed.csv()),
@@ -105,7 +105,7 @@ fn text(printed: &Printed, format: Format) -> Result<String, Failed> {
     }
 }
 
-fn scope(arguments: &Arguments) -> Result<Scope, Failed> {
+fn scope(arguments: &Arguments) -> Result<Scope, BoxError> {
     let to = arguments.to.unwrap_or_else(|| Env::system().clock.now());
     let from = match arguments.from {
         Some(from) => from,
@@ -129,13 +129,13 @@ fn scope(arguments: &Arguments) -> Result<Scope, Failed> {
 }
 
 /// The start of the month in which the last moment before `to` lies, in UTC.
-fn start_of_month(to: UnixMillis) -> Result<UnixMillis, Failed> {
+fn start_of_month(to: UnixMillis) -> Result<UnixMillis, BoxError> {
     let last = Timestamp::from_millisecond(to.0.saturating_sub(1))?;
     Ok(moment(&last.strftime("%Y-%m-01").to_string())?)
 }
 
 /// Every key the server holds. The count is whole without them, but what became of old keys may be unknown.
-fn standing_keys(server: &Server) -> Result<Vec<StandingKey>, Failed> {
+fn standing_keys(server: &Server) -> Result<Vec<StandingKey>, BoxError> {
     let mut found = Vec::new();
     let mut after = None;
     loop {
@@ -148,7 +148,7 @@ fn standing_keys(server: &Server) -> Result<Vec<StandingKey>, Failed> {
     }
 }
 
-fn read_log(data: &Path, count: &mut UsageCount) -> Result<(), Failed> {
+fn read_log(data: &Path, count: &mut UsageCount) -> Result<(), BoxError> {
     for (_, path) in segments::of_data(data)? {
         segments::read(&path, &mut |record| Ok(count.take_in(record)?))?;
     }

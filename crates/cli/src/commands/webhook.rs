@@ -9,7 +9,7 @@ use tracing::Level;
 
 use crate::owner::Owner;
 use crate::webhooks::Webhook;
-use crate::{Failed, config, output, package, server, webhooks};
+use crate::{BoxError, config, output, package, server, webhooks};
 
 /// The statuses with which a receiver rejects the form of a body.
 const WRONG_BODY: [u16; 3] = [400, 415, 422];
@@ -36,7 +36,7 @@ enum Action {
     },
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let Action::Test {
         topic,
         config: path,
@@ -52,7 +52,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     })
 }
 
-async fn test(tables: &[Webhook], webhooks: &Webhooks, wanted: Option<&str>) -> Result<(), Failed> {
+async fn test(
+    tables: &[Webhook],
+    webhooks: &Webhooks,
+    wanted: Option<&str>,
+) -> Result<(), BoxError> {
     let is_wanted = |topic: &&str| {
         wanted.is_none_or(|wanted| *topic == wanted || topic.rsplit(':').next() == Some(wanted))
     };

@@ -13,7 +13,7 @@ use strongroom_core::domain::SEAL_FILE;
 use strongroom_server::server::erasure::{self, SLOT_KEY_PREFIX, files_starting_with, is_link};
 use strongroom_store::{Folder, FolderError, Kind};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config::{self, Config};
 use crate::confirmation::Confirmation;
 use crate::data_folder::{self, ZEROIZED_FILE};
@@ -43,7 +43,7 @@ pub(crate) struct Arguments {
     yes: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let config = config::read(&arguments.config)?;
     let (data, remains) = (&config.data, remains(&arguments.config, &config)?);
     Owner::of_server(&arguments.config, data).run(|| {
@@ -78,7 +78,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     Ok(())
 }
 
-fn lock(data: &Path) -> Result<Folder, Failed> {
+fn lock(data: &Path) -> Result<Folder, BoxError> {
     Folder::open(data, Kind::Server).map_err(|error| match error {
         FolderError::InUse => format!(
             "{} is in use, and nothing was erased; stop the server first",
@@ -116,7 +116,7 @@ fn files_with_keys(data: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn refuse_links(data: &Path, files: &[PathBuf]) -> Result<(), Failed> {
+fn refuse_links(data: &Path, files: &[PathBuf]) -> Result<(), BoxError> {
     let local = data.join(LOCAL_FOLDER);
     let links = files.iter().chain([&local]).filter(|path| is_link(path));
     let links: Vec<_> = links.map(|path| path.display().to_string()).collect();
@@ -140,7 +140,7 @@ fn erase(folder: &Folder, files: &[PathBuf]) -> io::Result<()> {
 }
 
 /// Lists what the operator must move or erase.
-fn remains(file: &Path, config: &Config) -> Result<Vec<String>, Failed> {
+fn remains(file: &Path, config: &Config) -> Result<Vec<String>, BoxError> {
     let mut items = vec!["the audit log in that folder".to_owned()];
     let sources = config
         .seal

@@ -17,7 +17,7 @@ use super::invitations;
 use super::protocol::{Reply, Request, STEP_TIMEOUT, receive, send};
 use crate::cluster::JoinTable;
 use crate::cluster::identity::check_name;
-use crate::{Failed, ports};
+use crate::{BoxError, ports};
 
 /// The most connections at a time. One more closes the oldest, so that idle connections of
 /// strangers cannot keep nodes out.
@@ -40,7 +40,7 @@ struct Node {
 
 impl JoinPort {
     /// Checks the credential, and listens as the node `name`.
-    pub(crate) async fn bind(table: &JoinTable, name: String) -> Result<Self, Failed> {
+    pub(crate) async fn bind(table: &JoinTable, name: String) -> Result<Self, BoxError> {
         Credential::read(&table.credential_file)?;
         let address = table.listen;
         let listener = TcpListener::bind(address).await.map_err(|error| {

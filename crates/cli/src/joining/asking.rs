@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use super::credential::Credential;
 use super::protocol::{Reply, Request, STEP_TIMEOUT, receive, send};
 use super::{JoinPort, invitations};
-use crate::Failed;
+use crate::BoxError;
 use crate::cluster::JoinTable;
 use crate::config::Config;
 use crate::table::printable;
@@ -80,7 +80,7 @@ pub(crate) async fn join(config: &Config, table: &JoinTable, port: &JoinPort) {
 }
 
 async fn try_to_join(config: &Config, table: &JoinTable, name: &str) -> Result<(), Obstacle> {
-    let passing = |error: Failed| Obstacle::Passing(error.to_string());
+    let passing = |error: BoxError| Obstacle::Passing(error.to_string());
     let credential = Credential::read(&table.credential_file).map_err(passing)?;
     invitations::check_destination(config).map_err(passing)?;
     let (mut members, mut empty_namesakes, mut causes) = (Vec::new(), Vec::new(), Vec::new());
@@ -126,7 +126,7 @@ async fn try_to_join(config: &Config, table: &JoinTable, name: &str) -> Result<(
 
 /// Returns whether this node is the first of the listed nodes, and none of them has data. Waits
 /// until that is known, because a silent node may have the only copy of an earlier cluster.
-pub(crate) async fn is_founder(table: &JoinTable, port: &JoinPort) -> Result<bool, Failed> {
+pub(crate) async fn is_founder(table: &JoinTable, port: &JoinPort) -> Result<bool, BoxError> {
     let deciding = async {
         let mut attempts = Attempts::default();
         loop {

@@ -10,7 +10,7 @@ use strongroom_core::nodes::LinkKey;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::HmacSha256;
 
-use crate::{Failed, unseal_secret};
+use crate::{BoxError, unseal_secret};
 
 /// Anyone who connects learns the public key, and can test guesses against it.
 const CHARACTERS_MIN: usize = 32;
@@ -26,7 +26,7 @@ pub(crate) struct Credential {
 }
 
 impl Credential {
-    pub(crate) fn read(path: &Path) -> Result<Self, Failed> {
+    pub(crate) fn read(path: &Path) -> Result<Self, BoxError> {
         let file = File::open(path).map_err(|error| FileFault::unopened(FILE, path, &error))?;
         let metadata = file.metadata();
         let metadata = metadata.map_err(|error| FileFault::unreadable(path, &error))?;

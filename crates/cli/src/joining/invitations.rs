@@ -9,10 +9,10 @@ use strongroom_store::{FolderDraft, Kind, replace_file};
 
 use crate::config::Config;
 use crate::secret_source::kms;
-use crate::{Failed, cluster};
+use crate::{BoxError, cluster};
 
 /// Reads the leader's `document`, and adds the encrypted unseal secret from the data folder `data`.
-pub(crate) fn complete(document: &str, data: &Path) -> Result<Invitation, Failed> {
+pub(crate) fn complete(document: &str, data: &Path) -> Result<Invitation, BoxError> {
     let invitation = serde_json::from_str(document);
     let mut invitation: Invitation =
         invitation.map_err(|_| "the leader runs a newer version; finish the upgrade first")?;
@@ -23,7 +23,7 @@ pub(crate) fn complete(document: &str, data: &Path) -> Result<Invitation, Failed
 }
 
 /// Fails if this machine could not accept an invitation.
-pub(crate) fn check_destination(config: &Config) -> Result<(), Failed> {
+pub(crate) fn check_destination(config: &Config) -> Result<(), BoxError> {
     if let Some(anchor) = config.anchor.file.as_ref().filter(|file| file.exists()) {
         return Err(format!(
             "the anchor {} belongs to another store; name a new file, or remove it if that store is gone",
@@ -35,7 +35,7 @@ pub(crate) fn check_destination(config: &Config) -> Result<(), Failed> {
 }
 
 /// Makes the data folder. The invitation is used last, so that it survives any other failure.
-pub(crate) async fn accept(config: &Config, invitation: &Invitation) -> Result<(), Failed> {
+pub(crate) async fn accept(config: &Config, invitation: &Invitation) -> Result<(), BoxError> {
     let node = &invitation.node;
     let etcd = cluster::required(config.cluster.as_ref())?.connect_to(node, &config.data)?;
     let draft = FolderDraft::begin(&config.data)?;

@@ -17,7 +17,7 @@ use strongroom_server::server::x509::Parsed;
 use strongroom_store::folder_of;
 
 use super::{Authority, CA_KEY_FILE, CA_NAME_PREFIX, DAY_SECONDS, SERVER_NAME, pem};
-use crate::Failed;
+use crate::BoxError;
 
 /// Leaves two months of further attempts before the expiry becomes a health condition.
 const RENEWAL_LEAD: Duration = Duration::from_secs(90 * DAY_SECONDS);
@@ -34,7 +34,7 @@ pub(crate) struct Installed {
 
 impl Installed {
     /// Returns `None` unless the certificate in `chain_file` is from setup's CA beside it.
-    pub(crate) fn find(chain_file: &Path) -> Result<Option<Self>, Failed> {
+    pub(crate) fn find(chain_file: &Path) -> Result<Option<Self>, BoxError> {
         let ca_file = chain_file.with_file_name(CA_FILE);
         if !ca_file.is_file() {
             return Ok(None);
@@ -79,7 +79,12 @@ impl Installed {
     }
 
     /// Replaces the certificate with one for `names` and the key in `key_file`.
-    pub(crate) fn renew(&self, env: &Env, key_file: &Path, names: &[String]) -> Result<(), Failed> {
+    pub(crate) fn renew(
+        &self,
+        env: &Env,
+        key_file: &Path,
+        names: &[String],
+    ) -> Result<(), BoxError> {
         if names.is_empty() {
             return Err("the certificate needs at least one name; pass --add-name HOST".into());
         }
@@ -121,7 +126,7 @@ impl Installed {
 
     /// Replaces the CA's certificate with one that also permits `names`. Its name and key stay, so
     /// both versions verify the present server certificate.
-    pub(crate) fn extend_ca(&self, env: &Env, names: &[String]) -> Result<(), Failed> {
+    pub(crate) fn extend_ca(&self, env: &Env, names: &[String]) -> Result<(), BoxError> {
         let mut permitted = self.root.permitted_names();
         permitted.extend_from_slice(names);
         permitted.sort();
@@ -134,7 +139,7 @@ impl Installed {
 
     /// Creates a CA in place of one whose key is lost. `ca.pem` then has both, so it verifies the
     /// server certificate before and after its next renewal.
-    pub(crate) fn replace_ca(&self, env: &Env) -> Result<(), Failed> {
+    pub(crate) fn replace_ca(&self, env: &Env) -> Result<(), BoxError> {
         let file = self.ca_file.with_file_name(CA_KEY_FILE);
         if self.require_ca_key().is_ok() {
             let reason =
@@ -151,7 +156,7 @@ impl Installed {
     }
 
     /// Fails if the CA's key is missing or wrong. One that this user may not read passes.
-    pub(crate) fn check_ca_key(&self) -> Result<(), Failed> {
+    pub(crate) fn check_ca_key(&self) -> Result<(), BoxError> {
         match File::open(self.require_ca_key()?) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
             _ => self.authority().map(drop),
@@ -169,7 +174,7 @@ impl Installed {
         Ok(file)
     }
 
-    fn authority(&self) -> Result<Authority, Failed> {
+    fn authority(&self) -> Result<Authority, BoxError> {
         let file = self.require_ca_key()?;
         let key = read_key(&file, "the CA's key")?;
         if key.public_key_raw() != self.root.public_key() {
@@ -187,7 +192,7 @@ fn read_key(file: &Path, role: &'static str) -> Result<KeyPair, FileFault> {
 }
 
 /// Replaces `file`, and keeps its owner and mode.
-fn replace(file: &Path, text: &str) -> Result<(), Failed> {
+fn replace(file: &Path, text: &str) -> Result<(), BoxError> {
     let folder = folder_of(file);
     let write = || -> io::Result<()> {
         let old = file.symlink_metadata()?;

@@ -13,7 +13,7 @@ use strongroom_store::folder_of;
 use super::{
     OBJECTS, at, create_directory, create_file, is_relative, require_room, sync_file_system,
 };
-use crate::Failed;
+use crate::BoxError;
 use crate::findings::Findings;
 use crate::table::size;
 
@@ -28,7 +28,7 @@ impl Found {
     pub(crate) fn list(
         target: &Arc<dyn Target>,
         domain: Option<[u8; 16]>,
-    ) -> Result<Vec<Self>, Failed> {
+    ) -> Result<Vec<Self>, BoxError> {
         let explain = |error: io::Error| format!("{target}: {error}\n  {}", target.remedy(&error));
         let mut found = Vec::new();
         for archive in Archive::list(target, domain).map_err(explain)? {
@@ -47,7 +47,7 @@ impl Found {
         target: &Arc<dyn Target>,
         domain: [u8; 16],
         name: Option<&str>,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         let mut copies = Self::list(target, Some(domain))?;
         copies.retain(|copy| name.is_none_or(|name| copy.name() == name.trim()));
         copies.reverse();
@@ -102,7 +102,7 @@ impl Found {
 }
 
 /// Reads every byte of the copies in `target`, and describes the newest of each folder.
-pub(crate) fn verify(out: &mut Findings, target: &Arc<dyn Target>) -> Result<(), Failed> {
+pub(crate) fn verify(out: &mut Findings, target: &Arc<dyn Target>) -> Result<(), BoxError> {
     let copies = Found::list(target, None)?;
     for copies in copies.chunk_by(|one, other| one.archive.name() == other.archive.name()) {
         let mut verified = Verified::default();

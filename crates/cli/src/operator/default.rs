@@ -12,8 +12,8 @@ use strongroom_server::server::x509::Parsed;
 use strongroom_store::{Folder, Kind};
 
 use super::{DATA, open};
-use crate::customer::{Selected, credentials_of_environment, development_endpoint};
-use crate::{Failed, config, input, output, package};
+use crate::api_client::{Selected, credentials_of_environment, development_endpoint};
+use crate::{BoxError, config, input, output, package};
 
 pub(super) static DEFAULT: LazyLock<Choice> = LazyLock::new(Choice::make);
 
@@ -71,7 +71,7 @@ impl Choice {
     }
 
     /// Names the server once, or refuses the development server while another is selected.
-    pub(super) fn announce(&self) -> Result<(), Failed> {
+    pub(super) fn announce(&self) -> Result<(), BoxError> {
         static NOTICE: Once = Once::new();
         let server = match (self.config, self.is_development) {
             (Some(config), _) => format!("the server of {}", config.display()),

@@ -25,7 +25,7 @@ use tokio::time::timeout;
 use super::hardware::{SlotSecret, Stored};
 use super::{Sources, slot_key};
 use crate::unseal_secret::Kind;
-use crate::{Failed, forward_proxy, output, server};
+use crate::{BoxError, forward_proxy, output, server};
 
 /// What the process is started with. Nobody does that by hand, so it is no command.
 pub(crate) const COMMAND: &str = "fetch-unseal-secret";
@@ -67,7 +67,7 @@ pub(crate) struct ByErrand {
     data: PathBuf,
 }
 
-pub(crate) type Reload = Box<dyn Fn() -> Result<Sources, Failed> + Send + Sync>;
+pub(crate) type Reload = Box<dyn Fn() -> Result<Sources, BoxError> + Send + Sync>;
 
 impl ByErrand {
     pub(crate) fn new(sources: Sources, reload: Option<Reload>, data: PathBuf) -> Self {
@@ -169,7 +169,7 @@ pub(crate) fn run() -> ExitCode {
     }
 }
 
-fn answer() -> Result<(), Failed> {
+fn answer() -> Result<(), BoxError> {
     server::forbid_dumps()?;
     let mut errand = Vec::new();
     let input = io::stdin().lock();
@@ -186,7 +186,7 @@ fn answer() -> Result<(), Failed> {
 }
 
 impl Errand {
-    async fn boxes(&self, failures: &mut Vec<String>) -> Result<Vec<String>, Failed> {
+    async fn boxes(&self, failures: &mut Vec<String>) -> Result<Vec<String>, BoxError> {
         let List::<SlotStatus>(slots) = from_hex(&self.slots).ok_or("the slots are malformed")?;
         let parts = match (self.ask_hardware(&slots, failures), &self.sources.secret) {
             (Some(secret), _) => vec![Secret::new(secret.expose().to_vec())],
@@ -234,7 +234,7 @@ impl Errand {
     }
 
     /// Returns `None` for a slot that needs a person.
-    fn ask_device(&self, slot: &SlotInfo) -> Result<Option<SlotSecret>, Failed> {
+    fn ask_device(&self, slot: &SlotInfo) -> Result<Option<SlotSecret>, BoxError> {
         let stored = Stored::of(slot)?;
         match stored.needs_pin() {
             true => Ok(None),

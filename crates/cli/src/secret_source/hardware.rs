@@ -10,7 +10,7 @@ use strongroom_token_api::seal::{self as token, Wrapped};
 use strongroom_tpm::{self as tpm, Pcrs, Policy, Sealed};
 
 use super::slot_key::SlotKey;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The kernel's resource manager, which lets several processes share the TPM.
 const DEFAULT_DEVICE: &str = "/dev/tpmrm0";
@@ -70,7 +70,7 @@ impl Hardware {
         secret: &SlotSecret,
         pcrs: Pcrs,
         pin: Pin<'_>,
-    ) -> Result<Vec<u8>, Failed> {
+    ) -> Result<Vec<u8>, BoxError> {
         let policy = Policy { pcrs, pin };
         Ok(seal_and_warn(&self.device(), &Env::system(), secret, &policy)?.to_bytes())
     }
@@ -81,7 +81,7 @@ impl Hardware {
         secret: &SlotSecret,
         uri: &str,
         pin: Pin<'_>,
-    ) -> Result<Vec<u8>, Failed> {
+    ) -> Result<Vec<u8>, BoxError> {
         Ok(token::wrap(&self.socket(), uri, pin, secret)?.to_bytes())
     }
 
@@ -91,7 +91,7 @@ impl Hardware {
         data: &Path,
         stored: &Stored,
         pin: Pin<'_>,
-    ) -> Result<SlotSecret, Failed> {
+    ) -> Result<SlotSecret, BoxError> {
         Ok(match stored {
             Stored::Destroyable(key, inner) => key.mask(data, || self.recover(data, inner, pin))?,
             Stored::Tpm(sealed) => tpm::unseal(&self.device(), &Env::system(), sealed, pin)?,
@@ -109,14 +109,14 @@ impl Hardware {
 }
 
 impl Stored {
-    pub(crate) fn of(slot: &SlotInfo) -> Result<Self, Failed> {
+    pub(crate) fn of(slot: &SlotInfo) -> Result<Self, BoxError> {
         match SlotKey::split(&slot.hardware) {
             Some((key, bytes)) => Ok(Self::Destroyable(key, Self::of_device(slot, bytes)?.into())),
             None => Self::of_device(slot, &slot.hardware),
         }
     }
 
-    fn of_device(slot: &SlotInfo, bytes: &[u8]) -> Result<Self, Failed> {
+    fn of_device(slot: &SlotInfo, bytes: &[u8]) -> Result<Self, BoxError> {
         match slot.kind {
             SealKind::Tpm => Ok(Self::Tpm(Sealed::parse(bytes)?)),
             SealKind::Pkcs11 => Ok(Self::Token(Wrapped::parse(bytes)?)),

@@ -18,7 +18,7 @@ use strongroom_store::replace_file;
 use super::credentials;
 use crate::input::{self, fields};
 use crate::table::printable;
-use crate::{Failed, config_paths, documents};
+use crate::{BoxError, config_paths, documents};
 
 /// What a file that cannot be opened is called: its name may be the secret itself.
 const CREDENTIALS: &str = "the file named by [seal.kms] credentials_file";
@@ -60,7 +60,7 @@ impl Kms {
     }
 
     /// Makes relative paths relative to `folder`.
-    pub(super) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+    pub(super) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         if let Some(ca) = &mut self.ca {
             config_paths::place_file(folder, "[seal.kms] ca", ca)?;
         }
@@ -72,7 +72,7 @@ impl Kms {
     }
 
     /// Checks the endpoint and reads the files, without a call.
-    pub(super) fn check_files(&self) -> Result<(), Failed> {
+    pub(super) fn check_files(&self) -> Result<(), BoxError> {
         credentials::read(&self.credentials_file, CREDENTIALS)?;
         self.open().map(drop)
     }
@@ -83,7 +83,7 @@ impl Kms {
         credentials: Option<Credentials>,
         domain: &str,
         secret: &Secret<String>,
-    ) -> Result<Encrypted, Failed> {
+    ) -> Result<Encrypted, BoxError> {
         let credentials = match credentials {
             Some(credentials) => credentials,
             None => credentials::read(&self.credentials_file, CREDENTIALS)?,
@@ -108,7 +108,7 @@ impl Kms {
         &self,
         ciphertext: &[u8],
         domain: &str,
-    ) -> Result<Secret<String>, Failed> {
+    ) -> Result<Secret<String>, BoxError> {
         let credentials = credentials::read(&self.credentials_file, CREDENTIALS)?;
         let input = json!({
             "KeyId": self.key,
@@ -129,7 +129,7 @@ impl Kms {
         credentials: Credentials,
         operation: &str,
         input: &Value,
-    ) -> Result<S, Failed> {
+    ) -> Result<S, BoxError> {
         let region = strongroom_base::input::region(&self.region);
         let region = region.map_err(
             |_| "[seal.kms] region is not a valid Region; expected a name such as us-east-1",
@@ -148,7 +148,7 @@ impl Kms {
             .map_err(|_| format!("the response to {operation} is not a valid KMS API response"))?)
     }
 
-    fn open(&self) -> Result<Endpoint, Failed> {
+    fn open(&self) -> Result<Endpoint, BoxError> {
         let uri = input::url(&self.endpoint);
         let uri = uri.map_err(|reason| format!("[seal.kms] endpoint: {reason}"))?;
         let trusted = self.ca.as_deref().map(roots).transpose()?;
@@ -173,7 +173,7 @@ pub(crate) fn is_here(host: &str) -> bool {
 }
 
 /// Puts the ciphertext into the data folder `data`; returns the name of its file. A server may run there.
-pub(crate) fn store(data: &Path, ciphertext: &[u8]) -> Result<PathBuf, Failed> {
+pub(crate) fn store(data: &Path, ciphertext: &[u8]) -> Result<PathBuf, BoxError> {
     let path = data.join(FILE);
     let stored = replace_file(data, FILE, written(ciphertext).as_bytes());
     stored.map_err(|error| FileFault::unreadable(&path, &error))?;
@@ -186,7 +186,7 @@ pub(crate) fn is_stored(data: &Path) -> bool {
 }
 
 /// The ciphertext in the data folder `data`.
-pub(crate) fn load(data: &Path) -> Result<Vec<u8>, Failed> {
+pub(crate) fn load(data: &Path) -> Result<Vec<u8>, BoxError> {
     let path = data.join(FILE);
     let text = documents::read_text(&path, FILE_BYTES_MAX);
     let next = "create it with `strongroom encrypt-secret`";

@@ -8,7 +8,7 @@ use strongroom_key_protocol::slot::{DESTROYABLE_MAGIC, HARDWARE_SECRET_LENGTH, s
 use strongroom_server::server::erasure::{erase, slot_key_name};
 use strongroom_store::{read_file, replace_file};
 
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 type Bytes = Secret<[u8; HARDWARE_SECRET_LENGTH]>;
 
@@ -25,7 +25,7 @@ pub(crate) struct Missing;
 
 impl SlotKey {
     /// Stores a new key in the folder `data`.
-    pub(crate) fn create(data: &Path) -> Result<Self, Failed> {
+    pub(crate) fn create(data: &Path) -> Result<Self, BoxError> {
         let env = Env::system();
         let (key, mut content) = (Self(env.random_bytes()), Bytes::zeroed());
         env.random.fill(content.expose_mut());
@@ -54,8 +54,8 @@ impl SlotKey {
     pub(crate) fn mask(
         &self,
         data: &Path,
-        input: impl FnOnce() -> Result<Bytes, Failed>,
-    ) -> Result<Bytes, Failed> {
+        input: impl FnOnce() -> Result<Bytes, BoxError>,
+    ) -> Result<Bytes, BoxError> {
         let path = data.join(self.file_name());
         let content = read_file(&path, HARDWARE_SECRET_LENGTH as u64)
             .map_err(|error| format!("{}: {error}", path.display()))?;

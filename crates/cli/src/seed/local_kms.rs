@@ -22,7 +22,7 @@ use strongroom_server::development::seeds::{KeyName, Seed, SeededKey};
 
 use super::{Source, alias_name, of_hex, of_pem, told};
 use crate::input::fields;
-use crate::{Failed, documents};
+use crate::{BoxError, documents};
 
 /// KMS API, EnableKeyRotation: the default period.
 const PERIOD_DAYS: u32 = 365;
@@ -153,7 +153,7 @@ struct Alias {
     target_key_id: Spanned<String>,
 }
 
-pub(super) fn read(source: &Source<'_>, home: (AccountId, &Region)) -> Result<Seed, Failed> {
+pub(super) fn read(source: &Source<'_>, home: (AccountId, &Region)) -> Result<Seed, BoxError> {
     let file: Option<File> =
         documents::from_yaml(source.path, source.text).map_err(|fault| told(&fault))?;
     let file = file.unwrap_or_default();
@@ -218,11 +218,11 @@ impl Reading<'_> {
         self.source.line(text.referenced.line())
     }
 
-    fn all(&self, keys: Vec<Key>, kind: Kind) -> Result<Vec<SeededKey>, Failed> {
+    fn all(&self, keys: Vec<Key>, kind: Kind) -> Result<Vec<SeededKey>, BoxError> {
         keys.into_iter().map(|key| self.key(key, kind)).collect()
     }
 
-    fn key(&self, mut key: Key, kind: Kind) -> Result<SeededKey, Failed> {
+    fn key(&self, mut key: Key, kind: Kind) -> Result<SeededKey, BoxError> {
         let id = key.key_id.take().or(key.metadata.key_id.take());
         let id = id.ok_or_else(|| {
             let path = self.source.path.display();

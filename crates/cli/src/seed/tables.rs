@@ -20,7 +20,7 @@ use toml::Spanned;
 
 use super::{DEFAULT_REGION, Source, alias_name, of_hex, of_pem, told};
 use crate::input::{self, fields};
-use crate::{Failed, documents};
+use crate::{BoxError, documents};
 
 /// IAM API, accessKeyIdType.
 const ACCESS_KEY_ID_LENGTHS: std::ops::RangeInclusive<usize> = 16..=128;
@@ -155,7 +155,7 @@ struct Grant {
     encryption_context_subset: Option<BTreeMap<String, String>>,
 }
 
-pub(super) fn read(source: &Source<'_>) -> Result<Seed, Failed> {
+pub(super) fn read(source: &Source<'_>) -> Result<Seed, BoxError> {
     let file: File =
         documents::from_toml(source.path, source.text).map_err(|fault| told(&fault))?;
     let mut seed = Seed::default();
@@ -178,12 +178,15 @@ pub(super) fn read(source: &Source<'_>) -> Result<Seed, Failed> {
     Ok(seed)
 }
 
-fn all<T, R>(items: Vec<T>, read: impl FnMut(T) -> Result<R, Failed>) -> Result<Vec<R>, Failed> {
+fn all<T, R>(
+    items: Vec<T>,
+    read: impl FnMut(T) -> Result<R, BoxError>,
+) -> Result<Vec<R>, BoxError> {
     items.into_iter().map(read).collect()
 }
 
 impl AccessKey {
-    fn read(self, source: &Source<'_>) -> Result<SeededAccessKey, Failed> {
+    fn read(self, source: &Source<'_>) -> Result<SeededAccessKey, BoxError> {
         let place = source.place(self.id.span());
         let id = trim(self.id.get_ref()).to_owned();
         let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
@@ -204,7 +207,7 @@ impl AccessKey {
 }
 
 impl User {
-    fn read(self, source: &Source<'_>) -> Result<SeededUser, Failed> {
+    fn read(self, source: &Source<'_>) -> Result<SeededUser, BoxError> {
         Ok(SeededUser {
             place: source.place(self.name.span()),
             name: trim(self.name.get_ref()).to_owned(),
@@ -216,7 +219,7 @@ impl User {
 }
 
 impl Key {
-    fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededKey, Failed> {
+    fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededKey, BoxError> {
         let place = source.place(self.id.span());
         let id = trim(self.id.get_ref()).parse();
         let id = id.map_err(|_| {
@@ -268,7 +271,7 @@ impl Key {
 }
 
 impl StoredSecret {
-    fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededSecret, Failed> {
+    fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededSecret, BoxError> {
         let (place, name) = (source.place(self.name.span()), trim(self.name.get_ref()));
         let region = region(self.region.as_deref().unwrap_or(DEFAULT_REGION))
             .map_err(|reason| format!("{place}: {reason}"))?;
@@ -301,7 +304,7 @@ impl StoredSecret {
 }
 
 impl Parameter {
-    fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededParameter, Failed> {
+    fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededParameter, BoxError> {
         let (place, name) = (source.place(self.name.span()), trim(self.name.get_ref()));
         let region = region(self.region.as_deref().unwrap_or(DEFAULT_REGION))
             .map_err(|reason| format!("{place}: {reason}"))?;

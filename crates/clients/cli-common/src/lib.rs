@@ -11,4 +11,4 @@ pub mod table;
 pub mod terminal;
 
 /// The error of a command, which is printed for the user.
-pub type Failed = Box<dyn std::error::Error + Send + Sync>;
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;

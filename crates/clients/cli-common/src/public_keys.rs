@@ -5,10 +5,10 @@ use std::path::Path;
 use strongroom_base::{FileFault, pem};
 use strongroom_http_client::read_pem;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// Returns the public keys in the file at `path`, as DER SubjectPublicKeyInfo. It must have one.
-pub fn in_file(path: &Path) -> Result<Vec<Vec<u8>>, Failed> {
+pub fn in_file(path: &Path) -> Result<Vec<Vec<u8>>, BoxError> {
     let text = read_pem(path)?;
     let keys = pem::contents(text.expose(), pem::Kind::PublicKey)
         .map_err(|error| FileFault::new(path, error.reason()))?;

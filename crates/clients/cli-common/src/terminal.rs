@@ -10,7 +10,7 @@ use std::path::Path;
 
 use strongroom_base::{FileFault, Secret, saved};
 
-use crate::{Failed, output};
+use crate::{BoxError, output};
 pub use system::duplicate;
 #[cfg(unix)]
 pub use system::is_input_waiting;
@@ -23,7 +23,7 @@ const STANDARD_INPUT: &str = "standard input";
 const SECRET_FILE: &str = "the secret file";
 
 /// Asks for one line on the terminal, and refuses a paste that the line does not hold completely.
-pub fn whole_line(prompt: &str) -> Result<Secret<String>, Failed> {
+pub fn whole_line(prompt: &str) -> Result<Secret<String>, BoxError> {
     ask(prompt, || {
         let line = read_line()?;
         if system::is_paste_unread()? || line.expose().len() >= LINE_BYTES_MAX {
@@ -34,7 +34,7 @@ pub fn whole_line(prompt: &str) -> Result<Secret<String>, Failed> {
 }
 
 /// The secret in `file`, or one that is typed after `prompt`. Final line breaks are not part of it.
-pub fn secret(prompt: &str, file: Option<&Path>) -> Result<Secret<String>, Failed> {
+pub fn secret(prompt: &str, file: Option<&Path>) -> Result<Secret<String>, BoxError> {
     let Some(path) = unless_terminal(file) else {
         return ask(prompt, read_line);
     };
@@ -69,8 +69,8 @@ pub fn is_standard_input(path: &Path) -> bool {
 
 pub fn ask(
     prompt: &str,
-    read: fn() -> Result<Secret<String>, Failed>,
-) -> Result<Secret<String>, Failed> {
+    read: fn() -> Result<Secret<String>, BoxError>,
+) -> Result<Secret<String>, BoxError> {
     let stdin = std::io::stdin();
     if !stdin.is_terminal() {
         return read();
@@ -84,7 +84,7 @@ pub fn ask(
     line
 }
 
-pub fn read_line() -> Result<Secret<String>, Failed> {
+pub fn read_line() -> Result<Secret<String>, BoxError> {
     let mut line = Secret::new(Vec::new());
     let mut input = std::io::stdin()
         .lock()
@@ -97,7 +97,7 @@ pub fn read_line() -> Result<Secret<String>, Failed> {
     decode(line.expose())
 }
 
-pub fn decode(bytes: &[u8]) -> Result<Secret<String>, Failed> {
+pub fn decode(bytes: &[u8]) -> Result<Secret<String>, BoxError> {
     if bytes.is_empty() {
         return Err("standard input ended early; supply one line for each prompt, including a confirmation, or use a terminal".into());
     }

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::sync::{Mutex, PoisonError};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::table::printable;
 
 /// The server that this command has last addressed.
@@ -28,7 +28,7 @@ pub struct Confirmation {
 
 impl Confirmation {
     /// Fails unless an operator at a terminal answers yes.
-    pub fn require(&self) -> Result<(), Failed> {
+    pub fn require(&self) -> Result<(), BoxError> {
         let Self {
             warning,
             question,

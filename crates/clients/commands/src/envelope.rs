@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use strongroom_envelope::{Context, EncryptedDataKey, RESERVED_PREFIX, Suite};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::table::{printable, size};
 
 /// A pair of an encryption context.
@@ -20,7 +20,7 @@ pub fn pair(text: &str) -> Result<Pair, String> {
 }
 
 /// The context that the arguments make.
-pub fn context(pairs: &[Pair]) -> Result<Context, Failed> {
+pub fn context(pairs: &[Pair]) -> Result<Context, BoxError> {
     let mut context = Context::new();
     for (key, value) in pairs {
         if context.insert(key.clone(), value.clone()).is_some() {

@@ -8,7 +8,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::files::{self, Output, Readers};
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The options that name the destination.
 #[derive(clap::Args)]
@@ -38,7 +38,7 @@ impl Destination {
     }
 
     /// As [`Destination::open`], but `--output json` leaves no plaintext in a file of that name.
-    pub fn open_for_secrets(&self) -> Result<Export, Failed> {
+    pub fn open_for_secrets(&self) -> Result<Export, BoxError> {
         match self.path().filter(|path| files::is_format_name(path)) {
             Some(path) => Err(format!(
                 "--output names a file, not a format; pass --json, or --output ./{}",
@@ -50,7 +50,7 @@ impl Destination {
     }
 
     /// Starts the export. Only its owner can read the file.
-    pub fn open(&self) -> Result<Export, Failed> {
+    pub fn open(&self) -> Result<Export, BoxError> {
         let Some(path) = self.path() else {
             return Ok(Export {
                 output: Output::standard()?,
@@ -90,12 +90,12 @@ impl Export {
     }
 
     /// Flushes the export, and gives a file its name and reports it.
-    pub fn finish(self) -> Result<(), Failed> {
+    pub fn finish(self) -> Result<(), BoxError> {
         self.finish_with(None)
     }
 
     /// As [`Export::finish`], with a summary of the content.
-    pub fn finish_with(self, summary: Option<&str>) -> Result<(), Failed> {
+    pub fn finish_with(self, summary: Option<&str>) -> Result<(), BoxError> {
         self.output.finish()?;
         if let Some(path) = self.path {
             let summary = summary.map(|text| format!(": {text}")).unwrap_or_default();

@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use crate::envelope::Done;
 use crate::output::{self, Binary, Standard};
 use crate::terminal::duplicate;
-use crate::{Failed, platform};
+use crate::{BoxError, platform};
 
 /// What stands for standard input and output.
 const STANDARD: &str = "-";
@@ -80,7 +80,7 @@ impl Input {
 
 impl Files {
     /// Opens the file to read.
-    pub fn open(&self) -> Result<Input, Failed> {
+    pub fn open(&self) -> Result<Input, BoxError> {
         if self.file.is_dir() {
             let told = "is a folder; archive it first, for example with tar";
             return Err(format!("{} {told}", self.file.display()).into());
@@ -89,7 +89,7 @@ impl Files {
     }
 
     /// Fails if a stream of no `bytes` would replace `target`, as after a failure in a pipeline.
-    pub fn check_not_emptied(&self, bytes: u64, target: Option<&Path>) -> Result<(), Failed> {
+    pub fn check_not_emptied(&self, bytes: u64, target: Option<&Path>) -> Result<(), BoxError> {
         let is_stream = is_standard(&self.file) || !self.file.is_file();
         match target.filter(|target| bytes == 0 && is_stream && target.exists()) {
             Some(target) => Err(format!(
@@ -111,7 +111,10 @@ impl Files {
     }
 
     /// The name of the file to make: what was asked for, or what `usual` makes of the file's. Nothing is standard output.
-    pub fn target(&self, usual: impl FnOnce(&Path) -> PathBuf) -> Result<Option<PathBuf>, Failed> {
+    pub fn target(
+        &self,
+        usual: impl FnOnce(&Path) -> PathBuf,
+    ) -> Result<Option<PathBuf>, BoxError> {
         let target = match &self.output {
             Some(output) => Some(output.clone()).filter(|output| !is_standard(output)),
             None if is_standard(&self.file) => None,
@@ -150,7 +153,7 @@ impl Files {
         target: Option<&Path>,
         readers: Readers,
         runtime: &Handle,
-    ) -> Result<Output, Failed> {
+    ) -> Result<Output, BoxError> {
         match target {
             Some(target) => make(target, readers, self.force.into(), runtime),
             None => Output::standard(),
@@ -159,7 +162,7 @@ impl Files {
 }
 
 /// Opens `file` for reading.
-pub fn open(file: &Path) -> Result<Input, Failed> {
+pub fn open(file: &Path) -> Result<Input, BoxError> {
     if is_standard(file) {
         let content = duplicate(io::stdin())?;
         return Ok(Input {
@@ -175,7 +178,7 @@ pub fn open(file: &Path) -> Result<Input, Failed> {
 }
 
 /// Checks that nothing is at `target` that may not be replaced.
-pub fn check(target: &Path, existing: Existing) -> Result<(), Failed> {
+pub fn check(target: &Path, existing: Existing) -> Result<(), BoxError> {
     match fs::metadata(target) {
         Ok(found) if !found.is_file() => {
             Err(format!("{} exists and is not a regular file", target.display()).into())
@@ -191,7 +194,7 @@ pub fn make(
     readers: Readers,
     existing: Existing,
     runtime: &Handle,
-) -> Result<Output, Failed> {
+) -> Result<Output, BoxError> {
     let draft = match readers {
         Readers::Owner => private_draft(target),
         Readers::Usual => Draft::beside(target, 0o666),
@@ -213,12 +216,12 @@ pub enum Output {
 
 impl Output {
     /// Standard output.
-    pub fn standard() -> Result<Self, Failed> {
+    pub fn standard() -> Result<Self, BoxError> {
         Ok(Self::Standard(BufWriter::new(Binary::open()?)))
     }
 
     /// Nothing is to follow: a file gets its name once it is on the disk.
-    pub fn finish(self) -> Result<(), Failed> {
+    pub fn finish(self) -> Result<(), BoxError> {
         match self {
             Self::Standard(mut content) => Ok(content.flush()?),
             Self::File(file) => file.finish(),
@@ -250,7 +253,7 @@ pub struct Unfinished {
 }
 
 impl Unfinished {
-    fn finish(self) -> Result<(), Failed> {
+    fn finish(self) -> Result<(), BoxError> {
         let fault = |error: io::Error| format!("{}: {error}", self.target.display());
         let content = self.content.into_inner();
         let content = content.map_err(|error| fault(error.into()))?;
@@ -297,7 +300,7 @@ pub fn read_secret(
     file: &Path,
     option: &'static str,
     bytes_max: usize,
-) -> Result<Secret<Vec<u8>>, Failed> {
+) -> Result<Secret<Vec<u8>>, BoxError> {
     let content = match is_standard(file) {
         true => duplicate(io::stdin())?,
         false => File::open(file).map_err(|error| FileFault::unopened(option, file, &error))?,
@@ -336,13 +339,13 @@ pub fn not_created(target: &Path, error: &io::Error) -> String {
     format!("{}: {reason}", target.display())
 }
 
-fn exists(target: &Path) -> Failed {
+fn exists(target: &Path) -> BoxError {
     let target = target.display();
     format!("{target} already exists\n  overwrite it with --force, or name another file").into()
 }
 
 /// Ends the program on the signals that would have ended it anyway, without leaving the file or folder behind.
-pub fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), Failed> {
+pub fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), BoxError> {
     static PATHS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
     fn paths() -> MutexGuard<'static, Vec<PathBuf>> {
         PATHS.lock().unwrap_or_else(PoisonError::into_inner)

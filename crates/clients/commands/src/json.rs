@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use strongroom_audit::cloudtrail::without_controls;
 
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// Prints `value`, with every control character escaped.
 pub fn print(value: &Value) -> io::Result<()> {
@@ -30,7 +30,7 @@ pub fn items<'a>(value: &'a Value, name: &str) -> &'a [Value] {
 }
 
 /// Decodes a member that must contain base64.
-pub fn blob(value: &Value, name: &str) -> Result<Vec<u8>, Failed> {
+pub fn blob(value: &Value, name: &str) -> Result<Vec<u8>, BoxError> {
     let bytes = member(value, name)
         .as_str()
         .and_then(|text| STANDARD.decode(text).ok());

@@ -3,9 +3,9 @@
 
 #![expect(missing_docs, reason = "public only to this workspace")]
 
+pub mod api_client;
 pub mod commands;
 pub mod confirmation;
-pub mod customer;
 pub mod envelope;
 pub mod export;
 pub mod files;
@@ -24,6 +24,6 @@ pub mod uncopied;
 mod vault;
 
 pub use secrets::masks::Masking;
-use strongroom_cli_common::{Failed, input, output, terminal};
+use strongroom_cli_common::{BoxError, input, output, terminal};
 pub use strongroom_cli_common::{documents, shell, table};
 pub use strongroom_credentials::apply_proxy_variables;

@@ -6,7 +6,7 @@ use std::{env, fs, io};
 
 use strongroom_base::{Env, hex};
 
-use crate::{Failed, files, output, platform};
+use crate::{BoxError, files, output, platform};
 
 const LOCK: &str = "lock";
 
@@ -22,8 +22,8 @@ impl PrivateFolder {
     /// Creates a folder for `purpose`, such as `edit`. `announce` gets its path before it exists.
     pub(crate) fn create(
         purpose: &str,
-        announce: impl FnOnce(&Path) -> Result<(), Failed>,
-    ) -> Result<Self, Failed> {
+        announce: impl FnOnce(&Path) -> Result<(), BoxError>,
+    ) -> Result<Self, BoxError> {
         let (parent, prefix) = (parent_folder()?, format!("strongroom-{purpose}-"));
         for _ in 0..remove_abandoned(&parent, &prefix) {
             output::note(&format!(
@@ -83,7 +83,7 @@ fn remove_abandoned(parent: &Path, prefix: &str) -> usize {
 }
 
 /// Only Linux has folders in memory. The user's own is also emptied at logout.
-fn parent_folder() -> Result<PathBuf, Failed> {
+fn parent_folder() -> Result<PathBuf, BoxError> {
     if !cfg!(target_os = "linux") {
         return platform::cache_folder();
     }

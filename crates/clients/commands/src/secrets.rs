@@ -21,12 +21,12 @@ use serde_json::{Value, json};
 use strongroom_aws::strongroom::AssetType;
 use strongroom_aws::text::secretsmanager::ALL_VERSIONS_DELETED;
 use strongroom_base::{Env, Secret, hex};
-use strongroom_http_client::NotDone;
+use strongroom_http_client::RequestError;
 
-use crate::customer::{Asked, Customer, Listing};
+use crate::api_client::{ApiClient, Asked, Listing};
 use crate::json::{blob, member, text};
 use crate::table::printable;
-use crate::{Failed, input};
+use crate::{BoxError, input};
 
 pub(crate) const VALUE_BYTES_MAX: usize = 65_536;
 pub(crate) const NAME_RULE: &str =
@@ -58,7 +58,7 @@ pub(crate) struct Partial {
 }
 
 /// A client of Secrets Manager.
-pub(crate) struct Secrets(pub(crate) Customer);
+pub(crate) struct Secrets(pub(crate) ApiClient);
 
 impl Content {
     pub(crate) fn of_text(text: &str) -> Self {
@@ -73,7 +73,7 @@ impl Content {
     }
 
     /// Reads the output of GetSecretValue.
-    pub(crate) fn of_response(response: &Value) -> Result<Self, Failed> {
+    pub(crate) fn of_response(response: &Value) -> Result<Self, BoxError> {
         match member(response, "SecretString").as_str() {
             Some(text) => Ok(Self::of_text(text)),
             None => Ok(Self::Binary(Secret::new(blob(response, "SecretBinary")?))),
@@ -127,7 +127,7 @@ impl Content {
     }
 
     /// Returns one member of the secret `name`.
-    pub(crate) fn field(&self, name: &str, field: &str) -> Result<Self, Failed> {
+    pub(crate) fn field(&self, name: &str, field: &str) -> Result<Self, BoxError> {
         let fields = self
             .fields()
             .ok_or_else(|| format!("{name} has no fields, because it is not a JSON object"))?;
@@ -145,7 +145,7 @@ impl Secrets {
         operation: &str,
         name: &str,
         input: Value,
-    ) -> Result<Option<Value>, Failed> {
+    ) -> Result<Option<Value>, BoxError> {
         self.call_unless(NOT_FOUND, operation, name, input)
     }
 
@@ -156,7 +156,7 @@ impl Secrets {
         operation: &str,
         name: &str,
         input: Value,
-    ) -> Result<Option<Value>, Failed> {
+    ) -> Result<Option<Value>, BoxError> {
         self.call_unless_refused(&|code, _| code == expected, operation, name, input)
     }
 
@@ -167,7 +167,7 @@ impl Secrets {
         operation: &str,
         name: &str,
         mut input: Value,
-    ) -> Result<Option<Value>, Failed> {
+    ) -> Result<Option<Value>, BoxError> {
         if let Some(members) = input.as_object_mut() {
             let member = if operation == "CreateSecret" {
                 "Name"
@@ -179,7 +179,9 @@ impl Secrets {
         self.0.go_to_own_region(name)?;
         match self.0.try_call(operation, &input) {
             Ok(output) => Ok(Some(output)),
-            Err(NotDone::Refused { code, message }) if is_expected(&code, &message) => Ok(None),
+            Err(RequestError::Refused { code, message }) if is_expected(&code, &message) => {
+                Ok(None)
+            }
             Err(error) => Err(format!(
                 "{}: {}",
                 printable(name),
@@ -195,7 +197,7 @@ impl Secrets {
         operation: &str,
         name: &str,
         input: Value,
-    ) -> Result<Value, Failed> {
+    ) -> Result<Value, BoxError> {
         let is_missing =
             |code: &str, message: &str| code == NOT_FOUND && message != ALL_VERSIONS_DELETED;
         let output = self.call_unless_refused(&is_missing, operation, name, input)?;
@@ -208,7 +210,7 @@ impl Secrets {
     }
 
     /// Returns the name and the current value of the secret `id`.
-    pub(crate) fn get(&mut self, id: &str) -> Result<(String, Content), Failed> {
+    pub(crate) fn get(&mut self, id: &str) -> Result<(String, Content), BoxError> {
         let response = self.call("GetSecretValue", id, json!({}))?;
         let content = refuse_placeholder(id, Content::of_response(&response)?)?;
         Ok((text(&response, "Name").to_owned(), content))
@@ -219,13 +221,13 @@ impl Secrets {
         &mut self,
         name: &str,
         id: Option<&str>,
-    ) -> Result<Option<Content>, Failed> {
+    ) -> Result<Option<Content>, BoxError> {
         let response = self.find("GetSecretValue", name, json!({ "VersionId": id }))?;
         response.as_ref().map(Content::of_response).transpose()
     }
 
     /// Returns the descriptions of the secrets below `prefix`, sorted by name.
-    pub(crate) fn list(&mut self, prefix: &str) -> Result<Vec<Value>, Failed> {
+    pub(crate) fn list(&mut self, prefix: &str) -> Result<Vec<Value>, BoxError> {
         self.0.go_to_own_region(prefix)?;
         let found = self
             .0
@@ -234,7 +236,7 @@ impl Secrets {
     }
 
     /// As [`Self::list`], but a caller who may not list secrets gets its own names.
-    pub(crate) fn list_or_own(&mut self, prefix: &str) -> Result<Listing, Failed> {
+    pub(crate) fn list_or_own(&mut self, prefix: &str) -> Result<Listing, BoxError> {
         self.0.go_to_own_region(prefix)?;
         Ok(
             match self
@@ -253,8 +255,8 @@ impl Secrets {
         &mut self,
         prefix: &str,
         partial: &Partial,
-        without_value: fn(&str) -> Result<(), Failed>,
-    ) -> Result<Vec<(String, Content)>, Failed> {
+        without_value: fn(&str) -> Result<(), BoxError>,
+    ) -> Result<Vec<(String, Content)>, BoxError> {
         let listing = self.list_or_own(prefix)?;
         if !listing.is_complete() && !partial.is_allowed {
             return Err(format!(
@@ -293,7 +295,7 @@ impl Secrets {
     }
 
     /// Returns the descriptions of all versions, oldest first.
-    pub(crate) fn versions(&mut self, name: &str) -> Result<Vec<Value>, Failed> {
+    pub(crate) fn versions(&mut self, name: &str) -> Result<Vec<Value>, BoxError> {
         let input = json!({ "SecretId": name, "IncludeDeprecated": true, "IncludeNeverCurrent": true, "MaxResults": 100 });
         let mut versions = self
             .0
@@ -330,7 +332,7 @@ pub(crate) fn with_version(mut input: Value, id: Option<&str>, content: &Content
 }
 
 /// Fails if `--key` is not how the output of DescribeSecret names the secret's key.
-pub(crate) fn check_key(described: &Value, key: Option<&str>) -> Result<(), Failed> {
+pub(crate) fn check_key(described: &Value, key: Option<&str>) -> Result<(), BoxError> {
     let own = member(described, "KmsKeyId")
         .as_str()
         .unwrap_or("alias/aws/secretsmanager");
@@ -358,7 +360,7 @@ pub(crate) fn prefix(text: &str) -> Result<String, &'static str> {
     is_valid_name(&prefix).then_some(prefix).ok_or(NAME_RULE)
 }
 
-fn refuse_placeholder(name: &str, content: Content) -> Result<Content, Failed> {
+fn refuse_placeholder(name: &str, content: Content) -> Result<Content, BoxError> {
     match content.text() == Some(PLACEHOLDER) {
         true => {
             Err(format!("{name} has no value yet; repeat its `strongroom secret import`").into())

@@ -13,11 +13,11 @@ use strongroom_http_client::{Connection, Endpoint, Unreachable, roots};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
-use crate::customer::{variable, without_login};
+use crate::api_client::{variable, without_login};
 use crate::json::items;
 use crate::secrets::fields;
 use crate::table::printable;
-use crate::{Failed, documents, input};
+use crate::{BoxError, documents, input};
 
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
@@ -33,7 +33,7 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn from_environment() -> Result<Self, Failed> {
+    pub(crate) fn from_environment() -> Result<Self, BoxError> {
         let setting = |name: &str| {
             variable(&format!("BAO_{name}")).or_else(|| variable(&format!("VAULT_{name}")))
         };
@@ -64,13 +64,13 @@ impl Client {
         &mut self,
         path: &str,
         query: &str,
-    ) -> Result<Option<Secret<String>>, Failed> {
+    ) -> Result<Option<Secret<String>>, BoxError> {
         let response = self.send(Method::GET, path, query, Bytes::new())?;
         Self::data(path, &response)
     }
 
     /// As [`Self::get`], parsed. A path that does not exist gives null.
-    pub(crate) fn get_json(&mut self, path: &str, query: &str) -> Result<Value, Failed> {
+    pub(crate) fn get_json(&mut self, path: &str, query: &str) -> Result<Value, BoxError> {
         match self.get(path, query)? {
             Some(data) => Ok(serde_json::from_str(data.expose())?),
             None => Ok(Value::Null),
@@ -78,14 +78,14 @@ impl Client {
     }
 
     /// Returns the names below `path`, which end with a slash if they are folders.
-    pub(crate) fn list(&mut self, path: &str) -> Result<Vec<String>, Failed> {
+    pub(crate) fn list(&mut self, path: &str) -> Result<Vec<String>, BoxError> {
         let listed = self.get_json(path, "?list=true")?;
         let names = items(&listed, "keys").iter().filter_map(Value::as_str);
         Ok(names.map(str::to_owned).collect())
     }
 
     /// Posts `body`, and returns the response's `data`, or null if it has no body.
-    pub(crate) fn post(&mut self, path: &str, body: &Value) -> Result<Value, Failed> {
+    pub(crate) fn post(&mut self, path: &str, body: &Value) -> Result<Value, BoxError> {
         let response = self.send(Method::POST, path, "", body.to_string().into())?;
         if response.status() == StatusCode::NO_CONTENT {
             return Ok(Value::Null);
@@ -95,7 +95,7 @@ impl Client {
         Ok(serde_json::from_str(data.expose())?)
     }
 
-    fn data(path: &str, response: &Response<Bytes>) -> Result<Option<Secret<String>>, Failed> {
+    fn data(path: &str, response: &Response<Bytes>) -> Result<Option<Secret<String>>, BoxError> {
         let body = str::from_utf8(response.body()).unwrap_or_default();
         let document: Value = serde_json::from_str(body).unwrap_or_default();
         let errors: Vec<_> = items(&document, "errors")
@@ -133,7 +133,7 @@ impl Client {
         path: &str,
         query: &str,
         body: Bytes,
-    ) -> Result<Response<Bytes>, Failed> {
+    ) -> Result<Response<Bytes>, BoxError> {
         let mut target = format!("{}/v1", self.endpoint.uri().path().trim_end_matches('/'));
         for segment in path.split('/') {
             target.push('/');

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use strongroom_base::Secret;
 use strongroom_http_client::exchange::{Exchange, encode};
 
-use crate::Failed;
+use crate::BoxError;
 
 /// The runner sets both in a job with the permission `id-token: write`.
 pub const REQUEST_VARIABLES: [&str; 2] = [
@@ -46,7 +46,7 @@ impl Job {
     }
 
     /// Returns a new token.
-    pub(super) async fn request_token(&self) -> Result<Secret<String>, Failed> {
+    pub(super) async fn request_token(&self) -> Result<Secret<String>, BoxError> {
         let fault = |reason: String| format!("cannot get the job's token from GitHub: {reason}");
         let exchange = Exchange {
             url: &self.url,

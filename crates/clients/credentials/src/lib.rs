@@ -19,7 +19,7 @@ pub mod variables;
 
 use std::path::{Path, PathBuf};
 
-use strongroom_cli_common::{Failed, documents, input, output, shell, table};
+use strongroom_cli_common::{BoxError, documents, input, output, shell, table};
 use strongroom_http_client::{Endpoint, Proxy, Service, roots, set_proxy};
 
 use variables::without_login;
@@ -55,7 +55,7 @@ pub fn apply_proxy_variables() {
 }
 
 /// Returns the endpoint at `url`. It trusts the certificates in `ca`, or else the system's.
-pub fn endpoint_at(url: &str, ca: Option<&Path>) -> Result<Endpoint, Failed> {
+pub fn endpoint_at(url: &str, ca: Option<&Path>) -> Result<Endpoint, BoxError> {
     let uri = crate::input::url(url)
         .map_err(|reason| format!("--endpoint-url or AWS_ENDPOINT_URL: {reason}"))?;
     let trusted = ca.map(roots).transpose()?;
@@ -64,7 +64,7 @@ pub fn endpoint_at(url: &str, ca: Option<&Path>) -> Result<Endpoint, Failed> {
 }
 
 /// Returns the text of an element. Credentials and session ARNs contain nothing that XML escapes.
-pub fn element(xml: &str, name: &str) -> Result<String, Failed> {
+pub fn element(xml: &str, name: &str) -> Result<String, BoxError> {
     let rest = xml.split_once(&format!("<{name}>"));
     let text = rest.and_then(|(_, rest)| rest.split('<').next());
     let text = text.ok_or_else(|| format!("the server's response has no {name}"))?;

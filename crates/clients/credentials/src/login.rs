@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use strongroom_base::{Env, FileFault, Secret, hex, input, saved};
 use strongroom_crypto::digest::sha256;
 
-use crate::{Failed, platform};
+use crate::{BoxError, platform};
 
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 const FILE_NAME: &str = "login.json";
@@ -35,7 +35,7 @@ pub struct Login {
 
 impl Login {
     /// Reads the session of `endpoint`, or else the latest one. It may have expired.
-    pub fn load(endpoint: Option<&str>) -> Result<Option<Self>, Failed> {
+    pub fn load(endpoint: Option<&str>) -> Result<Option<Self>, BoxError> {
         let Ok(folder) = platform::cache_folder() else {
             return Ok(None);
         };
@@ -50,13 +50,13 @@ impl Login {
         }
     }
 
-    fn read(path: &Path) -> Result<Option<Self>, Failed> {
+    fn read(path: &Path) -> Result<Option<Self>, BoxError> {
         let file = match File::open(path) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(FileFault::unreadable(path, &error).into()),
         };
-        let unusable = |reason: &str| -> Failed {
+        let unusable = |reason: &str| -> BoxError {
             format!("{} {reason}; run `strongroom login` again", path.display()).into()
         };
         if !platform::is_private(&file)? {
@@ -69,7 +69,7 @@ impl Login {
     }
 
     /// Makes this the latest session, and keeps those of other servers.
-    pub fn save(&self) -> Result<(), Failed> {
+    pub fn save(&self) -> Result<(), BoxError> {
         let folder = platform::cache_folder()?;
         let latest = folder.join(FILE_NAME);
         if let Ok(Some(other)) = Self::read(&latest)
@@ -85,7 +85,7 @@ impl Login {
         Ok(())
     }
 
-    fn write(&self, folder: &Path, path: &Path) -> Result<(), Failed> {
+    fn write(&self, folder: &Path, path: &Path) -> Result<(), BoxError> {
         let content = json!({
             "Version": VERSION,
             "Endpoint": self.endpoint,
@@ -107,7 +107,7 @@ impl Login {
 
     /// Deletes the session of `endpoint`, or else all, and returns whether there was one. No other
     /// session becomes the latest, so no command moves to another server.
-    pub fn delete(endpoint: Option<&str>) -> Result<bool, Failed> {
+    pub fn delete(endpoint: Option<&str>) -> Result<bool, BoxError> {
         let folder = platform::cache_folder()?;
         let latest = folder.join(FILE_NAME);
         let mut files = match endpoint {
@@ -129,7 +129,7 @@ impl Login {
     }
 
     /// Fails if the session has expired.
-    pub fn check_expiration(&self) -> Result<(), Failed> {
+    pub fn check_expiration(&self) -> Result<(), BoxError> {
         if Env::system().clock.now().seconds() < self.expiration.as_second() {
             return Ok(());
         }
@@ -193,7 +193,7 @@ fn earlier_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns whether the file existed.
-fn remove(path: &Path) -> Result<bool, Failed> {
+fn remove(path: &Path) -> Result<bool, BoxError> {
     match fs::remove_file(path) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),

@@ -20,7 +20,7 @@ use super::selection::Context;
 use super::settings::{IGNORE_LOGIN, WITHHELD};
 use super::token::{TokenFile, TokenSource};
 use super::variables::{ENDPOINT, PROFILE, STS_ENDPOINT, credentials, variable};
-use crate::{Failed, documents, platform};
+use crate::{BoxError, documents, platform};
 
 /// The variable that names each file, and its default.
 pub const CONFIG_FILE: [&str; 2] = ["AWS_CONFIG_FILE", "~/.aws/config"];
@@ -53,7 +53,7 @@ struct ProcessOutput {
 }
 
 impl Profile {
-    pub fn load(name: &str) -> Result<Self, Failed> {
+    pub fn load(name: &str) -> Result<Self, BoxError> {
         let mut config = read(CONFIG_FILE)?;
         let mut credentials = read(CREDENTIALS_FILE)?;
         let sections = [
@@ -119,7 +119,7 @@ impl Profile {
         &self,
         endpoint: Option<&str>,
         context: &Context<'_>,
-    ) -> Result<Identity, Failed> {
+    ) -> Result<Identity, BoxError> {
         self.resolve(endpoint, context, &[])
     }
 
@@ -129,7 +129,7 @@ impl Profile {
         endpoint: Option<&str>,
         context: &Context<'_>,
         chain: &[&str],
-    ) -> Result<Identity, Failed> {
+    ) -> Result<Identity, BoxError> {
         self.refuse(&UNSUPPORTED)?;
         let name = self.name.as_str();
         // As in the AWS CLI, a source with an access key ends the chain, so a profile can name itself.
@@ -165,7 +165,7 @@ impl Profile {
         endpoint: Option<&str>,
         context: &Context<'_>,
         chain: &[&str],
-    ) -> Result<Proof<Identity>, Failed> {
+    ) -> Result<Proof<Identity>, BoxError> {
         let name = &self.name;
         match [TOKEN_FILE, "source_profile", "credential_source"].map(|setting| self.get(setting)) {
             [Some(file), None, None] => {
@@ -189,7 +189,7 @@ impl Profile {
         }
     }
 
-    fn refuse(&self, settings: &[&str]) -> Result<(), Failed> {
+    fn refuse(&self, settings: &[&str]) -> Result<(), BoxError> {
         let name = &self.name;
         match settings.iter().find(|setting| self.get(setting).is_some()) {
             Some(setting) => Err(format!(
@@ -205,7 +205,7 @@ impl Profile {
         &self,
         other_endpoint: Option<&str>,
         context: &Context<'_>,
-    ) -> Result<Credentials, Failed> {
+    ) -> Result<Credentials, BoxError> {
         let name = &self.name;
         if let Some((access_key_id, secret)) = self
             .get("aws_access_key_id")
@@ -233,7 +233,7 @@ fn run_process(
     line: &str,
     other_endpoint: Option<&str>,
     time_max: Option<Duration>,
-) -> Result<Credentials, Failed> {
+) -> Result<Credentials, BoxError> {
     let words = platform::split_command_line(line).unwrap_or_default();
     let (program, arguments) = words.split_first().ok_or("a quote is not closed")?;
     let mut command = platform::command(program);
@@ -299,7 +299,7 @@ fn end_within<T>(
     child: &mut Child,
     reader: &JoinHandle<T>,
     time_max: Duration,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let clock = Env::system().clock;
     let start = clock.monotonic();
     while !reader.is_finished() || matches!(child.try_wait(), Ok(None)) {
@@ -326,7 +326,7 @@ pub fn path_of([path_variable, default]: [&str; 2]) -> Option<PathBuf> {
 }
 
 /// Returns the sections of [`CONFIG_FILE`] or [`CREDENTIALS_FILE`].
-pub fn read(file: [&str; 2]) -> Result<BTreeMap<String, Section>, Failed> {
+pub fn read(file: [&str; 2]) -> Result<BTreeMap<String, Section>, BoxError> {
     let path = path_of(file);
     let Some(path) = path.filter(|path| path.try_exists().unwrap_or(true)) else {
         return Ok(BTreeMap::new());

@@ -4,7 +4,7 @@ use strongroom_http_client::Credentials;
 
 use super::token::TokenSource;
 use super::variables::{ROLE_ARN, ROLE_SESSION_NAME, TOKEN_FILE};
-use crate::Failed;
+use crate::BoxError;
 
 /// The principal that makes the calls.
 pub(super) enum Identity {
@@ -36,7 +36,7 @@ impl Identity {
     pub(super) fn of_workload(
         token: TokenSource,
         variable: &dyn Fn(&str) -> Option<String>,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         let arn = variable(ROLE_ARN).ok_or_else(|| {
             format!("{TOKEN_FILE} is set, but {ROLE_ARN} is not; set it to the ARN of the role")
         })?;

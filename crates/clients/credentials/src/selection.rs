@@ -16,7 +16,7 @@ use super::variables::{
 use crate::login::Login;
 use crate::shell::load_command;
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The chosen server and caller.
 pub struct Selection {
@@ -37,7 +37,7 @@ pub enum Source {
     Login(Login),
     Development(BTreeMap<String, String>),
     /// There are none, for this reason if it is known.
-    Missing(Option<Failed>),
+    Missing(Option<BoxError>),
 }
 
 /// The inputs of the rule besides the options.
@@ -46,13 +46,13 @@ pub struct Context<'a> {
     pub service_id: &'a str,
     pub variable: &'a dyn Fn(&str) -> Option<String>,
     /// Returns the login to an endpoint, or else the latest one.
-    pub load_login: fn(Option<&str>) -> Result<Option<Login>, Failed>,
+    pub load_login: fn(Option<&str>) -> Result<Option<Login>, BoxError>,
     /// How long a `credential_process` may take. A command waits, because it may ask the user.
     pub process_time_max: Option<Duration>,
 }
 
 impl Selection {
-    pub fn find(api: &Options, context: &Context<'_>) -> Result<Self, Failed> {
+    pub fn find(api: &Options, context: &Context<'_>) -> Result<Self, BoxError> {
         let variable = context.variable;
         let mut selection = Self {
             endpoint: api.endpoint_url.clone(),
@@ -123,7 +123,7 @@ impl Selection {
         Some(())
     }
 
-    fn find_source(&mut self, context: &Context<'_>) -> Result<Source, Failed> {
+    fn find_source(&mut self, context: &Context<'_>) -> Result<Source, BoxError> {
         let variable = context.variable;
         let profile = variable(PROFILE).map(|name| Profile::load(&name));
         let loaded = profile.as_ref().and_then(|profile| profile.as_ref().ok());
@@ -183,7 +183,7 @@ impl Selection {
         }
     }
 
-    fn add_development(&mut self) -> Result<Source, Failed> {
+    fn add_development(&mut self) -> Result<Source, BoxError> {
         let saved = left_by_development(Path::new(DEVELOPMENT))?;
         // A bundle that the machine sets for other servers lacks the development CA.
         self.ca = saved.get("AWS_CA_BUNDLE").cloned().or(self.ca.take());

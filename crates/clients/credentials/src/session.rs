@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use strongroom_base::{Clock, UnixMillis};
-use strongroom_http_client::{CredentialSource, Credentials, NotDone, PendingCredentials};
+use strongroom_http_client::{CredentialSource, Credentials, PendingCredentials, RequestError};
 
 use crate::table::printable;
 
@@ -22,7 +22,7 @@ pub(super) struct Session {
 
 /// Starts sessions.
 pub(super) trait Issuer: Send + Sync + 'static {
-    fn issue(&self) -> impl Future<Output = Result<Session, NotDone>> + Send;
+    fn issue(&self) -> impl Future<Output = Result<Session, RequestError>> + Send;
 }
 
 /// The credentials of the latest session.
@@ -49,7 +49,7 @@ impl<I: Issuer> Renewing<I> {
         }
     }
 
-    async fn credentials(&self) -> Result<Arc<Credentials>, NotDone> {
+    async fn credentials(&self) -> Result<Arc<Credentials>, RequestError> {
         if self.claim_renewal()
             && let Err(error) = self.renew().await
         {
@@ -83,7 +83,7 @@ impl<I: Issuer> Renewing<I> {
         (self.clock.now() < session.expiration).then(|| Arc::clone(&session.credentials))
     }
 
-    async fn renew(&self) -> Result<Arc<Credentials>, NotDone> {
+    async fn renew(&self) -> Result<Arc<Credentials>, RequestError> {
         let session = self.issuer.issue().await?;
         let credentials = Arc::clone(&session.credentials);
         let renew_at = UnixMillis(self.clock.now().0.midpoint(session.expiration.0));

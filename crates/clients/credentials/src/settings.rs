@@ -19,7 +19,7 @@ use super::{Options, aws, github, remedies};
 use crate::login::Login;
 use crate::shell::load_command;
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The variable with which `strongroom run` keeps its program from using the saved login.
 pub const IGNORE_LOGIN: &str = "STRONGROOM_IGNORE_LOGIN";
@@ -96,7 +96,7 @@ pub fn development_endpoint() -> Option<String> {
 
 impl Destination {
     /// Consults the arguments, then the environment, then the previous login to the same endpoint.
-    pub fn find(api: &Options) -> Result<Self, Failed> {
+    pub fn find(api: &Options) -> Result<Self, BoxError> {
         let mut selection = Selection::find(api, &PROCESS)?;
         let endpoint = selection.endpoint.as_deref();
         // A damaged file is about to be replaced.
@@ -122,7 +122,7 @@ impl Settings {
         api: &Options,
         context: &Context<'_>,
         default_region: Option<Region>,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         let Selection {
             endpoint,
             region,
@@ -167,7 +167,7 @@ impl Settings {
     }
 
     /// Where the API of a Region is.
-    pub fn url(&self, region: &Region) -> Result<String, Failed> {
+    pub fn url(&self, region: &Region) -> Result<String, BoxError> {
         let url = self
             .endpoint
             .clone()
@@ -181,7 +181,7 @@ fn authenticate(
     source: Source,
     endpoint: Option<&str>,
     context: &Context<'_>,
-) -> Result<(Identity, String), Failed> {
+) -> Result<(Identity, String), BoxError> {
     let missing = || no_credentials(endpoint, context);
     if matches!(source, Source::Login(_) | Source::Development(_))
         && (context.variable)(TOKEN_FILE).is_some()
@@ -261,7 +261,7 @@ fn authenticate(
     }
 }
 
-fn trusted(api: &Options, bundle: Option<String>) -> Result<Option<PathBuf>, Failed> {
+fn trusted(api: &Options, bundle: Option<String>) -> Result<Option<PathBuf>, BoxError> {
     let bundle = bundle.filter(|_| api.ca.is_none());
     let bundle = bundle.map(|path| input::path::expand(Path::new(""), Path::new(&path)));
     let bundle = bundle
@@ -298,7 +298,7 @@ fn missing_in_workload(endpoint: Option<&str>, context: &Context<'_>) -> Option<
     ))
 }
 
-fn no_credentials(endpoint: Option<&str>, context: &Context<'_>) -> Failed {
+fn no_credentials(endpoint: Option<&str>, context: &Context<'_>) -> BoxError {
     if (context.variable)(IGNORE_LOGIN).is_some() {
         return format!("no credentials found: {WITHHELD}").into();
     }

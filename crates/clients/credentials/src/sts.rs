@@ -11,8 +11,8 @@ use strongroom_base::id::Region;
 use strongroom_base::{Env, Secret, UnixMillis, input};
 use strongroom_http_client::exchange::{Exchange, ExchangeError, encode, secure_origin};
 use strongroom_http_client::{
-    Backoff, CredentialSource, Credentials, Endpoint, KmsClient, NotDone, Trusted, Unreachable,
-    is_transient, judge, roots,
+    Backoff, CredentialSource, Credentials, Endpoint, KmsClient, RequestError, Trusted,
+    Unreachable, is_transient, judge, roots,
 };
 
 use super::remedies::{after_failed_assumption, explain_request};
@@ -20,7 +20,7 @@ use super::role::{Identity, Proof, Role, RoleRequest};
 use super::session::{Issuer, Renewing, Session};
 use super::token::Token;
 use super::{STS, aws, element, endpoint_at};
-use crate::Failed;
+use crate::BoxError;
 
 /// Longer than the server waits for the keys of a provider.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -46,7 +46,7 @@ impl Sts {
         url: Option<&str>,
         ca: Option<&Path>,
         region: &Region,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         let url = url.map(input::trim).filter(|url| !aws::is_api(url)).ok_or(
             "this command assumes a role only at a Strongroom server; set AWS_ENDPOINT_URL, or the \
              profile's endpoint_url\n  for a role of AWS, use another profile with AWS CLI 2: \
@@ -61,7 +61,7 @@ impl Sts {
     }
 
     /// Returns the credentials of `role`. The first call that needs them assumes it.
-    pub(super) fn credentials(&self, role: Role) -> Result<Arc<dyn CredentialSource>, Failed> {
+    pub(super) fn credentials(&self, role: Role) -> Result<Arc<dyn CredentialSource>, BoxError> {
         let proof: Proof<Arc<dyn CredentialSource>> = match role.proof {
             Proof::Token(source) => {
                 secure_origin(&self.url)
@@ -112,7 +112,7 @@ impl Sts {
 }
 
 impl Issuer for RoleIssuer {
-    async fn issue(&self) -> Result<Session, NotDone> {
+    async fn issue(&self) -> Result<Session, RequestError> {
         let output = match &self.proof {
             Proof::Token(source) => {
                 let token = source.get().await.map_err(|error| self.failure(error))?;
@@ -126,14 +126,14 @@ impl Issuer for RoleIssuer {
 }
 
 impl RoleIssuer {
-    async fn present(&self, token: &Token) -> Result<Bytes, NotDone> {
+    async fn present(&self, token: &Token) -> Result<Bytes, RequestError> {
         let form = self.form("AssumeRoleWithWebIdentity", Some(token));
         let response = self
             .sts
             .post(form.expose())
             .await
             .map_err(|error| match error {
-                ExchangeError::Unreachable(cause) => NotDone::Unreachable(cause),
+                ExchangeError::Unreachable(cause) => RequestError::Unreachable(cause),
                 other => self.failure(other),
             })?;
         let id = response.headers().get("x-amzn-requestid");
@@ -141,7 +141,7 @@ impl RoleIssuer {
         judge(response).map_err(|error| self.refusal(error, Some(token), id.as_deref()))
     }
 
-    async fn assume(&self, source: Arc<dyn CredentialSource>) -> Result<Bytes, NotDone> {
+    async fn assume(&self, source: Arc<dyn CredentialSource>) -> Result<Bytes, RequestError> {
         let (endpoint, region) = (self.sts.endpoint.clone(), self.sts.region.clone());
         let mut client =
             KmsClient::new(endpoint, region, source, Env::system().clock).for_service(STS);
@@ -179,8 +179,13 @@ impl RoleIssuer {
         Secret::new(encode(&pairs))
     }
 
-    fn refusal(&self, error: NotDone, token: Option<&Token>, request_id: Option<&str>) -> NotDone {
-        let NotDone::Refused { code, message } = &error else {
+    fn refusal(
+        &self,
+        error: RequestError,
+        token: Option<&Token>,
+        request_id: Option<&str>,
+    ) -> RequestError {
+        let RequestError::Refused { code, message } = &error else {
             return error;
         };
         let text = match token {
@@ -201,15 +206,15 @@ impl RoleIssuer {
     }
 
     /// Has no exception's name as its code, so that no command takes it for a denial of its own call.
-    fn failure(&self, reason: impl ToString) -> NotDone {
-        NotDone::Refused {
+    fn failure(&self, reason: impl ToString) -> RequestError {
+        RequestError::Refused {
             code: format!("cannot assume {}", self.request.arn),
             message: reason.to_string(),
         }
     }
 }
 
-fn session(xml: &str) -> Result<Session, Failed> {
+fn session(xml: &str) -> Result<Session, BoxError> {
     let expiration: Timestamp = element(xml, "Expiration")?.parse()?;
     let credentials = Credentials {
         access_key_id: element(xml, "AccessKeyId")?,

@@ -10,7 +10,7 @@ use strongroom_aws::text::sts::{TOKEN_NOT_YET_VALID, WRONG_AUDIENCE};
 use strongroom_base::{FileFault, Secret, input, saved};
 
 use super::github::Job;
-use crate::Failed;
+use crate::BoxError;
 
 /// The API accepts 20,000 characters, and the file may be in UTF-16.
 const FILE_BYTES_MAX: u64 = 64 << 10;
@@ -38,7 +38,7 @@ pub(super) struct Token {
 
 impl TokenSource {
     /// Returns the current token.
-    pub(super) async fn get(&self) -> Result<Token, Failed> {
+    pub(super) async fn get(&self) -> Result<Token, BoxError> {
         match self {
             Self::File(file) => file.read(),
             Self::Job(job) => {
@@ -52,13 +52,13 @@ impl TokenSource {
 }
 
 impl TokenFile {
-    pub(super) fn new(setting: &'static str, path: &str) -> Result<Self, Failed> {
+    pub(super) fn new(setting: &'static str, path: &str) -> Result<Self, BoxError> {
         let path = input::path::expand(Path::new(""), Path::new(path))
             .map_err(|reason| format!("{setting}: {reason}"))?;
         Ok(Self { setting, path })
     }
 
-    fn read(&self) -> Result<Token, Failed> {
+    fn read(&self) -> Result<Token, BoxError> {
         let Self { setting, path } = self;
         let content = File::open(path)
             .and_then(|file| saved::read_text(file, FILE_BYTES_MAX))

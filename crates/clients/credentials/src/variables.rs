@@ -10,7 +10,7 @@ use strongroom_http_client::Credentials;
 
 use crate::login::Login;
 use crate::shell::load_command;
-use crate::{Failed, platform};
+use crate::{BoxError, platform};
 
 /// What `strongroom dev` leaves for shells.
 pub(super) const DEVELOPMENT: &str = "strongroom-data/aws.env";
@@ -83,7 +83,7 @@ pub fn variable(name: &str) -> Option<String> {
 
 /// The variables in the file that `strongroom dev` wrote; none when there is no file. A file that somebody else could have
 /// written is refused: it says who is given plaintexts and data keys.
-pub(super) fn left_by_development(path: &Path) -> Result<BTreeMap<String, String>, Failed> {
+pub(super) fn left_by_development(path: &Path) -> Result<BTreeMap<String, String>, BoxError> {
     let Ok(file) = fs::File::open(path) else {
         return Ok(BTreeMap::new());
     };

@@ -6,12 +6,12 @@ use serde::Serialize;
 
 use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
-use crate::Failed;
+use crate::BoxError;
 
 /// The options that locate the local server. Only `backup` and `setup` use one.
 pub trait BackupServer: clap::Args {
     /// Backs up `cluster`, and returns the ID of the backup.
-    fn back_up(&self, cluster: String) -> Result<String, Failed>;
+    fn back_up(&self, cluster: String) -> Result<String, BoxError>;
 
     /// Returns its folder of HSM sockets, unless its configuration is unreadable.
     fn hsm_sockets(&self) -> Option<PathBuf>;

@@ -38,7 +38,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use strongroom_cli_common::{Failed, input, output, public_keys, terminal};
+use strongroom_cli_common::{BoxError, input, output, public_keys, terminal};
 
 pub use self::backup::BackupServer;
 use self::response::{CommandError, CommandResult, Response};

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf, absolute};
 
 use serde::Serialize;
 use strongroom_base::Secret;
-use strongroom_commands::customer::Api;
+use strongroom_commands::api_client::Api;
 use strongroom_hsm_client::{ClientError, Configuration, Endpoint};
 use strongroom_key_protocol::application::{
     self as api, PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN, USER_NAME_LENGTH_MAX,

@@ -15,7 +15,7 @@ use strongroom_commands::uncopied;
 use super::response::{CommandError, Response};
 use super::session::Session;
 use super::{Command, EXIT_FAILED, execute};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The options that take a password.
 const PASSWORD_OPTIONS: [&str; 2] = ["--password", "--change-password"];
@@ -58,7 +58,7 @@ enum LineResult {
 
 /// Runs the shell until `quit` or the end of input. When reading from a pipe, the exit code reports
 /// whether all commands succeeded.
-pub(super) fn run(session: &mut Session) -> Result<ExitCode, Failed> {
+pub(super) fn run(session: &mut Session) -> Result<ExitCode, BoxError> {
     if io::stdin().is_terminal() {
         run_in_terminal(session)?;
         return Ok(ExitCode::SUCCESS);
@@ -74,7 +74,7 @@ pub(super) fn run(session: &mut Session) -> Result<ExitCode, Failed> {
     Ok(code)
 }
 
-fn run_in_terminal(session: &mut Session) -> Result<(), Failed> {
+fn run_in_terminal(session: &mut Session) -> Result<(), BoxError> {
     let mut editor = Editor::with_history(Config::default(), MemHistory::new())?;
     editor.set_helper(Some(completion::Completion::new()));
     loop {

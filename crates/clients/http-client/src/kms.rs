@@ -104,7 +104,7 @@ pub trait CredentialSource: Send + Sync {
 
 /// The result of [`CredentialSource::current`].
 pub type PendingCredentials =
-    Pin<Box<dyn Future<Output = Result<Arc<Credentials>, NotDone>> + Send>>;
+    Pin<Box<dyn Future<Output = Result<Arc<Credentials>, RequestError>> + Send>>;
 
 impl CredentialSource for Credentials {
     fn current(self: Arc<Self>) -> PendingCredentials {
@@ -126,7 +126,7 @@ pub struct KmsClient {
 
 /// Why a call has no output.
 #[derive(Debug, thiserror::Error)]
-pub enum NotDone {
+pub enum RequestError {
     /// There was no answer.
     #[error("{0}")]
     Unreachable(Unreachable),
@@ -189,8 +189,8 @@ impl KmsClient {
     /// Calls `operation`, such as `DescribeKey`, with the JSON `input`; returns the JSON of its output.
     ///
     /// # Errors
-    /// [`NotDone`], as it says.
-    pub async fn call(&mut self, operation: &str, input: &[u8]) -> Result<Bytes, NotDone> {
+    /// [`RequestError`], as it says.
+    pub async fn call(&mut self, operation: &str, input: &[u8]) -> Result<Bytes, RequestError> {
         let mut pauses = PAUSES.into_iter();
         let mut is_renewed = false;
         loop {
@@ -220,7 +220,7 @@ impl KmsClient {
         credentials: &Credentials,
         operation: &str,
         input: &[u8],
-    ) -> Result<Response<Bytes>, NotDone> {
+    ) -> Result<Response<Bytes>, RequestError> {
         let is_repeatable = REPEATABLE.iter().any(|verb| operation.starts_with(verb));
         let mut backoff = Backoff::default();
         loop {
@@ -228,8 +228,10 @@ impl KmsClient {
             let may_pass = match &outcome {
                 Ok(response) => is_transient(response.status()),
                 // Another node behind the same address may have a valid certificate.
-                Err(NotDone::Unreachable(Unreachable::Tls(_))) => true,
-                Err(error) => matches!(error, NotDone::Unreachable(cause) if cause.is_transient()),
+                Err(RequestError::Unreachable(Unreachable::Tls(_))) => true,
+                Err(error) => {
+                    matches!(error, RequestError::Unreachable(cause) if cause.is_transient())
+                }
             };
             if !(is_repeatable && may_pass && backoff.wait().await) {
                 return outcome;
@@ -244,7 +246,7 @@ impl KmsClient {
         credentials: &Credentials,
         operation: &str,
         input: &[u8],
-    ) -> Result<Response<Bytes>, NotDone> {
+    ) -> Result<Response<Bytes>, RequestError> {
         let request = self.request(credentials, operation, input)?;
         let open = self.connection.take().filter(Connection::is_open);
         let mut connection = match open {
@@ -253,11 +255,11 @@ impl KmsClient {
                 .endpoint
                 .connect()
                 .await
-                .map_err(NotDone::Unreachable)?,
+                .map_err(RequestError::Unreachable)?,
         };
         let sending = timeout(ANSWER_TIME_MAX, connection.send(request, ANSWER_BYTES_MAX));
         let answer = sending.await.unwrap_or(Err(Unreachable::Timeout));
-        let answer = answer.map_err(NotDone::Unreachable)?;
+        let answer = answer.map_err(RequestError::Unreachable)?;
         self.connection = Some(connection);
         let id = answer.headers().get("x-amzn-requestid");
         self.request_id = id.and_then(|id| id.to_str().ok()).map(str::to_owned);
@@ -272,14 +274,14 @@ impl KmsClient {
         credentials: &Credentials,
         operation: &str,
         input: &[u8],
-    ) -> Result<Request<Full<Bytes>>, NotDone> {
+    ) -> Result<Request<Full<Bytes>>, RequestError> {
         let mut request = Request::new(Full::new(Bytes::copy_from_slice(input)));
         *request.method_mut() = Method::POST;
         if let Ok(path) = self.endpoint.uri().path().parse() {
             *request.uri_mut() = path;
         }
         let headers = self.headers(operation, input);
-        *request.headers_mut() = headers.map_err(|_| NotDone::Credentials)?;
+        *request.headers_mut() = headers.map_err(|_| RequestError::Credentials)?;
         let credentials = sigv4::Credentials {
             access_key_id: &credentials.access_key_id,
             secret_access_key: credentials.secret_access_key.expose(),
@@ -293,7 +295,7 @@ impl KmsClient {
         let (hash, now) = (sha256(&[input]), self.clock.now().seconds());
         let headers = request.headers_mut();
         sigv4::sign(&Method::POST, &uri, headers, hash, &credentials, scope, now)
-            .map_err(|_| NotDone::Credentials)?;
+            .map_err(|_| RequestError::Credentials)?;
         // Not signed, since proxies may change it.
         headers.insert(USER_AGENT, HeaderValue::from_static(self.agent));
         Ok(request)
@@ -316,7 +318,7 @@ impl KmsClient {
     }
 }
 
-impl NotDone {
+impl RequestError {
     /// A session also ends early, for example after a restore or a change of the server's clock.
     fn is_session_invalid(&self) -> bool {
         matches!(self, Self::Refused { code, .. } if INVALID_SESSION.contains(&code.as_str()))
@@ -328,7 +330,7 @@ impl NotDone {
 }
 
 /// The output in `answer`, or the exception (AWS JSON 1.1: its name is in `__type`, perhaps behind a namespace).
-pub fn judge(answer: Response<Bytes>) -> Result<Bytes, NotDone> {
+pub fn judge(answer: Response<Bytes>) -> Result<Bytes, RequestError> {
     if answer.status().is_success() {
         return Ok(answer.into_body());
     }
@@ -338,7 +340,7 @@ pub fn judge(answer: Response<Bytes>) -> Result<Bytes, NotDone> {
     let code = code.or_else(|| query_error(answer.body(), "Code"));
     let message = text("message").or_else(|| text("Message"));
     let message = message.or_else(|| query_error(answer.body(), "Message"));
-    Err(NotDone::Refused {
+    Err(RequestError::Refused {
         code: code.map_or_else(|| format!("HTTP status {}", answer.status()), str::to_owned),
         message: message.unwrap_or_default().to_owned(),
     })

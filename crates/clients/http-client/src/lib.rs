@@ -14,7 +14,7 @@ pub mod uncopied;
 pub use endpoint::{Connection, Endpoint, Unreachable};
 pub use flow::{Flow, Flowing};
 pub use kms::{
-    CredentialSource, Credentials, KmsClient, NotDone, PendingCredentials, Service, judge,
+    CredentialSource, Credentials, KmsClient, PendingCredentials, RequestError, Service, judge,
 };
 pub use proxy::{Exemption, InvalidProxy, Proxy, set_proxy};
 pub use retry::{Backoff, is_transient};

@@ -100,7 +100,10 @@ pub async fn open_records(
     let sequence = summary.position.sequence;
     match anchor.accept(client, sequence).await {
         Ok((found, statement)) if found.is_store_as_stated && sequence > 0 => {
-            anchor.fasten(statement).await.map_err(StartError::Anchor)?;
+            anchor
+                .attach_anchor(statement)
+                .await
+                .map_err(StartError::Anchor)?;
             anchor.attach(client).await.map_err(StartError::Anchor)?;
         }
         Ok(_) | Err(AnchorError::Elsewhere { .. }) => {

@@ -32,7 +32,7 @@ pub use crate::refusal::Refusal;
 use crate::{node_conditions, nodes, read_only, slots};
 use handlers::accounts;
 use reply::{Answer, Reply};
-use request::{DraftAccount, Question, Request};
+use request::{AdminRequest, DraftAccount, Request};
 pub use status::{AnchorAnswer, AuditAnswer, PositionAnswer, StatusAnswer, StoreAnswer};
 
 /// The socket's name in the data folder.
@@ -111,12 +111,12 @@ async fn converse_with(server: &Arc<Server>, mut stream: UnixStream, peer: u32) 
         }
     } else {
         match tokio::time::timeout(RECEIVE_TIME_MAX, receive(&mut lines)).await?? {
-            Ok(Question::DraftAccount(DraftAccount { id, administrator })) => {
+            Ok(AdminRequest::DraftAccount(DraftAccount { id, administrator })) => {
                 match accounts::draft(server, id, administrator).await {
                     Ok(account) => {
                         send(&mut write, &accounts::credentials(&account).into_answer()).await?;
                         match tokio::time::timeout(SHOW_TIME_MAX, receive(&mut lines)).await?? {
-                            Ok(Question::StoreAccount(_)) => {
+                            Ok(AdminRequest::StoreAccount(_)) => {
                                 Answer::of(accounts::store(server, &account).await)
                             }
                             _ => return Ok(()),
@@ -139,12 +139,14 @@ pub async fn ask<R: Request>(server: &Arc<Server>, request: R) -> Result<R::Repl
 
 /// Boxes the future, so that a caller in another crate does not compile the handlers again.
 #[inline(never)]
-fn ask_any(server: &Arc<Server>, question: Question) -> BoxFuture<'_, Answer> {
+fn ask_any(server: &Arc<Server>, question: AdminRequest) -> BoxFuture<'_, Answer> {
     Box::pin(forwarding::answer(server, question))
 }
 
 /// The question in the next line, or what is answered to a line that is none.
-async fn receive(lines: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Result<Question, Answer>> {
+async fn receive(
+    lines: &mut (impl AsyncBufRead + Unpin),
+) -> io::Result<Result<AdminRequest, Answer>> {
     let mut line = String::new();
     lines.read_line(&mut line).await?;
     Ok(
@@ -164,7 +166,7 @@ async fn send(write: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Res
 }
 
 /// Answers on this server. In a cluster, the operator is at the node `asking`.
-async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Answer {
+async fn answer(server: &Arc<Server>, question: AdminRequest, asking: NodeId) -> Answer {
     let answering = pin!(async {
         let answer = question.handle(&handlers::Context { server, asking }).await;
         match server.core().filter(|_| scope::take_revocation()) {

@@ -18,7 +18,7 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Table};
 
 use self::moving::Remedy;
-use crate::access::authorize::{Requester, Thing, Verdict};
+use crate::access::authorize::{Requester, ResourceRef, Verdict};
 use crate::access::resolve::{self, Naming, Reference};
 use crate::catalog::Task;
 use crate::failure::{Failure, skip_damage};
@@ -282,13 +282,13 @@ pub fn resolve_key(
 }
 
 impl Search<'_> {
-    /// Returns whether the caller has `action` on `thing`, and notes a gap if not.
-    pub fn may(&mut self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
-        if self.is_for_moving() || self.is_allowed(action, thing)? {
+    /// Returns whether the caller has `action` on `resource_ref`, and notes a gap if not.
+    pub fn may(&mut self, action: &str, resource_ref: &ResourceRef<'_>) -> Result<bool, Failure> {
+        if self.is_for_moving() || self.is_allowed(action, resource_ref)? {
             return Ok(true);
         }
-        match thing {
-            Thing::Key(key) => {
+        match resource_ref {
+            ResourceRef::Key(key) => {
                 let gap = self.denial(action);
                 self.found
                     .entry(key.arn.clone())
@@ -314,7 +314,7 @@ impl Search<'_> {
         list_action: &str,
         mut visit: impl FnMut(&mut Search<'_>, R) -> Result<(), Failure> + Send,
     ) -> Result<(), Failure> {
-        let (mut after, account) = (None, Thing::Own("*", &[]));
+        let (mut after, account) = (None, ResourceRef::Own("*", &[]));
         let is_hidden = self.is_for_moving() && !self.is_allowed(list_action, &account)?;
         if let Some(paging) = &mut self.paging {
             paging.lacking = is_hidden.then(|| list_action.to_owned());
@@ -438,10 +438,10 @@ impl Search<'_> {
         Ok(value)
     }
 
-    fn is_allowed(&self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
+    fn is_allowed(&self, action: &str, resource_ref: &ResourceRef<'_>) -> Result<bool, Failure> {
         let verdict = self
             .requester
-            .map(|requester| requester.decide(action, thing, &|_| {}));
+            .map(|requester| requester.decide(action, resource_ref, &|_| {}));
         Ok(matches!(
             verdict.transpose()?,
             None | Some(Verdict::Allowed)

@@ -383,7 +383,7 @@ pub async fn commit_change(
             Ok(_) => {
                 // The anchor must record the new seal, so that a rollback to the old one is
                 // detected.
-                let stated = core.records.restate().await;
+                let stated = core.records.renew_statement().await;
                 core.records.flush_journal().await;
                 return recorded.and(stated.map_err(DomainError::NotStated));
             }

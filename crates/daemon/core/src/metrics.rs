@@ -11,7 +11,7 @@ use strongroom_aws::error::{Exception, KmsException};
 mod durations;
 
 use durations::Durations;
-pub use durations::Spread;
+pub use durations::Histogram;
 
 /// Threads are assigned to shards round-robin. Up to this number, no two share a cache line.
 const SHARDS: usize = 8;
@@ -309,7 +309,7 @@ impl Metrics {
     }
 
     /// Returns the latency histogram of operation `number`.
-    pub fn call_durations(&self, number: usize) -> Spread {
+    pub fn call_durations(&self, number: usize) -> Histogram {
         self.spread(|shard| Some(&shard.operations.get(number)?.durations))
     }
 
@@ -339,7 +339,7 @@ impl Metrics {
     }
 
     /// Returns the latency histogram of calls to the key process.
-    pub fn key_process_durations(&self) -> Spread {
+    pub fn key_process_durations(&self) -> Histogram {
         self.spread(|shard| Some(&shard.key_process_durations))
     }
 
@@ -359,7 +359,7 @@ impl Metrics {
     }
 
     /// Returns the latency histogram of commits.
-    pub fn commit_durations(&self) -> Spread {
+    pub fn commit_durations(&self) -> Histogram {
         self.spread(|shard| Some(&shard.commit_durations))
     }
 
@@ -388,9 +388,9 @@ impl Metrics {
     }
 
     /// The durations of all threads together.
-    fn spread<'m>(&'m self, durations: impl Fn(&'m Shard) -> Option<&'m Durations>) -> Spread {
+    fn spread<'m>(&'m self, durations: impl Fn(&'m Shard) -> Option<&'m Durations>) -> Histogram {
         let all = self.shards.iter().filter_map(durations);
-        all.fold(Spread::default(), Spread::with)
+        all.fold(Histogram::default(), Histogram::with)
     }
 }
 

@@ -259,9 +259,8 @@ impl Routine for AuditKeys {
     async fn round(&mut self, core: Arc<Core>) -> Next {
         let log = &self.log;
         let results = [
-            audit::keys::look_after_checkpoint_keys(&core, &core.audit_keys, log, &core.health)
-                .await,
-            audit::keys::look_after_digest_keys(&core, &core.audit_keys).await,
+            audit::keys::maintain_checkpoint_keys(&core, &core.audit_keys, log, &core.health).await,
+            audit::keys::maintain_digest_keys(&core, &core.audit_keys).await,
         ];
         let failure = results.iter().find_map(|result| result.as_ref().err());
         core.record_job("the audit signing keys", failure);
@@ -289,7 +288,7 @@ pub fn next_due(core: &Core) -> Result<Option<UnixMillis>, Failure> {
 }
 
 /// Runs all key timers that are due.
-pub async fn look_at_due_keys(core: &Core) {
+pub async fn run_due_key_timers(core: &Core) {
     run_key_timers(core, Deadline::default()).await;
     unneeded_keys::delete_due(core).await;
 }

@@ -35,7 +35,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use strongroom_aws::unsupported::https_required;
 use strongroom_core::threads::queue::body::{self, BodyMemory};
-use strongroom_core::threads::unbroken::{Panicked, Unbroken};
+use strongroom_core::threads::unbroken::{Panicked, RunToCompletion};
 pub use strongroom_service_vault::Logins as VaultLogins;
 use strongroom_workers::connections::{SPARE_DESCRIPTORS, Slot, SlotHandle};
 use strongroom_workers::{BoxFuture, cleartext};
@@ -427,7 +427,7 @@ async fn serve_connection<S>(
     let counted = Arc::clone(&requests);
     let respond = service_fn(move |request: http::Request<Incoming>| {
         let (shared, peer) = (Arc::clone(&shared), peer.clone());
-        let under_way = UnderWay::begin(&counted);
+        let under_way = ActiveRequest::begin(&counted);
         async move {
             if let Some(console) = &shared.console {
                 let route = console.route(&request);
@@ -531,9 +531,9 @@ impl Requests {
 
 /// A running request. It counts as ended when dropped, which includes a stream that the client
 /// resets.
-struct UnderWay(Arc<Requests>);
+struct ActiveRequest(Arc<Requests>);
 
-impl UnderWay {
+impl ActiveRequest {
     fn note_success(&self) {
         if let Some(slot) = &self.0.slot {
             slot.establish();
@@ -546,7 +546,7 @@ impl UnderWay {
     }
 }
 
-impl Drop for UnderWay {
+impl Drop for ActiveRequest {
     fn drop(&mut self) {
         self.0.ended.fetch_add(1, Ordering::Relaxed);
     }
@@ -597,7 +597,7 @@ async fn respond(
     let server = Arc::clone(&shared.server);
     let vault_logins = (api == Api::Vault).then(|| shared.vault_logins.clone());
     // A request that has started is finished and audited, even if the client disconnects.
-    let answered = Unbroken::new(body::holding(memory, async move {
+    let answered = RunToCompletion::new(body::holding(memory, async move {
         if let Some(logins) = &vault_logins {
             // Boxed, so that it does not enlarge the future of every API call.
             Box::pin(protocol::vault::answer(&server, logins, &request)).await
@@ -660,7 +660,7 @@ where
         Err(fault) => return refusal(&shared.server, fault),
     };
     let answering = answer(Arc::clone(&shared.server), request);
-    let answered = Unbroken::new(body::holding(memory, async move {
+    let answered = RunToCompletion::new(body::holding(memory, async move {
         answering.await.map(|body| Full::new(body.into()))
     }));
     (answered.await).unwrap_or_else(|Panicked| refusal(&shared.server, Fault::Bug))

@@ -584,7 +584,7 @@ impl Server {
         let appended = self.audit.append_reserved(record, Claim::Sealing).await;
         appended.map_err(|_| AnchorError::NotAudited)?;
         tracing::warn!(%mismatch, reason, "accepted a store that does not match its anchor");
-        self.store_anchor.fasten(statement).await?;
+        self.store_anchor.attach_anchor(statement).await?;
         Ok(mismatch)
     }
 
@@ -900,8 +900,7 @@ impl Server {
     async fn publish(&self, core: Arc<Core>) {
         let log = audit_folder(self.folder.path());
         if let Err(failure) =
-            audit::keys::look_after_checkpoint_keys(&core, &core.audit_keys, &log, &core.health)
-                .await
+            audit::keys::maintain_checkpoint_keys(&core, &core.audit_keys, &log, &core.health).await
         {
             tracing::error!(
                 %failure,

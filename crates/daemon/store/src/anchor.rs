@@ -88,12 +88,12 @@ impl Root {
 }
 
 /// A root, with the key that is needed to update it.
-pub(crate) struct Rooted {
+pub(crate) struct KeyedRoot {
     pub(crate) key: HmacSha256,
     pub(crate) root: Root,
 }
 
-impl Rooted {
+impl KeyedRoot {
     /// Pairs `key` with a known root.
     pub(crate) fn at(key: &Secret<[u8; 32]>, root: Root) -> Self {
         let key = HmacSha256::new(key.expose());

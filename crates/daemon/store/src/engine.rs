@@ -381,7 +381,7 @@ pub trait Engine: Send + Sync {
     /// Attaches a measured store to `anchor`, with `statement` as its latest statement. The
     /// statement becomes durable in the store first, then in the anchor. Every later commit
     /// advances it.
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending;
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending;
 
     /// Returns a notification that fires if the store turns out to differ from the result of
     /// [`Engine::measure`], which can be much later. The store then rejects changes until it is
@@ -392,7 +392,7 @@ pub trait Engine: Send + Sync {
 
     /// Obtains a new statement for the same rows, to update the statement's other fields. Does
     /// nothing if the store is not anchored.
-    fn restate(&self) -> Pending;
+    fn renew_statement(&self) -> Pending;
 }
 
 /// Returns the least key that is greater than every key starting with `prefix`, if there is one.

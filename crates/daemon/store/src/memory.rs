@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use strongroom_base::Secret;
 
-use crate::anchor::{Anchor, Identity, Measured, Root, Rooted, Statement};
+use crate::anchor::{Anchor, Identity, KeyedRoot, Measured, Root, Statement};
 use crate::engine::{
     Change, Commit, Engine, Entry, Health, Outcome, Overwrites, Page, Pending, SCAN_ENTRIES_MAX,
     StoreError, Write,
@@ -21,7 +21,7 @@ pub struct Memory(Mutex<State>);
 struct State {
     sequence: u64,
     entries: BTreeMap<Vec<u8>, Entry>,
-    rooted: Option<Rooted>,
+    rooted: Option<KeyedRoot>,
     statement: Option<Statement>,
     anchor: Option<Arc<dyn Anchor>>,
     /// Set when a write to the anchor fails, where a real engine would end the process.
@@ -84,13 +84,13 @@ impl Engine for Memory {
         Ok(state.open()?.measure(key))
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        Pending::ready(self.state().fasten(anchor, statement))
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+        Pending::ready(self.state().attach_anchor(anchor, statement))
     }
 
-    fn restate(&self) -> Pending {
+    fn renew_statement(&self) -> Pending {
         let mut state = self.state();
-        Pending::ready(state.open().and_then(State::restate))
+        Pending::ready(state.open().and_then(State::renew_statement))
     }
 }
 
@@ -108,7 +108,7 @@ impl State {
         let identities = identities.map(|(key, entry)| identity_of(key, entry));
         let rooted = self
             .rooted
-            .get_or_insert_with(|| Rooted::of(key, identities));
+            .get_or_insert_with(|| KeyedRoot::of(key, identities));
         Measured {
             root: rooted.root,
             statement: self.statement.as_ref().map(|last| last.bytes.clone()),
@@ -116,7 +116,7 @@ impl State {
         }
     }
 
-    fn fasten(
+    fn attach_anchor(
         &mut self,
         anchor: Arc<dyn Anchor>,
         statement: Statement,
@@ -129,7 +129,7 @@ impl State {
         Ok(self.committed())
     }
 
-    fn restate(&mut self) -> Result<Outcome, StoreError> {
+    fn renew_statement(&mut self) -> Result<Outcome, StoreError> {
         if let Some((root, statement)) = self.advance(&BTreeMap::new())? {
             self.settle(root, statement)?;
         }

@@ -394,16 +394,16 @@ impl Engine for Replica {
         self.copy.measure(key)
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        self.copy.fasten(anchor, statement)
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+        self.copy.attach_anchor(anchor, statement)
     }
 
     fn alarm(&self) -> Arc<Notify> {
         self.copy.alarm()
     }
 
-    fn restate(&self) -> Pending {
-        self.copy.restate()
+    fn renew_statement(&self) -> Pending {
+        self.copy.renew_statement()
     }
 }
 

@@ -585,9 +585,9 @@ impl SealedStore {
         }
     }
 
-    /// Obtains a new statement for the same records; see [`Engine::restate`].
-    pub fn restate(&self) -> Pending {
-        self.engine.restate()
+    /// Obtains a new statement for the same records; see [`Engine::renew_statement`].
+    pub fn renew_statement(&self) -> Pending {
+        self.engine.renew_statement()
     }
 
     /// Returns the guarantees that the engine currently provides.

@@ -12,7 +12,7 @@ use rustix::fs::{StatVfs, statvfs};
 use strongroom_base::Secret;
 use tokio::sync::{Notify, oneshot};
 
-use crate::anchor::{Anchor, Measured, Root, Rooted, Statement};
+use crate::anchor::{Anchor, KeyedRoot, Measured, Root, Statement};
 use crate::change_log::ChangeLog;
 use crate::engine::{
     Commit, Engine, Entry, Health, Overwrites, Page, Pending, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX,
@@ -120,7 +120,7 @@ struct Shared {
     /// Held while a commit becomes visible. Any other holder sees the file and `keys` agree.
     settling: Mutex<()>,
     /// Held by the writer through all of a transaction.
-    anchorage: Mutex<Anchorage>,
+    anchorage: Mutex<AnchorState>,
     /// The total size of the queued commits.
     queued_bytes: AtomicUsize,
     /// See [`Engine::log_changes`].
@@ -129,10 +129,10 @@ struct Shared {
 
 /// The store's connection to its rollback anchor. Once measured, a store accepts changes only while
 /// it is anchored.
-struct Anchorage {
+struct AnchorState {
     /// The statement in the file.
     statement: Option<Vec<u8>>,
-    rooted: Option<Rooted>,
+    rooted: Option<KeyedRoot>,
     /// Whether `rooted` is the root that `measure` last reported. Fastening requires that.
     is_told: bool,
     fastened: Option<Fastened>,
@@ -155,9 +155,9 @@ struct Fastened {
     sequence: u64,
 }
 
-impl Anchorage {
+impl AnchorState {
     /// Obtains a statement for `root`. Returns `None` if the store was never measured.
-    fn advance(&self, root: impl FnOnce(&Rooted) -> Root) -> Result<Option<Stated>, StoreError> {
+    fn advance(&self, root: impl FnOnce(&KeyedRoot) -> Root) -> Result<Option<Stated>, StoreError> {
         let Some(rooted) = &self.rooted else {
             return Ok(None);
         };
@@ -175,7 +175,7 @@ struct Stated {
 }
 
 impl Shared {
-    fn anchorage(&self) -> MutexGuard<'_, Anchorage> {
+    fn anchorage(&self) -> MutexGuard<'_, AnchorState> {
         self.anchorage
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -232,7 +232,7 @@ impl Sqlite {
             survey_ends: Arc::default(),
             alarm: Arc::default(),
             settling: Mutex::new(()),
-            anchorage: Mutex::new(Anchorage {
+            anchorage: Mutex::new(AnchorState {
                 statement: opened.statement,
                 rooted: None,
                 is_told: false,
@@ -292,7 +292,7 @@ impl Sqlite {
         &self,
         unread: Unread,
         key: &Secret<[u8; 32]>,
-        anchorage: &mut Anchorage,
+        anchorage: &mut AnchorState,
     ) -> Result<(), StoreError> {
         let told = match unread {
             Unread::Told(manifest) => manifest.take(key),
@@ -309,7 +309,7 @@ impl Sqlite {
         }
         anchorage.unread = Some(Unread::Doubted);
         let keys = open::read_rows(&self.shared.folder)?;
-        anchorage.rooted = Some(Rooted::of(key, keys.identities()));
+        anchorage.rooted = Some(KeyedRoot::of(key, keys.identities()));
         anchorage.unread = Some(Unread::Read(keys));
         self.shared.is_surveyed.store(true, Ordering::Relaxed);
         Ok(())
@@ -419,7 +419,7 @@ impl Engine for Sqlite {
         let keys = self.shared.keys();
         let rooted = anchorage
             .rooted
-            .get_or_insert_with(|| Rooted::of(key, keys.identities()));
+            .get_or_insert_with(|| KeyedRoot::of(key, keys.identities()));
         let root = rooted.root;
         let rows = match &anchorage.unread {
             Some(Unread::Read(keys)) => keys.len(),
@@ -433,7 +433,7 @@ impl Engine for Sqlite {
         })
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
         self.pending(Task::Fasten { anchor, statement }, 0)
     }
 
@@ -441,7 +441,7 @@ impl Engine for Sqlite {
         Arc::clone(&self.shared.alarm)
     }
 
-    fn restate(&self) -> Pending {
+    fn renew_statement(&self) -> Pending {
         self.pending(Task::Restate, 0)
     }
 }

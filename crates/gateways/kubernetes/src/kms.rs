@@ -8,7 +8,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
-use strongroom_http_client::{KmsClient, NotDone};
+use strongroom_http_client::{KmsClient, RequestError};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -133,14 +133,14 @@ impl Kms {
         Ok(serde_json::from_slice(&result.map_err(failed)?).unwrap_or_default())
     }
 
-    async fn send(&self, operation: &str, input: &[u8]) -> Result<bytes::Bytes, NotDone> {
+    async fn send(&self, operation: &str, input: &[u8]) -> Result<bytes::Bytes, RequestError> {
         let _permit = self.permits.acquire().await;
         let idle = self.idle().pop();
         let mut client = idle.unwrap_or_else(|| (self.new_client)().for_kubernetes());
         let result = client.call(operation, input).await;
         self.idle().push(client);
         match result {
-            Err(NotDone::Refused { code, .. }) if code == DRY_RUN_SUCCEEDED => {
+            Err(RequestError::Refused { code, .. }) if code == DRY_RUN_SUCCEEDED => {
                 Ok(bytes::Bytes::new())
             }
             result => result,
@@ -152,11 +152,11 @@ impl Kms {
     }
 }
 
-fn code_of(error: &NotDone) -> Code {
+fn code_of(error: &RequestError) -> Code {
     let exception = match error {
-        NotDone::Unreachable(_) => return Code::Unavailable,
-        NotDone::Credentials => return Code::Unauthenticated,
-        NotDone::Refused { code, .. } => code.as_str(),
+        RequestError::Unreachable(_) => return Code::Unavailable,
+        RequestError::Credentials => return Code::Unauthenticated,
+        RequestError::Refused { code, .. } => code.as_str(),
     };
     match exception {
         "AccessDeniedException" => Code::PermissionDenied,
@@ -176,9 +176,9 @@ fn code_of(error: &NotDone) -> Code {
     }
 }
 
-fn remedy_of(error: &NotDone) -> &'static str {
+fn remedy_of(error: &RequestError) -> &'static str {
     match error {
-        NotDone::Refused { code, .. } if code == "IncorrectKeyException" => {
+        RequestError::Refused { code, .. } if code == "IncorrectKeyException" => {
             " If the key was replaced, add the old one with --previous-key."
         }
         _ => "",

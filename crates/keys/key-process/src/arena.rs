@@ -73,7 +73,7 @@ pub enum Source {
 
 /// The protections of a region, as confirmed by the kernel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shelter {
+pub struct MemoryProtection {
     /// The kind of memory.
     pub memory: Memory,
     /// Left out of core dumps (MADV_DONTDUMP).
@@ -197,7 +197,7 @@ impl Arena {
     }
 
     /// Returns the arena's protections.
-    pub fn shelter(&self) -> Shelter {
+    pub fn shelter(&self) -> MemoryProtection {
         self.mapping.shelter()
     }
 

@@ -35,7 +35,7 @@ use crate::keys::rsa_pool::{RsaPairs, RsaPool};
 use crate::keys::seal::{Contents, Seal, ShareCollector, SlotKey, SlotPublicKey};
 use crate::proof::Challenges;
 use crate::serve::Answers;
-use anchor::{Anchor, Scribe};
+use anchor::{Anchor, StatementSigner};
 use checkpoints::Checkpoints;
 use key::Key;
 use kind::Kind;
@@ -80,20 +80,20 @@ pub struct KeyEngine {
     opened: RwLock<Option<Arc<Opened>>>,
     /// Locked before `life`.
     working_memory: Mutex<Box<dyn WorkingMemory>>,
-    life: Mutex<Life>,
+    life: Mutex<ControlState>,
 }
 
 /// An open domain and the keys unwrapped under it. A change of the ring replaces both, so that no
 /// key of a retired epoch stays usable.
 struct Opened {
     domain: Domain,
-    scribe: Scribe,
+    scribe: StatementSigner,
     keys: KeyCache<Key>,
 }
 
 /// The state that only control commands change, one at a time.
 #[derive(Default)]
-struct Life {
+struct ControlState {
     seal: Option<Arc<Seal>>,
     shares: ShareCollector,
     pending: Option<Pending>,
@@ -415,7 +415,7 @@ impl<'r> Call<'_, 'r, '_> {
 
 /// Helpers for the commands.
 impl KeyEngine {
-    fn life(&self) -> MutexGuard<'_, Life> {
+    fn life(&self) -> MutexGuard<'_, ControlState> {
         // A panic while the lock was held ends the process (threads abort), so poison cannot be seen.
         self.life.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -452,7 +452,7 @@ impl KeyEngine {
     }
 
     /// Activates `contents`, which are those of the seal in `life`.
-    fn publish(&self, life: &mut Life, contents: Contents) {
+    fn publish(&self, life: &mut ControlState, contents: Contents) {
         let Contents {
             domain,
             public_keys,
@@ -461,7 +461,7 @@ impl KeyEngine {
             .retain(|key| public_keys.contains(&key.public()));
         life.public_keys = public_keys;
         let opened = Opened {
-            scribe: Scribe::new(&domain),
+            scribe: StatementSigner::new(&domain),
             domain,
             keys: KeyCache::new(self.key_cache_bytes),
         };
@@ -510,7 +510,7 @@ impl KeyEngine {
     }
 }
 
-impl Life {
+impl ControlState {
     /// Keeps `key`, unless its slot was removed while it was being opened.
     fn remember(&mut self, key: SlotKey) {
         let public = key.public();

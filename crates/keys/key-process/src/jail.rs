@@ -4,7 +4,7 @@
 use std::io;
 use std::os::fd::BorrowedFd;
 
-use crate::arena::Shelter;
+use crate::arena::MemoryProtection;
 
 mod descriptors;
 mod landlock;
@@ -73,7 +73,7 @@ pub fn forbid_dumping() -> Result<(), JailError> {
 /// [`JailError`] when a mandatory protection does not hold; the process should end then.
 pub fn confine(
     channels: &[BorrowedFd<'_>],
-    shelter: Shelter,
+    shelter: MemoryProtection,
     contacts: Contacts,
 ) -> Result<Confined, JailError> {
     if privileges::is_multithreaded() {

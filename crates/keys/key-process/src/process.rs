@@ -130,7 +130,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     } = start;
     jail::forbid_dumping().map_err(StartError::Jail)?;
     let key_cache_bytes_max = strongroom_base::memory::limit() / KEY_CACHE_LIMIT_DIVISOR;
-    let smallest = Crew::smallest(kernel_page_bytes(), R::LANES_MIN);
+    let smallest = ThreadPlan::smallest(kernel_page_bytes(), R::LANES_MIN);
     let least = smallest.arena_bytes();
     arena::raise_lock_limit();
     let (mut arena, scratch) = memory::take(&Source::Secretmem, secret_memory, least)?;
@@ -226,14 +226,14 @@ fn wipe_thread_state() {
 }
 
 /// The number of threads of each kind, in addition to the slow worker.
-struct Crew {
+struct ThreadPlan {
     lanes: usize,
     pooled: usize,
     /// The arena memory for each thread's stack.
     stack_bytes: usize,
 }
 
-impl Crew {
+impl ThreadPlan {
     /// Returns the minimum: `lanes` lanes and one pool thread, for a kernel page size of
     /// `page_bytes`.
     fn smallest(page_bytes: usize, lanes: usize) -> Self {

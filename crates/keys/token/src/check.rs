@@ -20,7 +20,7 @@ use strongroom_token_api::seal::DEFAULT_SOCKET;
 
 use crate::generation::Kind;
 use crate::sealing::CHECK_LABEL;
-use crate::{Failed, signing, specs};
+use crate::{BoxError, signing, specs};
 
 /// The longest plaintext of KMS's Encrypt.
 const PLAINTEXT_BYTES: usize = 4096;
@@ -46,7 +46,7 @@ struct Checks<'s> {
     errors: usize,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let mut checks = Checks {
         socket: &arguments.socket,
         errors: 0,

@@ -19,7 +19,7 @@ use strongroom_token_api::refusal::{Code, Refusal};
 use zeroize::Zeroize;
 
 use crate::token::Token;
-use crate::{Failed, commands};
+use crate::{BoxError, commands};
 
 const CONNECTIONS_MAX: usize = 512;
 /// How long a client may leave its replies unread.
@@ -31,7 +31,7 @@ const ACCEPT_DELAY: Duration = Duration::from_millis(100);
 const ROOT: u32 = 0;
 
 /// Listens at `path`, and serves `user` and root from now on.
-pub(crate) fn start(path: &Path, user: u32, token: Arc<Token>) -> Result<(), Failed> {
+pub(crate) fn start(path: &Path, user: u32, token: Arc<Token>) -> Result<(), BoxError> {
     let listener = bind(path).map_err(|error| {
         format!(
             "cannot listen on {path:?}: {error}; pass an unused path in a writable folder to --socket"

@@ -50,7 +50,7 @@ use crate::settings::Settings;
 use crate::token::Token;
 use crate::watchdog::Watchdog;
 
-type Failed = Box<dyn Error>;
+type BoxError = Box<dyn Error>;
 
 /// Serve one PKCS#11 token to the Strongroom server
 ///
@@ -148,7 +148,7 @@ fn serve(arguments: &Arguments) -> ExitCode {
     ExitCode::FAILURE
 }
 
-fn run(arguments: &Arguments) -> Result<std::convert::Infallible, Failed> {
+fn run(arguments: &Arguments) -> Result<std::convert::Infallible, BoxError> {
     protect_memory()?;
     // Blocked before any thread exists, so that the module's threads inherit the mask.
     let signals = SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]);
@@ -200,7 +200,7 @@ fn protect_memory() -> io::Result<()> {
     Ok(())
 }
 
-fn user_id(user: &str) -> Result<u32, Failed> {
+fn user_id(user: &str) -> Result<u32, BoxError> {
     if let Ok(id) = user.parse() {
         return Ok(id);
     }
@@ -212,7 +212,7 @@ fn user_id(user: &str) -> Result<u32, Failed> {
     Ok(found.uid.as_raw())
 }
 
-fn pin_file(arguments: &Arguments) -> Result<Option<PinFile>, Failed> {
+fn pin_file(arguments: &Arguments) -> Result<Option<PinFile>, BoxError> {
     let path = match (&arguments.pin_file, &arguments.pin_credential) {
         (Some(path), _) => path.clone(),
         (None, Some(name)) => {

@@ -17,7 +17,7 @@ use strongroom_token_api::protocol::PIN_BYTES_MAX;
 use strongroom_token_api::refusal::{Code, Refusal};
 
 use crate::backoff::Backoff;
-use crate::{Failed, lock};
+use crate::{BoxError, lock};
 
 const RECORD_NAME: &str = "last-login";
 /// The first byte of the record of a rejection.
@@ -49,7 +49,7 @@ impl PinFile {
         path: PathBuf,
         state: &Path,
         pause_minutes_max: u32,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         let unusable = |error: io::Error| {
             format!(
                 "cannot use the folder {state:?}: {error}; create it, or pass another to --state"

@@ -7,7 +7,7 @@ use strongroom_token_api::client::Connection;
 use strongroom_token_api::protocol::Resume;
 use strongroom_token_api::seal::DEFAULT_SOCKET;
 
-use crate::Failed;
+use crate::BoxError;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -16,7 +16,7 @@ pub(crate) struct Arguments {
     socket: PathBuf,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let outcome = match Connection::open(&arguments.socket)?.call(&Resume {})? {
         true => "Ended the pause",
         false => "Logins were not paused",

@@ -14,7 +14,7 @@ mod system;
 #[cfg(not(target_os = "linux"))]
 pub use portable::{SystemClock, SystemRandom};
 #[cfg(target_os = "linux")]
-pub use system::{Drawn, SystemClock, SystemRandom};
+pub use system::{RandomBuffer, SystemClock, SystemRandom};
 
 /// Wall-clock time as milliseconds since 1970-01-01T00:00:00Z, without leap seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

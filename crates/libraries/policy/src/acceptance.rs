@@ -46,7 +46,7 @@ const S3_RESOURCES_OF_REGIONS: &[&str] = &[
 
 /// Why IAM refuses a policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unaccepted<'p> {
+pub enum IamRejection<'p> {
     /// A trust policy names an action that is unrelated to assuming a role.
     TrustAction,
     /// A resource ARN does not name an AWS partition.
@@ -72,13 +72,13 @@ pub enum Unaccepted<'p> {
 
 /// Rejects a new policy that IAM would not accept. Key policies always pass, because KMS validates
 /// their resources.
-pub fn require_accepted(policy: &Policy) -> Result<(), Unaccepted<'_>> {
+pub fn require_accepted(policy: &Policy) -> Result<(), IamRejection<'_>> {
     let mut statements = policy.statements().iter();
     match policy.grammar() {
         Grammar::Key => Ok(()),
         Grammar::Trust => match statements.all(|one| can_be_trust(one.actions.as_ref())) {
             true => Ok(()),
-            false => Err(Unaccepted::TrustAction),
+            false => Err(IamRejection::TrustAction),
         },
         Grammar::Identity => {
             let resources = statements.filter_map(|one| one.resources.as_ref());
@@ -116,7 +116,7 @@ fn can_be_assuming(action: &str) -> bool {
 
 /// IAM User Guide, "Resource": the missing parts of an incomplete ARN default to `*`, and the
 /// service must not contain wildcards.
-fn require_resource(resource: &str) -> Result<(), Unaccepted<'_>> {
+fn require_resource(resource: &str) -> Result<(), IamRejection<'_>> {
     if is_everything(resource) {
         return Ok(());
     }
@@ -126,21 +126,21 @@ fn require_resource(resource: &str) -> Result<(), Unaccepted<'_>> {
     let place = [next("*"), next("*")];
     let last = next("*");
     if !is_partition(partition) {
-        return Err(Unaccepted::Partition {
+        return Err(IamRejection::Partition {
             partition,
             resource,
         });
     }
     if service.is_empty() || has_wildcard(service) {
-        return Err(Unaccepted::Service);
+        return Err(IamRejection::Service);
     }
     let [region, account] = place;
     if !is_region(region) || !is_account(account) {
-        return Err(Unaccepted::Part);
+        return Err(IamRejection::Part);
     }
     match service {
-        "iam" if is_stated(region) => Err(Unaccepted::RegionOfIam(resource)),
-        "iam" if !is_everything(last) && !is_iam_resource(last) => Err(Unaccepted::KindOfIam),
+        "iam" if is_stated(region) => Err(IamRejection::RegionOfIam(resource)),
+        "iam" if !is_everything(last) && !is_iam_resource(last) => Err(IamRejection::KindOfIam),
         "s3" if !has_beginning(S3_RESOURCES_OF_REGIONS, last) => require_global(resource, place),
         "route53" if last.starts_with("hostedzone/") => require_global(resource, place),
         _ => Ok(()),
@@ -151,12 +151,12 @@ fn require_resource(resource: &str) -> Result<(), Unaccepted<'_>> {
 fn require_global<'p>(
     resource: &'p str,
     [region, account]: [&str; 2],
-) -> Result<(), Unaccepted<'p>> {
+) -> Result<(), IamRejection<'p>> {
     if is_stated(region) {
-        return Err(Unaccepted::Region(resource));
+        return Err(IamRejection::Region(resource));
     }
     if is_stated(account) {
-        return Err(Unaccepted::Account(resource));
+        return Err(IamRejection::Account(resource));
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 //! decisions never do.
 
 use crate::case::{Case, Word};
-use crate::compiled::{CompiledPolicy, Question};
+use crate::compiled::{CompiledPolicy, PolicyRequest};
 use crate::context::Undetermined;
 use crate::decision::{At, PolicyType};
 use crate::document::Effect;
@@ -36,9 +36,9 @@ pub fn unmet(case: &Case<'_>) -> Vec<Applicable> {
 
 fn select<'c>(
     case: &Case<'c>,
-    is_wanted: impl Fn(&'c CompiledPolicy, &Applicable, &Question<'c>) -> bool,
+    is_wanted: impl Fn(&'c CompiledPolicy, &Applicable, &PolicyRequest<'c>) -> bool,
 ) -> Vec<Applicable> {
-    let question = Question::of(case);
+    let question = PolicyRequest::of(case);
     let (resource, boundary) = (case.resource_policy.policy(), case.own_boundary());
     let types: [(_, &[&'c CompiledPolicy]); 5] = [
         (PolicyType::Guardrail, case.guardrails),

@@ -2,7 +2,7 @@
 
 use crate::case::{Case, Word};
 use crate::clause::Clause;
-use crate::compiled::{CompiledPolicy, Question};
+use crate::compiled::{CompiledPolicy, PolicyRequest};
 use crate::decide::{is_always_allowed, is_possibly_allowed};
 use crate::decision::PolicyType;
 use crate::document::Effect;
@@ -46,7 +46,7 @@ impl Term<'_> {
 }
 
 fn terms<'c>(case: &Case<'c>, effect: Effect) -> Vec<Term<'c>> {
-    let mut question = Question::of(case);
+    let mut question = PolicyRequest::of(case);
     question.favoured = Some(effect);
     let (resource, boundary) = (case.resource_policy.policy(), case.own_boundary());
     let types: [(_, &[&'c CompiledPolicy]); 5] = [

@@ -44,7 +44,7 @@ enum Resources {
 }
 
 /// The parts of a request that statements are matched against.
-pub(crate) struct Question<'q> {
+pub(crate) struct PolicyRequest<'q> {
     action: &'q str,
     resource: Option<Cut<'q>>,
     caller: &'q Caller<'q>,
@@ -56,7 +56,7 @@ pub(crate) struct Question<'q> {
     pub(crate) favoured: Option<Effect>,
 }
 
-impl<'q> Question<'q> {
+impl<'q> PolicyRequest<'q> {
     pub(crate) fn of(case: &Case<'q>) -> Self {
         Self {
             action: case.action,
@@ -165,13 +165,13 @@ impl CompiledPolicy {
         effect: Effect,
         case: &Case<'_>,
     ) -> Result<Option<usize>, Undetermined> {
-        self.first_matching(effect, &Question::of(case))
+        self.first_matching(effect, &PolicyRequest::of(case))
     }
 
     /// Returns the indexes of all statements, of either effect, that match as in
     /// [`Self::first_match`], in document order.
     pub fn matches(&self, case: &Case<'_>) -> Result<Vec<usize>, Undetermined> {
-        let question = Question::of(case);
+        let question = PolicyRequest::of(case);
         let mut found = Vec::new();
         for (index, statement) in self.statements.iter().enumerate() {
             if statement.matches(&question)?.is_some() {
@@ -184,7 +184,7 @@ impl CompiledPolicy {
     pub(crate) fn first_matching<'q>(
         &'q self,
         effect: Effect,
-        question: &Question<'q>,
+        question: &PolicyRequest<'q>,
     ) -> Result<Option<usize>, Undetermined> {
         let Some(index) = &self.index else {
             return Self::first_among(self.of(effect), question);
@@ -196,7 +196,7 @@ impl CompiledPolicy {
 
     fn first_among<'q>(
         statements: impl Iterator<Item = (usize, &'q CompiledStatement)>,
-        question: &Question<'q>,
+        question: &PolicyRequest<'q>,
     ) -> Result<Option<usize>, Undetermined> {
         for (index, statement) in statements {
             if statement.matches(question)?.is_some() {
@@ -208,7 +208,7 @@ impl CompiledPolicy {
 
     pub(crate) fn word<'q>(
         &'q self,
-        question: &Question<'q>,
+        question: &PolicyRequest<'q>,
     ) -> Result<Option<(Word, usize)>, Undetermined> {
         let mut best: Option<(Word, usize)> = None;
         for (index, statement) in self.of(Effect::Allow) {
@@ -228,7 +228,7 @@ impl CompiledPolicy {
 
     /// Returns the index, effect and principal match of each statement that matches if its
     /// conditions are ignored.
-    pub(crate) fn applicable(&self, question: &Question<'_>) -> Vec<(usize, Effect, Word)> {
+    pub(crate) fn applicable(&self, question: &PolicyRequest<'_>) -> Vec<(usize, Effect, Word)> {
         let statements = self.statements.iter().enumerate();
         let applicable = statements.filter_map(|(index, statement)| {
             let word = statement.names(question)?;
@@ -243,7 +243,7 @@ impl CompiledPolicy {
     pub(crate) fn statement_matches<'q>(
         &'q self,
         index: usize,
-        question: &Question<'q>,
+        question: &PolicyRequest<'q>,
     ) -> Result<bool, Undetermined> {
         match self.statements.get(index) {
             Some(statement) => Ok(statement.matches(question)?.is_some()),
@@ -255,7 +255,7 @@ impl CompiledPolicy {
     pub(crate) fn matching_clauses<'q>(
         &'q self,
         effect: Effect,
-        question: &Question<'q>,
+        question: &PolicyRequest<'q>,
     ) -> Vec<(Word, &'q [Clause])> {
         let matching = self.of(effect).filter_map(|(_, statement)| {
             Some((statement.matches(question).ok()??, &*statement.clauses))
@@ -291,7 +291,7 @@ impl CompiledStatement {
 
     /// Returns how directly the statement names the caller, or `None` if it does not match. A
     /// statement without principals names the caller directly.
-    fn matches<'q>(&'q self, question: &Question<'q>) -> Result<Option<Word>, Undetermined> {
+    fn matches<'q>(&'q self, question: &PolicyRequest<'q>) -> Result<Option<Word>, Undetermined> {
         let Some(word) = self.names(question) else {
             return Ok(None);
         };
@@ -305,7 +305,7 @@ impl CompiledStatement {
 
     /// Tests the resource and the conditions. An undetermined test passes only for `favoured`.
     #[cold]
-    fn holds_favouring<'q>(&'q self, favoured: Effect, question: &Question<'q>) -> bool {
+    fn holds_favouring<'q>(&'q self, favoured: Effect, question: &PolicyRequest<'q>) -> bool {
         let assumed = self.effect == favoured;
         self.has_resource(question).unwrap_or(assumed)
             && self.clauses.iter().all(|clause| {
@@ -315,7 +315,7 @@ impl CompiledStatement {
             })
     }
 
-    fn names(&self, question: &Question<'_>) -> Option<Word> {
+    fn names(&self, question: &PolicyRequest<'_>) -> Option<Word> {
         match &self.principals {
             Some(names) => names.word(self.effect, question.caller, question.boundary),
             None => Some(Word::Direct),
@@ -334,7 +334,7 @@ impl CompiledStatement {
         }
     }
 
-    fn has_resource(&self, question: &Question<'_>) -> Result<bool, Undetermined> {
+    fn has_resource(&self, question: &PolicyRequest<'_>) -> Result<bool, Undetermined> {
         let listed = match &self.resources {
             Resources::Implied => return Ok(true),
             Resources::Nothing => return Ok(false),
@@ -363,7 +363,7 @@ impl CompiledStatement {
 
 fn any_fits(
     patterns: &[ResourcePattern],
-    question: &Question<'_>,
+    question: &PolicyRequest<'_>,
     context: &dyn Context,
 ) -> Result<bool, Undetermined> {
     for pattern in patterns {

@@ -2,16 +2,16 @@
 //! error during evaluation denies the request.
 
 use crate::case::{CallerKind, Case, GrantMatch, ResourcePolicy, Word};
-use crate::compiled::{CompiledPolicy, Question};
+use crate::compiled::{CompiledPolicy, PolicyRequest};
 use crate::context::Undetermined;
 use crate::decision::{At, Decision, Denial, Matched, Outcome, PolicyType};
 use crate::document::Effect;
 
 /// Evaluates `case`. The function is pure: the same case always yields the same decision.
 pub fn decide(case: &Case<'_>) -> Decision {
-    let weighing = Weighing {
+    let weighing = Evaluation {
         case,
-        question: Question::of(case),
+        question: PolicyRequest::of(case),
     };
     match weighing.decide() {
         Ok(matched) => Decision {
@@ -38,17 +38,17 @@ pub fn is_always_allowed(case: &Case<'_>) -> bool {
 
 // INVARIANT: one more matching Allow never denies, and one more matching Deny never allows.
 fn is_allowed_favouring(effect: Effect, case: &Case<'_>) -> bool {
-    let mut question = Question::of(case);
+    let mut question = PolicyRequest::of(case);
     question.favoured = Some(effect);
-    Weighing { case, question }.decide().is_ok()
+    Evaluation { case, question }.decide().is_ok()
 }
 
-struct Weighing<'c> {
+struct Evaluation<'c> {
     case: &'c Case<'c>,
-    question: Question<'c>,
+    question: PolicyRequest<'c>,
 }
 
-impl<'c> Weighing<'c> {
+impl<'c> Evaluation<'c> {
     fn decide(&self) -> Result<Matched, Denial> {
         if let Some(at) = self.explicit_deny()? {
             return Err(Denial::Explicit(at));

@@ -32,7 +32,7 @@ mod spellings;
 mod template;
 mod value;
 
-pub use acceptance::{Unaccepted, is_iam_resource, require_accepted};
+pub use acceptance::{IamRejection, is_iam_resource, require_accepted};
 pub use applicable::{Applicable, applicable, unmet};
 pub use arn::{Arn, ArnParts, InvalidArn};
 pub use aws_service::is_aws_service;

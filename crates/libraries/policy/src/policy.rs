@@ -58,7 +58,7 @@ impl Policy {
         if text.len() > limit {
             return Err(PolicyError::TooLarge { limit });
         }
-        let policy = Self::parse_kept(text, grammar)?;
+        let policy = Self::parse_stored(text, grammar)?;
         if grammar == Grammar::Trust {
             parse::require_trust(&policy.json)?;
         }
@@ -67,7 +67,7 @@ impl Policy {
 
     /// Parses a stored document, as [`Policy::to_pretty`] wrote it. It may exceed the size limit
     /// for new documents, and may contain elements that IAM rejects in new trust policies.
-    pub fn parse_kept(text: &str, grammar: Grammar) -> Result<Self, PolicyError> {
+    pub fn parse_stored(text: &str, grammar: Grammar) -> Result<Self, PolicyError> {
         if !only_allowed_characters(text) {
             return Err(PolicyError::Character);
         }

@@ -11,7 +11,7 @@ use strongroom_aws::error::Refusal;
 use strongroom_aws::text::cloudhsm as text;
 use strongroom_base::id::Region;
 use strongroom_core::access::authorize::{
-    Authorized, Keys, Operation, Requester, Target, Thing, Verdict,
+    Authorized, Keys, Operation, Requester, ResourceRef, Target, Verdict,
 };
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
@@ -123,8 +123,10 @@ fn shared(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
         };
         let policy = compile(policy, Grammar::Key)?;
         let arn = ResourceName::of_backup(&record).arn();
-        let thing = Thing::Shared(&arn, record.account, &policy, &record.tags);
-        if let Verdict::Allowed = requester.decide("cloudhsm:DescribeBackups", &thing, &|_| {})? {
+        let resource_ref = ResourceRef::Shared(&arn, record.account, &policy, &record.tags);
+        if let Verdict::Allowed =
+            requester.decide("cloudhsm:DescribeBackups", &resource_ref, &|_| {})?
+        {
             all.push(record);
         }
     }

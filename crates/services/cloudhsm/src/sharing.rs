@@ -93,5 +93,5 @@ pub(crate) async fn migrate(core: &Core) -> Result<(), Failure> {
 }
 
 fn parse(document: &str) -> Result<Policy, Unreadable> {
-    Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)
+    Policy::parse_stored(document, Grammar::Key).map_err(|_| Unreadable)
 }

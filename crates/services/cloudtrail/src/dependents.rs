@@ -3,7 +3,7 @@
 
 use serde_json::json;
 use strongroom_base::id::AccountId;
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::dependents::moving::{Move, Progress, Remedy};
 use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search};
@@ -59,7 +59,7 @@ pub(crate) fn used_key(trail: &TrailRecord, key_arn: &str) -> UsedKeyRecord {
 
 fn visit_trail(search: &mut Search<'_>, trail: TrailRecord) -> Result<(), Failure> {
     if let Some(key_arn) = &trail.kms_key
-        && search.may(LIST, &Thing::OwnIn(&trail.home))?
+        && search.may(LIST, &ResourceRef::OwnIn(&trail.home))?
     {
         let dependent = Dependent {
             account: trail.account,
@@ -77,7 +77,7 @@ fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Fa
     let Some(name) = trail_name(used.account, &used.resource_arn) else {
         return Ok(());
     };
-    if !search.may(LIST, &Thing::OwnIn(&name.home))? || !search.wants(&used.key_arn) {
+    if !search.may(LIST, &ResourceRef::OwnIn(&name.home))? || !search.wants(&used.key_arn) {
         return Ok(());
     }
     let note = match search.core.records.trail(&name)? {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
@@ -45,7 +45,7 @@ async fn disks(search: &mut Search<'_>) -> Result<(), Failure> {
             .filter_map(|alias| alias.strip_prefix(ALIAS_PREFIX))
             .collect();
         let mut names = aliased.clone();
-        if search.may("kms:ListResourceTags", &Thing::Key(key))? {
+        if search.may("kms:ListResourceTags", &ResourceRef::Key(key))? {
             let tag = key.record.tags.iter().find(|tag| tag.key == NAME_TAG);
             names.extend(tag.map(|tag| tag.value.as_str()));
         }
@@ -76,7 +76,7 @@ async fn bindings(search: &mut Search<'_>) -> Result<(), Failure> {
 }
 
 async fn aliases(search: &mut Search<'_>, key: &Key) -> Result<Vec<String>, Failure> {
-    if !search.may("kms:ListAliases", &Thing::Own("*", &[]))? {
+    if !search.may("kms:ListAliases", &ResourceRef::Own("*", &[]))? {
         return Ok(Vec::new());
     }
     let records = &search.core.records;

@@ -9,7 +9,7 @@ use strongroom_aws::strongroom::{
     StatementList, StatementNumber, TestedKey, TestedKeyList,
 };
 use strongroom_base::UnixMillis;
-use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::access::authorize::{Authorized, Operation, ResourceRef, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::storage::records::decisions::{DecisionRecord, StatementRecord};
@@ -85,7 +85,12 @@ fn denial(call: &Call<'_>, decision: DecisionRecord) -> Result<RecordedDenial, F
     let current = current_resource(call, &decision)?;
     let arn = &decision.resource;
     match current.as_ref().filter(|current| current.has_tags) {
-        Some(it) => permissions::require(call, EXPLAIN, &Thing::Own(arn, it.resource.tags()), arn)?,
+        Some(it) => permissions::require(
+            call,
+            EXPLAIN,
+            &ResourceRef::Own(arn, it.resource.tags()),
+            arn,
+        )?,
         None => permissions::require_without_tags(call, EXPLAIN, arn)?,
     }
     if let Some(holder) = &decision.holder {

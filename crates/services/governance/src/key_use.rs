@@ -13,7 +13,7 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::call::Call;
 use strongroom_core::dependents::Group;
 use strongroom_core::failure::{Failure, log_failure, refuse_with};
@@ -65,7 +65,7 @@ pub(crate) async fn first_page(
         let reason = "Only the key's own account can read its last use, and the callers of other \
                       accounts.";
         add_reason(&mut page, reason.to_owned());
-    } else if !may(call, READ_LAST_USE, &Thing::Key(key))? {
+    } else if !may(call, READ_LAST_USE, &ResourceRef::Key(key))? {
         let reason = format!("The last use is unknown without {READ_LAST_USE}.");
         add_reason(&mut page, reason);
     } else {

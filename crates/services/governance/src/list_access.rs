@@ -147,7 +147,7 @@ async fn others(call: &Call<'_>, key: &Resource) -> Result<OtherPrincipalList, F
         return Err(refuse_with(KmsException::Validation, text));
     }
     for action in ["kms:GetKeyPolicy", "kms:ListGrants"] {
-        permissions::require(call, action, &key.thing(), key.arn())?;
+        permissions::require(call, action, &key.resource_ref(), key.arn())?;
     }
     let directory = Directory::read(call, Sight::OfCaller).await?;
     let evaluator = &mut Evaluator::new(call, Sight::All)?;

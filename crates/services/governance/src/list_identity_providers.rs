@@ -5,7 +5,7 @@ use strongroom_aws::strongroom::{
     IdentityProvider, IdentityProviderList, ListIdentityProvidersRequest,
     ListIdentityProvidersResponse, ProviderSource, ProviderState,
 };
-use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::access::authorize::{Authorized, Operation, ResourceRef, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::oidc::{host_of, provider_arn, providers_of};
@@ -69,7 +69,7 @@ fn describe(
     let may_read = may(
         call,
         "iam:GetOpenIDConnectProvider",
-        &Thing::Own(&arn, tags),
+        &ResourceRef::Own(&arn, tags),
     )?;
     Ok(IdentityProvider {
         issuer: issuer.into(),

@@ -4,7 +4,7 @@
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text::Where;
 use strongroom_core::access::authorize::{
-    Denied, Entity, Keys, NamedResource, Requester, Target, Thing, Verdict,
+    Denied, Entity, Keys, NamedResource, Requester, ResourceRef, Target, Verdict,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -31,16 +31,16 @@ pub(super) fn require_on_resource(
     resource: &Resource,
 ) -> Result<(), Failure> {
     let action = format!("strongroom:{}", call.op.name);
-    let thing = Thing::Own(resource.arn(), resource.tags());
+    let resource_ref = ResourceRef::Own(resource.arn(), resource.tags());
     if let ("ListAccess", Resource::Key(..)) = (call.op.name, resource)
         && let Verdict::Denied(Denied(Denial::Missing(PolicyType::Identity))) =
-            Requester::of_call(call)?.decide(&action, &thing, &|_| {})?
+            Requester::of_call(call)?.decide(&action, &resource_ref, &|_| {})?
         && missing_reads(call, resource)?.is_empty()
         && may_in_account(call, "kms:ListKeys")?
     {
         return Ok(());
     }
-    require(call, &action, &thing, reference)
+    require(call, &action, &resource_ref, reference)
 }
 
 /// Returns the actions that the caller lacks to read everything that decides on `resource`.
@@ -72,10 +72,10 @@ pub(super) fn require_on_principal(call: &Call<'_>, principal: &str) -> Result<(
         }
         Bound::AsWritten | Bound::Absent => None,
     };
-    let thing = found
+    let resource_ref = found
         .as_ref()
-        .map_or(Thing::Own(principal, &[]), as_resource);
-    require(call, SIMULATE, &thing, principal)
+        .map_or(ResourceRef::Own(principal, &[]), as_resource);
+    require(call, SIMULATE, &resource_ref, principal)
 }
 
 /// Requires [`SIMULATE`] on the root, user or role behind a past call.
@@ -92,7 +92,7 @@ pub(super) fn require_without_tags(
     action: &str,
     arn: &str,
 ) -> Result<(), Failure> {
-    let target = (&Thing::Own(arn, &[]), Where::Resource(arn));
+    let target = (&ResourceRef::Own(arn, &[]), Where::Resource(arn));
     Requester::of_call(call)?.require(call, action, target, &|keys| {
         keys.undetermined_prefix("aws:resourcetag/");
         keys.undetermined_prefix("iam:resourcetag/");
@@ -105,26 +105,26 @@ pub(super) fn may_evaluate(call: &Call<'_>, principal: &Caller) -> Result<bool, 
 }
 
 /// Returns the ARN and tags by which policies name a principal, or its role if it is a session.
-fn as_resource(principal: &Caller) -> Thing<'_> {
+fn as_resource(principal: &Caller) -> ResourceRef<'_> {
     let tags: &[_] = match &principal.identity {
         Identity::User(user) => &user.record.tags,
         Identity::Role(role, _) => &role.record.tags,
         _ => &[],
     };
-    Thing::Own(principal.principal_arn(), tags)
+    ResourceRef::Own(principal.principal_arn(), tags)
 }
 
 /// Returns whether the caller could read the resource's policy through its own service.
 pub(super) fn may_read_policy(call: &Call<'_>, resource: &Resource) -> Result<bool, Failure> {
     match resource {
-        Resource::Key(..) => may(call, "kms:GetKeyPolicy", &resource.thing()),
+        Resource::Key(..) => may(call, "kms:GetKeyPolicy", &resource.resource_ref()),
         Resource::Secret(_) => may_on(call, "secretsmanager:GetResourcePolicy", resource),
         Resource::InBucket(_, bucket) => may(
             call,
             "s3:GetBucketPolicy",
-            &Thing::InBucket(&bucket.arn(), bucket),
+            &ResourceRef::InBucket(&bucket.arn(), bucket),
         ),
-        Resource::Role(arn, _) => may(call, "iam:GetRole", &Thing::Own(arn, resource.tags())),
+        Resource::Role(arn, _) => may(call, "iam:GetRole", &ResourceRef::Own(arn, resource.tags())),
         Resource::Nothing | Resource::Own(..) => Ok(false),
     }
 }
@@ -134,15 +134,19 @@ pub(super) fn may_read_guardrail(call: &Call<'_>) -> Result<bool, Failure> {
     may_in_account(call, "sts:DecodeAuthorizationMessage")
 }
 
-/// Returns whether the caller has `action` on `thing`.
-pub(super) fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
-    let verdict = Requester::of_call(call)?.decide(action, thing, &|_| {})?;
+/// Returns whether the caller has `action` on `resource_ref`.
+pub(super) fn may(
+    call: &Call<'_>,
+    action: &str,
+    resource_ref: &ResourceRef<'_>,
+) -> Result<bool, Failure> {
+    let verdict = Requester::of_call(call)?.decide(action, resource_ref, &|_| {})?;
     Ok(matches!(verdict, Verdict::Allowed))
 }
 
 /// As [`may`], for an action that has no resource.
 pub(super) fn may_in_account(call: &Call<'_>, action: &str) -> Result<bool, Failure> {
-    may(call, action, &Thing::Own("*", &[]))
+    may(call, action, &ResourceRef::Own("*", &[]))
 }
 
 /// As [`may`], with the condition keys of a secret.
@@ -157,10 +161,10 @@ pub(super) fn may_on(call: &Call<'_>, action: &str, resource: &Resource) -> Resu
 pub(super) fn require(
     call: &Call<'_>,
     action: &str,
-    thing: &Thing<'_>,
+    resource_ref: &ResourceRef<'_>,
     reference: &str,
 ) -> Result<(), Failure> {
-    let target = (thing, Where::Resource(reference));
+    let target = (resource_ref, Where::Resource(reference));
     Requester::of_call(call)?.require(call, action, target, &|_| {})
 }
 

@@ -5,7 +5,7 @@ use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::text::iam as text;
 use strongroom_aws::xml::uri_encode;
 use strongroom_policy::{
-    Effect, Grammar, Policy, PolicyError, Problem, Unaccepted, counted_characters, open_trust,
+    Effect, Grammar, IamRejection, Policy, PolicyError, Problem, counted_characters, open_trust,
     require_accepted,
 };
 
@@ -107,18 +107,18 @@ fn wrong(problem: &Problem) -> String {
 }
 
 /// What is told of a document that can be read, and that IAM does not take.
-fn unaccepted(why: &Unaccepted<'_>) -> Refusal {
+fn unaccepted(why: &IamRejection<'_>) -> Refusal {
     refusal(match *why {
-        Unaccepted::TrustAction => text::TRUST_OF_OTHER_ACTIONS.to_owned(),
-        Unaccepted::Partition {
+        IamRejection::TrustAction => text::TRUST_OF_OTHER_ACTIONS.to_owned(),
+        IamRejection::Partition {
             partition,
             resource,
         } => text::resource_of_no_partition(partition, resource),
-        Unaccepted::Service => text::RESOURCE_OF_NO_SERVICE.to_owned(),
-        Unaccepted::Part => text::NO_ARN_OF_ITS_SERVICE.to_owned(),
-        Unaccepted::RegionOfIam(resource) => text::iam_resource_in_region(resource),
-        Unaccepted::KindOfIam => text::NO_IAM_RESOURCE.to_owned(),
-        Unaccepted::Region(resource) => text::resource_in_region(resource),
-        Unaccepted::Account(resource) => text::resource_in_account(resource),
+        IamRejection::Service => text::RESOURCE_OF_NO_SERVICE.to_owned(),
+        IamRejection::Part => text::NO_ARN_OF_ITS_SERVICE.to_owned(),
+        IamRejection::RegionOfIam(resource) => text::iam_resource_in_region(resource),
+        IamRejection::KindOfIam => text::NO_IAM_RESOURCE.to_owned(),
+        IamRejection::Region(resource) => text::resource_in_region(resource),
+        IamRejection::Account(resource) => text::resource_in_account(resource),
     })
 }

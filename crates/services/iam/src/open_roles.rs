@@ -72,7 +72,7 @@ pub(crate) async fn report(core: &Core) -> Result<(), Failure> {
 
 fn finding(role: &RoleRecord) -> Option<Finding> {
     // A policy that cannot be parsed admits nobody.
-    let open = public_trust(&Policy::parse_kept(&role.trust, Grammar::Trust).ok()?)?;
+    let open = public_trust(&Policy::parse_stored(&role.trust, Grammar::Trust).ok()?)?;
     let (name, account) = (&role.entity.name, role.entity.account);
     let finding = Condition::RoleTrustOpen.found(
         format!(

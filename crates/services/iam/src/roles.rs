@@ -79,7 +79,7 @@ pub(super) fn accept_trust(
 
 /// A trust policy as it is shown, percent-encoded.
 pub(super) fn shown_trust(call: &Call<'_>, trust: &str) -> Result<PolicyDocumentType, Failure> {
-    let policy = Policy::parse_kept(trust, Grammar::Trust).map_err(|_| Unreadable)?;
+    let policy = Policy::parse_stored(trust, Grammar::Trust).map_err(|_| Unreadable)?;
     let shown = show(&call.core.records, &policy, call.caller.partition())?;
     Ok(documents::shown(&shown.to_pretty()).into())
 }

@@ -22,7 +22,7 @@ use strongroom_policy::folded;
 use super::pages;
 pub(super) use inputs::QUESTIONS_MAX;
 use inputs::Simulation;
-use judged::Judge;
+use judged::Evaluator;
 use policies::{Set, Simulated, invalid};
 
 /// The maximum number of evaluations on a page (IAM API, MaxItems).
@@ -92,7 +92,7 @@ where
     // Each of the following steps and evaluations can be slow.
     aside().await;
     set.resource_given(simulation.resource_policy)?;
-    let judge = Judge::new(simulation, &set);
+    let judge = Evaluator::new(simulation, &set);
     let questions = simulation.questions()?;
     require_affordable(set.bytes(), simulation.text_bytes(), questions.len())?;
     // Only the requested page is evaluated.

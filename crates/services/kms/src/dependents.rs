@@ -1,7 +1,7 @@
 //! Finds the grants and replicas that depend on a key. Neither is data encrypted under that key, so
 //! neither counts as a live dependent.
 
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::access::grants::id_text;
 use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
@@ -35,7 +35,7 @@ async fn grants(search: &mut Search<'_>) -> Result<(), Failure> {
         if index.is_multiple_of(RECORDS_AT_ONCE) {
             aside().await;
         }
-        if search.may("kms:ListGrants", &Thing::Key(key))? {
+        if search.may("kms:ListGrants", &ResourceRef::Key(key))? {
             let result = add_grants(search, key).await;
             search.skip_damage(result)?;
         }
@@ -71,7 +71,7 @@ async fn add_grants(search: &mut Search<'_>, key: &Key) -> Result<(), Failure> {
 
 fn replicas(search: &mut Search<'_>) -> Result<(), Failure> {
     for key in search.keys {
-        if search.may("kms:DescribeKey", &Thing::Key(key))? {
+        if search.may("kms:DescribeKey", &ResourceRef::Key(key))? {
             for region in key
                 .record
                 .multi_region

@@ -9,7 +9,7 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text;
 use strongroom_core::access::authorize::documents::key_policy_document;
 use strongroom_core::access::authorize::{
-    Authorized, Keys, Operation, Requester, Target, Thing, Verdict,
+    Authorized, Keys, Operation, Requester, ResourceRef, Target, Verdict,
 };
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::bind;
@@ -77,8 +77,8 @@ fn keeps_policy_writable<O: Operation>(
 ) -> Result<bool, Failure> {
     let requester = Requester::of_call(request.call())?;
     let compiled = CompiledPolicy::new(policy);
-    let thing = Thing::KeyUnder(key, &compiled);
-    let verdict = requester.decide("kms:PutKeyPolicy", &thing, &|keys| {
+    let resource_ref = ResourceRef::KeyUnder(key, &compiled);
+    let verdict = requester.decide("kms:PutKeyPolicy", &resource_ref, &|keys| {
         keys.one("kms:policyname", DEFAULT_NAME);
     })?;
     Ok(matches!(verdict, Verdict::Allowed))

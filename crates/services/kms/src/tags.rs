@@ -9,7 +9,9 @@ use strongroom_aws::kms::{
 };
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::{self, Where};
-use strongroom_core::access::authorize::{Authorized, Keys, Operation, Requester, Target, Thing};
+use strongroom_core::access::authorize::{
+    Authorized, Keys, Operation, Requester, ResourceRef, Target,
+};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::key::{CHANGEABLE, Key};
@@ -117,7 +119,7 @@ fn require_network_permission(
     if old == new {
         return Ok(());
     }
-    let target = (&Thing::Key(key), Where::Resource(&key.arn));
+    let target = (&ResourceRef::Key(key), Where::Resource(&key.arn));
     Requester::of_call(call)?.require(call, "kms:PutKeyPolicy", target, &|_| {})
 }
 

@@ -14,7 +14,7 @@ use strongroom_aws::transit::{
     DELETION_ALLOWED_TAG, DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG, VERSION_TAG, named_alias,
 };
 use strongroom_aws::{blob, integer};
-use strongroom_core::access::authorize::{Requester, Thing};
+use strongroom_core::access::authorize::{Requester, ResourceRef};
 use strongroom_core::access::key_versions;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
@@ -148,7 +148,7 @@ pub(crate) fn require_importer(
     };
     let is_conflict = joined.iter().any(hides);
     for version in &joined {
-        let target = (&Thing::Key(version), Where::Resource(&version.arn));
+        let target = (&ResourceRef::Key(version), Where::Resource(&version.arn));
         Requester::of_call(call)?.require(call, "kms:ImportKeyMaterial", target, &|keys| {
             // As in the calls of `key import-transit`.
             keys.one("kms:expirationmodel", "KEY_MATERIAL_DOES_NOT_EXPIRE");

@@ -5,7 +5,9 @@ use std::borrow::Cow;
 use strongroom_aws::s3::Source as CopySource;
 use strongroom_aws::s3::admission::Details;
 use strongroom_base::percent::encode;
-use strongroom_core::access::authorize::{Denied, Requester, Thing, Verdict, denied_in_bucket};
+use strongroom_core::access::authorize::{
+    Denied, Requester, ResourceRef, Verdict, denied_in_bucket,
+};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::policies_of;
 use strongroom_policy::Denial;
@@ -32,12 +34,12 @@ pub(super) fn decide(request: &ObjectRequest<'_>) -> Result<Allowed, Failure> {
     let evaluation = Evaluation::new(request)?;
     for permission in permissions::of_request(request) {
         if let Some(denial) = evaluation.denial(&permission)? {
-            let thing = Thing::InBucket(&permission.arn, permission.bucket);
+            let resource_ref = ResourceRef::InBucket(&permission.arn, permission.bucket);
             let requester = &evaluation.requester;
             return Err(denied_in_bucket(
                 requester,
                 permission.action,
-                &thing,
+                &resource_ref,
                 &Denied(denial),
             ));
         }
@@ -122,11 +124,13 @@ impl<'r> Evaluation<'r> {
         permission: &Permission<'r>,
         copy_source: Option<Cow<'r, str>>,
     ) -> Result<Option<Denial>, Failure> {
-        let thing = Thing::InBucket(&permission.arn, permission.bucket);
-        let verdict = self.requester.decide(permission.action, &thing, &|keys| {
-            condition_keys::fill(self.request, permission, keys);
-            keys.maybe("s3:x-amz-copy-source", copy_source.clone());
-        })?;
+        let resource_ref = ResourceRef::InBucket(&permission.arn, permission.bucket);
+        let verdict = self
+            .requester
+            .decide(permission.action, &resource_ref, &|keys| {
+                condition_keys::fill(self.request, permission, keys);
+                keys.maybe("s3:x-amz-copy-source", copy_source.clone());
+            })?;
         Ok(match verdict {
             Verdict::Allowed => None,
             Verdict::Denied(Denied(denial)) => Some(denial),

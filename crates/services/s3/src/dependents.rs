@@ -15,7 +15,7 @@ use strongroom_aws::s3::PRINCIPAL;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::KeyId;
-use strongroom_core::access::authorize::{Thing, Verdict};
+use strongroom_core::access::authorize::{ResourceRef, Verdict};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::moving::{Move, Remedy};
 use strongroom_core::dependents::policies::extend_to_successor;
@@ -311,8 +311,8 @@ fn may_see_numbers(search: &Search<'_>, bucket: &Bucket) -> bool {
         return true;
     };
     let arn = bucket.arn();
-    let thing = Thing::InBucket(&arn, bucket);
-    let verdict = requester.decide("s3:ListBucketVersions", &thing, &|_| {});
+    let resource_ref = ResourceRef::InBucket(&arn, bucket);
+    let verdict = requester.decide("s3:ListBucketVersions", &resource_ref, &|_| {});
     matches!(verdict, Ok(Verdict::Allowed))
 }
 
@@ -343,7 +343,7 @@ fn describe(count: &Count, with_numbers: bool) -> String {
 fn is_visible(search: &mut Search<'_>, bucket: &Bucket) -> Result<bool, Failure> {
     let action = "s3:GetEncryptionConfiguration";
     Ok(search.covers(&bucket.record.region)
-        && search.may(action, &Thing::InBucket(&bucket.arn(), bucket))?)
+        && search.may(action, &ResourceRef::InBucket(&bucket.arn(), bucket))?)
 }
 
 fn dependent(bucket: &Bucket, note: Option<String>) -> Dependent {

@@ -50,7 +50,7 @@ impl Operation for GetBucketPolicy {
         let record = &request.bucket()?.record;
         let document = record.policy.as_ref();
         let document = document.ok_or_else(|| refusal(Code::NoSuchBucketPolicy))?;
-        let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
+        let policy = Policy::parse_stored(document, Grammar::Key).map_err(|_| Unreadable)?;
         let readable = show(&request.core().records, &policy, record.region.partition())?;
         Ok(GetBucketPolicyOutput {
             policy: Some(compact(&readable.to_pretty()).into()),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use strongroom_core::access::authorize::{Thing, Verdict, secrets};
+use strongroom_core::access::authorize::{ResourceRef, Verdict, secrets};
 use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::{Failure, Unreadable};
@@ -155,7 +155,7 @@ fn is_known_usable(
         return Ok(false);
     };
     let verdict = match search.requester {
-        Some(requester) => requester.decide("kms:DescribeKey", &Thing::Key(&key), &|_| {})?,
+        Some(requester) => requester.decide("kms:DescribeKey", &ResourceRef::Key(&key), &|_| {})?,
         None => Verdict::Allowed,
     };
     Ok(matches!(verdict, Verdict::Allowed) && key.state() == KeyState::Enabled)

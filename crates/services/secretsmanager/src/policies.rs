@@ -94,7 +94,7 @@ impl Operation for GetResourcePolicy {
             ..GetResourcePolicyResponse::default()
         };
         if let Some(document) = &record.policy {
-            let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
+            let policy = Policy::parse_stored(document, Grammar::Key).map_err(|_| Unreadable)?;
             let policy = show(&request.core().records, &policy, record.region.partition())?;
             response.resource_policy = Some(policy.to_pretty().into());
             response.policy_name = Some(NAME.into());

@@ -5,7 +5,7 @@ use strongroom_aws::ssm::BATCH_MEMBER;
 use strongroom_aws::ssm::SsmException::ParameterNotFound;
 use strongroom_aws::text::Where;
 use strongroom_core::access::authorize::{
-    Authorized, Entity, NamedResource, Operation, Requester, Target, Thing,
+    Authorized, Entity, NamedResource, Operation, Requester, ResourceRef, Target,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -73,9 +73,14 @@ pub(crate) fn read(call: &Call<'_>, name: &ParameterName) -> Result<Option<Found
     let found = queries::parameter(&call.core.records, name)?;
     if let Some(found) = &found {
         let (arn, requester) = (name.arn(), Requester::of_call(call)?);
-        let thing = Thing::Own(&arn, &found.record.tags);
+        let resource_ref = ResourceRef::Own(&arn, &found.record.tags);
         for action in call.op.actions {
-            requester.require(call, action, (&thing, Where::Resource(&arn)), &|_| {})?;
+            requester.require(
+                call,
+                action,
+                (&resource_ref, Where::Resource(&arn)),
+                &|_| {},
+            )?;
         }
     }
     Ok(found)

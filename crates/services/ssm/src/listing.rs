@@ -8,7 +8,9 @@ use strongroom_aws::ssm::{
     GetParametersByPathRequest, GetParametersByPathResult, NextToken, PSParameterVersion,
     ParameterList, ParameterMetadata, ParameterMetadataList, ParameterPolicyList,
 };
-use strongroom_core::access::authorize::{Authorized, Keys, Operation, Requester, Target, Thing};
+use strongroom_core::access::authorize::{
+    Authorized, Keys, Operation, Requester, ResourceRef, Target,
+};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::page_tokens;
@@ -81,16 +83,23 @@ impl Operation for GetParametersByPath {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
         let requester = Requester::of_call(call)?;
-        let evaluate = |thing: &Thing<'_>, test: fn(&Case<'_>) -> bool| {
+        let evaluate = |resource_ref: &ResourceRef<'_>, test: fn(&Case<'_>) -> bool| {
             let fill = |keys: &mut Keys<'_>| path_keys(input, keys);
-            let context = requester.context(BY_PATH, thing, &fill);
-            requester.evaluate(BY_PATH, thing, &context, ResourcePolicy::None, &[], test)
+            let context = requester.context(BY_PATH, resource_ref, &fill);
+            requester.evaluate(
+                BY_PATH,
+                resource_ref,
+                &context,
+                ResourcePolicy::None,
+                &[],
+                test,
+            )
         };
-        let may_hide = evaluate(&Thing::Own("*", &[]), hiding::is_possible);
+        let may_hide = evaluate(&ResourceRef::Own("*", &[]), hiding::is_possible);
         let is_hidden = |parameter: &ParameterRecord| {
             may_hide
                 && evaluate(
-                    &Thing::Own(&parameter.name.arn(), &parameter.tags),
+                    &ResourceRef::Own(&parameter.name.arn(), &parameter.tags),
                     |case| hiding::is_hidden(case).unwrap_or(true),
                 )
         };

@@ -166,12 +166,12 @@ impl Engine for Late {
         self.memory.measure(key)
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        self.memory.fasten(anchor, statement)
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+        self.memory.attach_anchor(anchor, statement)
     }
 
-    fn restate(&self) -> Pending {
-        self.memory.restate()
+    fn renew_statement(&self) -> Pending {
+        self.memory.renew_statement()
     }
 }
 
@@ -286,7 +286,7 @@ impl Bench {
     /// Lets time go by and then the timers work.
     pub async fn run(&self, time: Duration) {
         self.clock.run(time);
-        timers::look_at_due_keys(&self.core).await;
+        timers::run_due_key_timers(&self.core).await;
     }
 
     /// Carries out a call of the account's root: the output, or the exception's name.

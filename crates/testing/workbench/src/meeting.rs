@@ -136,11 +136,11 @@ impl Engine for Crossing {
         self.memory.measure(key)
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        self.memory.fasten(anchor, statement)
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+        self.memory.attach_anchor(anchor, statement)
     }
 
-    fn restate(&self) -> Pending {
-        self.memory.restate()
+    fn renew_statement(&self) -> Pending {
+        self.memory.renew_statement()
     }
 }

@@ -11,7 +11,7 @@ use strongroom_core::access::guardrails::GUARDRAIL_BYTES_MAX;
 use strongroom_policy::{Effect, Grammar, Policy, statement_places};
 
 use crate::confirmation::Confirmation;
-use crate::{Failed, documents, output};
+use crate::{BoxError, documents, output};
 
 /// IAM User Guide, "IAM JSON policy elements reference": what a policy has.
 const ELEMENTS: [&str; 3] = ["Version", "Id", "Statement"];
@@ -40,7 +40,7 @@ pub(super) struct GuardrailFile {
 
 impl GuardrailFile {
     /// Returns the guardrail to store, after a warning if it allows nothing.
-    pub(super) fn document(&self) -> Result<String, Failed> {
+    pub(super) fn document(&self) -> Result<String, BoxError> {
         let text = read(&self.file)?;
         let policy = Policy::parse(&text, Grammar::Identity).map_err(|error| error.to_string())?;
         let mut statements = policy.statements().iter();
@@ -69,7 +69,7 @@ impl GuardrailFile {
 }
 
 /// Appends [`ALLOW_ALL`], keeping the layout of the file and the numbers of its statements.
-fn allow_everything_else(mut text: String) -> Result<String, Failed> {
+fn allow_everything_else(mut text: String) -> Result<String, BoxError> {
     let mut places = statement_places(&text).map_err(|error| error.to_string())?;
     let last = places.pop().ok_or("the policy has no statement")?.text;
     let rest = text.get(last.end..).unwrap_or_default();
@@ -90,7 +90,7 @@ fn allow_everything_else(mut text: String) -> Result<String, Failed> {
 }
 
 /// Reads at most one byte more than a guardrail may have: the server refuses what is longer.
-fn read(path: &Path) -> Result<String, Failed> {
+fn read(path: &Path) -> Result<String, BoxError> {
     let most = u64::try_from(GUARDRAIL_BYTES_MAX)?.saturating_add(1);
     let text = documents::read_text(path, most)?;
     // Of a policy, the server tells what is there. A file that was named by mistake may hold secrets.

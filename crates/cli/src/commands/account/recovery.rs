@@ -13,7 +13,7 @@ use strongroom_key_process::proof::Subject;
 use super::{account_id, show_credentials};
 use crate::operator::{Server, unexpected};
 use crate::proof::{Prover, Recovery};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 #[derive(clap::Args)]
 pub(super) struct Options {
@@ -35,7 +35,7 @@ pub(super) fn reset_root(
     options: &Options,
     account: &str,
     masking: &Masking,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let account = account_id(account)?;
     if output::is_discarded() {
         return Err(
@@ -58,7 +58,7 @@ pub(super) fn reset_root(
         }
         Recovery::Done(_) => return Err(unexpected()),
     };
-    let void = |error: Failed| {
+    let void = |error: BoxError| {
         output::note("strongroom: the root was not reset; any credentials shown are invalid");
         error
     };
@@ -73,7 +73,7 @@ pub(super) fn reset_root(
     }
 }
 
-pub(super) fn recover_policy(options: &Options, arn: &str) -> Result<(), Failed> {
+pub(super) fn recover_policy(options: &Options, arn: &str) -> Result<(), BoxError> {
     let arn = input::compact(arn);
     let request = options.request(Action::RecoverPolicy { arn })?;
     let mut prover = options.ask_secret(&request)?;
@@ -89,13 +89,13 @@ pub(super) fn recover_policy(options: &Options, arn: &str) -> Result<(), Failed>
 
 impl Options {
     /// Returns the text that the server receives and that the proof covers.
-    fn request(&self, action: Action) -> Result<String, Failed> {
+    fn request(&self, action: Action) -> Result<String, BoxError> {
         let reason = self.reason.clone();
         Ok(serde_json::to_string(&Request { action, reason })?)
     }
 
     /// Has the server check `request` first, so that nobody enters a secret in vain.
-    fn ask_secret(&self, request: &str) -> Result<Prover, Failed> {
+    fn ask_secret(&self, request: &str) -> Result<Prover, BoxError> {
         let (request, proof) = (request.to_owned(), None);
         self.server.ask(request::Recover { request, proof })?;
         let slots = self.server.slots()?;
@@ -103,14 +103,14 @@ impl Options {
     }
 
     /// Sends `request` with a proof. After an error, nothing has changed.
-    fn send(&self, prover: &mut Prover, request: &str) -> Result<Recovery, Failed> {
+    fn send(&self, prover: &mut Prover, request: &str) -> Result<Recovery, BoxError> {
         let digest = sha256(&[request.as_bytes()]);
         prover.recover(&self.server, Subject::Recovery(&digest), request)
     }
 }
 
 /// Prints the notes to standard error, so that standard output can be saved and used as it is.
-fn report(reply: Reply) -> Result<(), Failed> {
+fn report(reply: Reply) -> Result<(), BoxError> {
     let Reply::Recovered { notes, old_policy } = reply else {
         return Err(unexpected());
     };

@@ -5,7 +5,7 @@ use std::io::Write;
 use strongroom_admin::socket::reply::AuditGapsAccepted;
 use strongroom_admin::socket::request;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::operator::Server;
 use crate::output::Standard;
 
@@ -13,7 +13,7 @@ pub(super) fn run(
     server: &Server,
     standby: Option<String>,
     lost_segments: bool,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let AuditGapsAccepted { gaps } = match standby {
         Some(name) => server.ask(request::AcceptSilentStandby { name })?,
         None => server.ask(request::AcceptAuditGaps { lost_segments })?,

@@ -9,9 +9,9 @@ use strongroom_audit::{Checkpoint, LogReader};
 use super::segments;
 use crate::operator::Server;
 use crate::output::Standard;
-use crate::{Failed, json};
+use crate::{BoxError, json};
 
-pub(super) fn run(server: &Server, as_json: bool) -> Result<(), Failed> {
+pub(super) fn run(server: &Server, as_json: bool) -> Result<(), BoxError> {
     let _source = super::evicted::attach(server)?;
     let last = segments::read_unpruned(&server.data()?, last_in)?;
     if as_json {
@@ -22,7 +22,7 @@ pub(super) fn run(server: &Server, as_json: bool) -> Result<(), Failed> {
     Ok(writeln!(Standard, "{last}")?)
 }
 
-fn last_in(listed: &[(u64, PathBuf)]) -> Result<Checkpoint, Failed> {
+fn last_in(listed: &[(u64, PathBuf)]) -> Result<Checkpoint, BoxError> {
     for (_, path) in listed.iter().rev() {
         // Whatever is wrong with the log is for `verify` to say.
         let frames = LogReader::new(segments::open(path)?).map_while(Result::ok);

@@ -13,7 +13,7 @@ use strongroom_service_cloudtrail::copies::registry::{Coverage, EXPIRED, Log, Re
 
 use super::keys::Keys;
 use super::verify::{time, verify_segments};
-use crate::Failed;
+use crate::BoxError;
 use crate::findings::Findings;
 use crate::table::printable;
 
@@ -40,22 +40,22 @@ pub(super) struct Outcome {
 }
 
 /// Returns the logs of other nodes.
-pub(crate) fn logs(data: &Path) -> Result<Vec<Log>, Failed> {
+pub(crate) fn logs(data: &Path) -> Result<Vec<Log>, BoxError> {
     Ok(registry(data)?.logs)
 }
 
 /// Returns the list of logs, as the server last copied it from its store.
-pub(super) fn registry(data: &Path) -> Result<Registry, Failed> {
+pub(super) fn registry(data: &Path) -> Result<Registry, BoxError> {
     Ok(Registry::read_file(&audit_folder(data))?)
 }
 
 /// Returns whether this server has replaced its log, and [`logs`] may lack the earlier one.
-pub(super) fn has_unlisted(data: &Path) -> Result<bool, Failed> {
+pub(super) fn has_unlisted(data: &Path) -> Result<bool, BoxError> {
     Ok(!replacement::pending(&audit_folder(data))?.is_empty())
 }
 
 /// Returns the segments of the copy of `log` that are not pruned.
-pub(crate) fn segments(data: &Path, log: &Log) -> Result<Vec<(u64, PathBuf)>, Failed> {
+pub(crate) fn segments(data: &Path, log: &Log) -> Result<Vec<(u64, PathBuf)>, BoxError> {
     let folder = copy_folder(&audit_folder(data), &log.id);
     let mut listed =
         files::list(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
@@ -69,7 +69,7 @@ pub(super) fn verify(
     data: &Path,
     keys: &Keys,
     kept: &[Checkpoint],
-) -> Result<Outcome, Failed> {
+) -> Result<Outcome, BoxError> {
     let mut outcome = Outcome::default();
     for replaced in replacement::pending(&audit_folder(data))? {
         outcome.has_problem = true;
@@ -98,7 +98,7 @@ fn verify_unpruned(
     mut log: Log,
     keys: &Keys,
     kept: &[Checkpoint],
-) -> Result<Lines, Failed> {
+) -> Result<Lines, BoxError> {
     for _ in 0..ATTEMPTS_MAX {
         let lines = verify_copy(data, &log, keys, kept);
         let is_plain = lines
@@ -113,7 +113,12 @@ fn verify_unpruned(
     Err("the audit log is being pruned; try again".into())
 }
 
-fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Result<Lines, Failed> {
+fn verify_copy(
+    data: &Path,
+    log: &Log,
+    keys: &Keys,
+    kept: &[Checkpoint],
+) -> Result<Lines, BoxError> {
     let listed = segments(data, log)?;
     let name = format!("{}, audit/copies/{}", log.owner(), hex::encode(&log.id));
     let kept: Vec<_> = kept
@@ -192,7 +197,7 @@ fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Resu
     Ok(lines)
 }
 
-pub(super) fn extent(listed: &[(u64, PathBuf)]) -> Result<Option<Extent>, Failed> {
+pub(super) fn extent(listed: &[(u64, PathBuf)]) -> Result<Option<Extent>, BoxError> {
     let Some((last, path)) = listed.last() else {
         return Ok(None);
     };

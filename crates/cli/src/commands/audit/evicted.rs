@@ -9,7 +9,7 @@ use strongroom_admin::socket::request::FetchAuditSegment;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::content::{self, SegmentId, SegmentSource};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::operator::Server;
 
 impl SegmentSource for Server {
@@ -24,7 +24,7 @@ impl SegmentSource for Server {
 }
 
 /// Lets this process read the evicted segments of `server`, for as long as the result exists.
-pub(crate) fn attach(server: &Server) -> Result<Arc<dyn SegmentSource>, Failed> {
+pub(crate) fn attach(server: &Server) -> Result<Arc<dyn SegmentSource>, BoxError> {
     let source: Arc<dyn SegmentSource> = Arc::new(server.clone());
     content::attach(&audit_folder(&server.data()?), &source);
     Ok(source)

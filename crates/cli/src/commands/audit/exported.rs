@@ -18,7 +18,7 @@ use strongroom_service_cloudtrail::delivery::folder::METADATA_SUFFIX;
 
 use super::Verdict;
 use crate::findings::Findings;
-use crate::{Failed, documents};
+use crate::{BoxError, documents};
 
 /// The most files in the folder.
 const FILES_MAX: usize = 4_000_000;
@@ -40,7 +40,7 @@ pub(super) struct Asked<'a> {
     pub(super) digests: &'a [String],
 }
 
-pub(super) fn run(out: &mut Findings, asked: &Asked<'_>) -> Result<Verdict, Failed> {
+pub(super) fn run(out: &mut Findings, asked: &Asked<'_>) -> Result<Verdict, BoxError> {
     let scope = Scope {
         since: asked.since.map(time).transpose()?,
         kept: asked
@@ -63,7 +63,7 @@ pub(super) fn run(out: &mut Findings, asked: &Asked<'_>) -> Result<Verdict, Fail
     Ok(Verdict::Intact)
 }
 
-fn time(text: &str) -> Result<UnixMillis, Failed> {
+fn time(text: &str) -> Result<UnixMillis, BoxError> {
     Ok(strongroom_aws::time::typed::time(text).map_err(|reason| format!("--since: {reason}"))?)
 }
 
@@ -80,7 +80,7 @@ struct ListedKey {
     value: String,
 }
 
-fn trusted(files: &[PathBuf]) -> Result<PublicKeys, Failed> {
+fn trusted(files: &[PathBuf]) -> Result<PublicKeys, BoxError> {
     if files.is_empty() {
         return Err(
             "verifying delivered files requires --public-key with the JSON output of `aws \

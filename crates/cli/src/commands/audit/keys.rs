@@ -13,14 +13,14 @@ use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_http_client::read_pem;
 
 use crate::operator::Server;
-use crate::{Failed, json, output};
+use crate::{BoxError, json, output};
 
 const SUFFIX: &str = "pem";
 
 /// Public keys by their ids, as DER SubjectPublicKeyInfo.
 pub(crate) type Keys = BTreeMap<CheckpointKeyId, Vec<u8>>;
 
-pub(super) fn run(server: &Server, as_json: bool) -> Result<(), Failed> {
+pub(super) fn run(server: &Server, as_json: bool) -> Result<(), BoxError> {
     let data = server.data()?;
     let files = beside(&data)?;
     if files.is_empty() {
@@ -39,7 +39,7 @@ pub(super) fn run(server: &Server, as_json: bool) -> Result<(), Failed> {
 }
 
 /// The files of public keys beside the log of a data folder.
-pub(super) fn beside(data: &Path) -> Result<Vec<PathBuf>, Failed> {
+pub(super) fn beside(data: &Path) -> Result<Vec<PathBuf>, BoxError> {
     let folder = audit_folder(data).join(PUBLIC_KEYS_FOLDER);
     let entries = match std::fs::read_dir(&folder) {
         Ok(entries) => entries,
@@ -61,7 +61,7 @@ pub(super) fn beside(data: &Path) -> Result<Vec<PathBuf>, Failed> {
 }
 
 /// The keys in these files; each may hold several.
-pub(super) fn load(files: &[PathBuf]) -> Result<Keys, Failed> {
+pub(super) fn load(files: &[PathBuf]) -> Result<Keys, BoxError> {
     let mut keys = Keys::new();
     for path in files {
         keys.extend(by_id(public_keys::in_file(path)?));

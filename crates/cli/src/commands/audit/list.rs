@@ -8,11 +8,11 @@ use strongroom_commands::commands::audit::source::Coverage;
 
 use super::local_search::{self, OtherNodes};
 use super::source::Source;
-use crate::Failed;
+use crate::BoxError;
 
 pub(super) type Arguments = Source<list::Arguments>;
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let options = &arguments.options;
     if arguments.is_remote(&options.api)? {
         return list::run(options);
@@ -21,7 +21,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     options.export(None, |out| search_folder(arguments, out))
 }
 
-fn search_folder(arguments: &Arguments, out: &mut dyn Write) -> Result<Coverage, Failed> {
+fn search_folder(arguments: &Arguments, out: &mut dyn Write) -> Result<Coverage, BoxError> {
     let Source { server, options } = arguments;
     let region = options.api.region_option().map(input::region).transpose();
     let region = region.map_err(|reason| format!("--region: {reason}"))?;

@@ -23,7 +23,7 @@ use strongroom_service_cloudtrail::history::forward::{ForwardScan, SESSIONS_MAX}
 use strongroom_service_cloudtrail::search::{Gap, SESSION_MAX, Scope};
 
 use super::{copies, segments};
-use crate::Failed;
+use crate::BoxError;
 
 /// The most event IDs that are remembered. Duplicates are close together.
 const SEEN_MAX: usize = 1 << 20;
@@ -80,8 +80,8 @@ pub(super) fn search(
     mut filter: Filter,
     region: Option<&Region>,
     period: &RangeInclusive<UnixMillis>,
-    mut take: impl FnMut(&Record, &[Event<'_>]) -> Result<(), Failed>,
-) -> Result<Coverage, Failed> {
+    mut take: impl FnMut(&Record, &[Event<'_>]) -> Result<(), BoxError>,
+) -> Result<Coverage, BoxError> {
     let (mut listed, mut coverage) = (Vec::new(), Coverage::default());
     let registry = match others == OtherNodes::None && !filter.needs_synonyms() {
         true => Registry::default(),
@@ -174,7 +174,7 @@ pub(super) fn search(
         coverage.has_events = true;
         take(record, &events).map_or_else(ControlFlow::Break, ControlFlow::Continue)
     })?;
-    if let Some(error) = failure.or_else(|| scan.faults.pop_first().map(Failed::from)) {
+    if let Some(error) = failure.or_else(|| scan.faults.pop_first().map(BoxError::from)) {
         return Err(error);
     }
     coverage.start = coverage
@@ -216,7 +216,7 @@ pub(super) fn search(
 }
 
 /// Returns when a copy of a server was last put into service, according to these segments.
-fn last_restore(listed: &[PathBuf]) -> Result<Option<UnixMillis>, Failed> {
+fn last_restore(listed: &[PathBuf]) -> Result<Option<UnixMillis>, BoxError> {
     let filter = Filter {
         operations: RESTORING_EVENTS.map(str::to_owned).into(),
         ..Filter::default()
@@ -244,7 +244,7 @@ fn has_session_before(
     listed: &[PathBuf],
     filter: &Filter,
     period: &RangeInclusive<UnixMillis>,
-) -> Result<bool, Failed> {
+) -> Result<bool, BoxError> {
     let mut origins = Origins::default();
     let mut note = |origins: &mut Origins, times| {
         scan.scan(listed, &Filter::default(), &times, |record| {

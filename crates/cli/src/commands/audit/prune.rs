@@ -7,7 +7,7 @@ use strongroom_aws::time::{iso8601, typed};
 use strongroom_base::UnixMillis;
 use strongroom_server::server::retention::Faults;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::operator::Server;
 use crate::output::Standard;
 use crate::table::size;
@@ -24,7 +24,7 @@ pub(super) struct Arguments {
     accept_fault: bool,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let before = arguments.before.0;
     let faults = match arguments.accept_fault {
         true => Faults::Accept,

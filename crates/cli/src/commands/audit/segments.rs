@@ -12,13 +12,13 @@ use strongroom_core::audit::log::{self, LogPosition, segments};
 use strongroom_service_cloudtrail::copies::registry::Registry;
 use strongroom_service_cloudtrail::history;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// How often pruning may overtake a reader. Each time, the log has become shorter.
 const ATTEMPTS_MAX: usize = 10_000;
 
 /// The segments of a data folder.
-pub(crate) fn of_data(data: &Path) -> Result<Vec<(u64, PathBuf)>, Failed> {
+pub(crate) fn of_data(data: &Path) -> Result<Vec<(u64, PathBuf)>, BoxError> {
     let folder = audit_folder(data);
     let found = segments(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     Ok(found)
@@ -28,8 +28,8 @@ pub(crate) fn of_data(data: &Path) -> Result<Vec<(u64, PathBuf)>, Failed> {
 /// pruned some of them.
 pub(super) fn read_unpruned<T>(
     data: &Path,
-    read: impl Fn(&[(u64, PathBuf)]) -> Result<T, Failed>,
-) -> Result<T, Failed> {
+    read: impl Fn(&[(u64, PathBuf)]) -> Result<T, BoxError>,
+) -> Result<T, BoxError> {
     // A listing during a pruning can lack both the removed segments and the one with the statement.
     let mut oldest = of_data(data)?.into_iter().next();
     for _ in 0..ATTEMPTS_MAX {
@@ -50,7 +50,7 @@ pub(super) fn read_unpruned<T>(
 pub(crate) fn missing_before(
     data: &Path,
     registry: &Registry,
-) -> Result<Option<UnixMillis>, Failed> {
+) -> Result<Option<UnixMillis>, BoxError> {
     read_unpruned(data, |listed| {
         let (pruned, restored) = start(listed)?;
         Ok(pruned
@@ -60,13 +60,13 @@ pub(crate) fn missing_before(
 }
 
 /// Returns when the log with these segments resumes after the last one that is missing or shortened.
-pub(super) fn broken_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMillis>, Failed> {
+pub(super) fn broken_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMillis>, BoxError> {
     Ok(continuous_since(listed)?)
 }
 
 /// Returns whether the log of a data folder lacks records from `start` on between two of its
 /// segments, and no operator has accepted that.
-pub(super) fn has_open_break(data: &Path, start: UnixMillis) -> Result<bool, Failed> {
+pub(super) fn has_open_break(data: &Path, start: UnixMillis) -> Result<bool, BoxError> {
     let open = unaccepted(&audit_folder(data), &breaks(&of_data(data)?)?)?;
     Ok(open
         .iter()
@@ -74,7 +74,7 @@ pub(super) fn has_open_break(data: &Path, start: UnixMillis) -> Result<bool, Fai
 }
 
 /// Returns a position up to which the server wrote the log of a data folder, if the log lacks it.
-pub(super) fn lost_end(data: &Path) -> Result<Option<LogPosition>, Failed> {
+pub(super) fn lost_end(data: &Path) -> Result<Option<LogPosition>, BoxError> {
     let folder = audit_folder(data);
     let lost = log::lost_end(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     Ok(lost)
@@ -84,7 +84,7 @@ pub(super) fn lost_end(data: &Path) -> Result<Option<LogPosition>, Failed> {
 /// began it.
 pub(super) fn start(
     listed: &[(u64, PathBuf)],
-) -> Result<(Option<UnixMillis>, Option<UnixMillis>), Failed> {
+) -> Result<(Option<UnixMillis>, Option<UnixMillis>), BoxError> {
     let Some((_, path)) = listed.first() else {
         return Ok((None, None));
     };
@@ -94,7 +94,7 @@ pub(super) fn start(
 }
 
 /// These files, which are named as segments are.
-pub(super) fn of_files(files: &[PathBuf]) -> Result<Vec<(u64, PathBuf)>, Failed> {
+pub(super) fn of_files(files: &[PathBuf]) -> Result<Vec<(u64, PathBuf)>, BoxError> {
     let mut found = Vec::new();
     for path in files {
         let stem = path.file_stem().and_then(|stem| stem.to_str());
@@ -116,8 +116,8 @@ pub(super) fn of_files(files: &[PathBuf]) -> Result<Vec<(u64, PathBuf)>, Failed>
 /// Errors: what cannot be read, and damage, with the segment's name; those of `take`.
 pub(crate) fn read(
     path: &Path,
-    take: &mut impl FnMut(&Record) -> Result<(), Failed>,
-) -> Result<(), Failed> {
+    take: &mut impl FnMut(&Record) -> Result<(), BoxError>,
+) -> Result<(), BoxError> {
     let named = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
     let frames = match content::frames(path) {
         Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => return Ok(()),
@@ -140,12 +140,12 @@ pub(crate) fn read(
 }
 
 /// Opens the file of a segment.
-pub(super) fn stored(path: &Path) -> Result<StoredSegment, Failed> {
+pub(super) fn stored(path: &Path) -> Result<StoredSegment, BoxError> {
     Ok(StoredSegment::open(path).map_err(|error| format!("{}: {error}", path.display()))?)
 }
 
 /// Returns a reader of a segment's content.
-pub(super) fn open(path: &Path) -> Result<Box<dyn Read + Send>, Failed> {
+pub(super) fn open(path: &Path) -> Result<Box<dyn Read + Send>, BoxError> {
     let reader = stored(path)?.reader();
     Ok(reader.map_err(|error| format!("{}: {error}", path.display()))?)
 }

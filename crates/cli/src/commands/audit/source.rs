@@ -2,8 +2,8 @@
 
 use strongroom_core::audit::audit_folder;
 
-use crate::Failed;
-use crate::customer::{Api, Selected};
+use crate::BoxError;
+use crate::api_client::{Api, Selected};
 use crate::operator::Server;
 
 #[derive(clap::Args)]
@@ -17,7 +17,7 @@ pub(crate) struct Source<Options: clap::Args> {
 
 impl<Options: clap::Args> Source<Options> {
     /// Returns whether the API is meant, and not the data folder.
-    pub(crate) fn is_remote(&self, api: &Api) -> Result<bool, Failed> {
+    pub(crate) fn is_remote(&self, api: &Api) -> Result<bool, BoxError> {
         match (self.server.is_named(), api.is_named()) {
             (true, true) => Err(
                 "--config and --data name a server on this machine; remove them, \

@@ -14,7 +14,7 @@ use super::{Verdict, copies, evicted, exported, keys, segments};
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::table::printable;
-use crate::{Failed, documents};
+use crate::{BoxError, documents};
 
 /// The most checkpoints that are held against the log.
 const KEPT_MAX: usize = 4096;
@@ -54,14 +54,14 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Verdict, Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<Verdict, BoxError> {
     let mut out = Findings::new(arguments.json, 12);
     let verdict = check(&mut out, arguments);
     out.finish()?;
     verdict
 }
 
-fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, Failed> {
+fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, BoxError> {
     if let [folder] = arguments.files.as_slice()
         && folder.is_dir()
     {
@@ -150,7 +150,7 @@ fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, Failed> {
 fn verify(
     arguments: &Arguments,
     kept: &[Checkpoint],
-) -> Result<Result<Report, Box<Fault>>, Failed> {
+) -> Result<Result<Report, Box<Fault>>, BoxError> {
     let keys = trusted_keys(arguments)?;
     if !arguments.files.is_empty() {
         let listed = segments::of_files(&arguments.files)?;
@@ -166,7 +166,7 @@ pub(super) fn verify_segments(
     kept: &[Checkpoint],
     listed: &[(u64, PathBuf)],
     begins: Begins,
-) -> Result<Result<Report, Box<Fault>>, Failed> {
+) -> Result<Result<Report, Box<Fault>>, BoxError> {
     let key = |id: &CheckpointKeyId| keys.get(id).cloned();
     let mut verifier = Verifier::new(&key, begins);
     for checkpoint in kept {
@@ -184,7 +184,7 @@ pub(super) fn verify_segments(
     Ok(verifier.finish())
 }
 
-fn trusted_keys(arguments: &Arguments) -> Result<keys::Keys, Failed> {
+fn trusted_keys(arguments: &Arguments) -> Result<keys::Keys, BoxError> {
     if !arguments.public_key.is_empty() {
         return keys::load(&arguments.public_key);
     }
@@ -198,7 +198,7 @@ fn trusted_keys(arguments: &Arguments) -> Result<keys::Keys, Failed> {
 }
 
 /// The checkpoints in the file at `path`, one a line.
-fn checkpoints(path: &Path) -> Result<Vec<Checkpoint>, Failed> {
+fn checkpoints(path: &Path) -> Result<Vec<Checkpoint>, BoxError> {
     let fault = |reason: &dyn std::fmt::Display| format!("{}: {reason}", path.display());
     let text = documents::read_text(path, KEPT_BYTES_MAX)?;
     let kept = Checkpoint::all_in(&text)

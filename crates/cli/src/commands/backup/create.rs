@@ -18,7 +18,7 @@ use crate::files::{Existing, Output, Readers};
 use crate::operator::Server;
 use crate::progress::Meter;
 use crate::table::size;
-use crate::{Failed, cluster, data_folder, files, object_backup, output};
+use crate::{BoxError, cluster, data_folder, files, object_backup, output};
 
 /// File names that were probably meant as commands.
 const VERBS: [&str; 7] = ["check", "delete", "info", "ls", "prune", "restore", "show"];
@@ -45,7 +45,7 @@ pub(super) struct Arguments {
     server: Server,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let data = || {
         let data = arguments.server.data()?;
         check_current(arguments, &data)?;
@@ -110,7 +110,7 @@ fn note_omitted_samples(data: &Path, made: &Summary) {
 
 /// Fails if `data` is a node whose copy may be behind, so that a scheduled backup does not keep
 /// succeeding with old records.
-fn check_current(arguments: &Arguments, data: &Path) -> Result<(), Failed> {
+fn check_current(arguments: &Arguments, data: &Path) -> Result<(), BoxError> {
     if data.join(STANDBY_FILE).exists() && !arguments.allow_stale {
         return Err(
             "a standby may lack recent keys\n  back up the main server, or add --allow-stale"
@@ -132,7 +132,7 @@ fn check_current(arguments: &Arguments, data: &Path) -> Result<(), Failed> {
     }
 }
 
-fn begin(data: &Path, env: &Env) -> Result<Backup, Failed> {
+fn begin(data: &Path, env: &Env) -> Result<Backup, BoxError> {
     Backup::begin(data, env).map_err(|error| match &error {
         // The advice for a development folder is specific to backups.
         NotMade::Folder(cause) if !matches!(cause, FolderError::OtherKind { .. }) => {
@@ -143,7 +143,12 @@ fn begin(data: &Path, env: &Env) -> Result<Backup, Failed> {
 }
 
 /// Backs the data folder `data` up in the file `target`.
-fn make(data: &Path, target: &Path, existing: Existing, log: LogChoice) -> Result<Summary, Failed> {
+fn make(
+    data: &Path,
+    target: &Path,
+    existing: Existing,
+    log: LogChoice,
+) -> Result<Summary, BoxError> {
     files::check(target, existing)?;
     let env = Env::system();
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
@@ -161,7 +166,7 @@ fn make(data: &Path, target: &Path, existing: Existing, log: LogChoice) -> Resul
 }
 
 /// Writes the backup to standard output.
-fn print(data: &Path, log: LogChoice) -> Result<Summary, Failed> {
+fn print(data: &Path, log: LogChoice) -> Result<Summary, BoxError> {
     if files::is_output_seen() {
         return Err(
             "cannot write a backup to a terminal\n  name a file, or redirect standard output"
@@ -188,7 +193,7 @@ fn print(data: &Path, log: LogChoice) -> Result<Summary, Failed> {
 }
 
 /// Tells where the backup could not be written.
-fn named(error: NotMade, target: &Path) -> Failed {
+fn named(error: NotMade, target: &Path) -> BoxError {
     match error {
         NotMade::Write(error) => format!("{}: {error}", target.display()).into(),
         error => error.into(),

@@ -23,7 +23,7 @@ use strongroom_store::SealedStore;
 
 use super::keys::{self, EARLIER_SECRET};
 use super::scratch::Scratch;
-use crate::Failed;
+use crate::BoxError;
 use crate::commands::restore::target;
 use crate::operator::Server;
 use crate::output::{self, Standard};
@@ -73,7 +73,7 @@ pub(super) struct Search<'s> {
 }
 
 impl<'s> Search<'s> {
-    pub(super) fn new(server: &'s Server, secret_file: Option<&'s Path>) -> Result<Self, Failed> {
+    pub(super) fn new(server: &'s Server, secret_file: Option<&'s Path>) -> Result<Self, BoxError> {
         Ok(Self {
             server,
             domain: read_domain(&server.data()?)?,
@@ -85,7 +85,7 @@ impl<'s> Search<'s> {
         })
     }
 
-    pub(super) fn add_target(&mut self) -> Result<(), Failed> {
+    pub(super) fn add_target(&mut self) -> Result<(), BoxError> {
         let target = target(self.server, None, &Env::system())?;
         let mut backups = Index::of(&target)?.backups;
         backups.retain(|name| name.domain() == self.domain);
@@ -117,8 +117,8 @@ impl<'s> Search<'s> {
     pub(super) fn add(
         &mut self,
         backup: Option<&str>,
-        unpack: impl FnOnce(&Scratch) -> Result<Summary, Failed>,
-    ) -> Result<(), Failed> {
+        unpack: impl FnOnce(&Scratch) -> Result<Summary, BoxError>,
+    ) -> Result<(), BoxError> {
         let scratch = Scratch::new()?;
         let (summary, data) = (unpack(&scratch)?, scratch.data());
         if summary.domain != self.domain {
@@ -127,7 +127,7 @@ impl<'s> Search<'s> {
         let (_trial, records) = scratch.runtime.block_on(async {
             let trial = self.open(&data).await?;
             let records = key_check::open_records(&trial, &data, &summary).await?;
-            Ok::<_, Failed>((trial, records))
+            Ok::<_, BoxError>((trial, records))
         })?;
         let place = Place {
             backup: backup.map(str::to_owned),
@@ -142,7 +142,7 @@ impl<'s> Search<'s> {
         self.add_journals(records.journal_keys())
     }
 
-    fn add_journals(&mut self, keys: &SealedStore) -> Result<(), Failed> {
+    fn add_journals(&mut self, keys: &SealedStore) -> Result<(), BoxError> {
         let Some(target) = self.unread.take() else {
             return Ok(());
         };
@@ -164,7 +164,7 @@ impl<'s> Search<'s> {
         &mut self,
         resources: &[(String, Option<String>)],
         place: &Place,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         for batch in resources.chunks(BATCH_MAX) {
             let arns = batch.iter().map(|(arn, _)| arn.clone()).collect();
             let Missing { arns } = self.server.ask(request::FindMissing { arns })?;
@@ -191,7 +191,7 @@ impl<'s> Search<'s> {
     }
 
     /// Prints what was found, and fails if a file was skipped.
-    pub(super) fn finish(self, is_json: bool) -> Result<(), Failed> {
+    pub(super) fn finish(self, is_json: bool) -> Result<(), BoxError> {
         let found = Vec::from_iter(self.found.into_values());
         if is_json {
             writeln!(Standard, "{}", serde_json::to_string_pretty(&found)?)?;
@@ -222,7 +222,7 @@ impl<'s> Search<'s> {
         .into())
     }
 
-    async fn open(&mut self, data: &Path) -> Result<Trial, Failed> {
+    async fn open(&mut self, data: &Path) -> Result<Trial, BoxError> {
         if self.secrets.is_empty() {
             let (trial, secrets) = keys::open(data, self.secret_file, EARLIER_SECRET).await?;
             self.secrets = secrets;

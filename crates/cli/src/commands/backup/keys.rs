@@ -7,7 +7,7 @@ use strongroom_backup::Summary;
 use strongroom_core::key_process::Program;
 
 use super::scratch::Scratch;
-use crate::Failed;
+use crate::BoxError;
 pub(crate) use crate::commands::seal_trial::open;
 use crate::findings::Findings;
 use crate::table::printable;
@@ -23,7 +23,7 @@ pub(crate) fn check(
     scratch: &Scratch,
     summary: &Summary,
     secret_file: Option<&Path>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     if summary.kind == strongroom_store::Kind::Dev {
         return Err(
             "a development server has no passphrase or shares\n  omit --secret-file".into(),
@@ -33,12 +33,12 @@ pub(crate) fn check(
     let report = scratch.runtime.block_on(async {
         let (trial, secrets) = open(&data, secret_file, EARLIER_SECRET).await?;
         out.add("secret", "opens the backup")?;
-        Ok::<_, Failed>(key_check::run(&program, &trial, &secrets, &data, summary).await?)
+        Ok::<_, BoxError>(key_check::run(&program, &trial, &secrets, &data, summary).await?)
     })?;
     show(out, &report)
 }
 
-fn show(out: &mut Findings, report: &KeyReport) -> Result<(), Failed> {
+fn show(out: &mut Findings, report: &KeyReport) -> Result<(), BoxError> {
     let KeyReport {
         keys,
         materials,

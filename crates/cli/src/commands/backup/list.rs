@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use strongroom_backup::contents::{Contents, History, Period, Scope};
 use strongroom_base::Env;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::commands::restore::target;
 use crate::object_backup::copies::Found;
 use crate::operator::Server;
@@ -34,7 +34,7 @@ struct Listing {
     objects: Vec<Value>,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let target = target(
         &arguments.server,
         arguments.folder.as_deref(),

@@ -23,7 +23,7 @@ use crate::operator::{Server, unexpected};
 use crate::progress::Progress;
 use crate::proof::{Prover, Recovery};
 use crate::table::printable;
-use crate::{Failed, files, object_backup, output, server, terminal};
+use crate::{BoxError, files, object_backup, output, server, terminal};
 
 const TWO_SECRETS: &str = "if the slots have changed since the backup, give the earlier secret with \
                            --backup-secret-file, and a current one as usual";
@@ -68,7 +68,7 @@ pub(super) struct Arguments {
     server: Server,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     arguments.check_inputs()?;
     server::forbid_dumps()?;
     // Fails if the server is stopped or sealed, so that nobody enters a secret in vain.
@@ -88,7 +88,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let (secrets, found) = scratch.runtime.block_on(async {
         let (trial, secrets) = keys::open(&data, arguments.secret_of_backup(), TWO_SECRETS).await?;
         let records = key_check::open_records(&trial, &data, &summary).await?;
-        Ok::<_, Failed>((
+        Ok::<_, BoxError>((
             secrets,
             Extract::find(&trial, &data, &records, summary.made.into(), &name).await?,
         ))
@@ -107,7 +107,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 impl Arguments {
-    fn check_inputs(&self) -> Result<(), Failed> {
+    fn check_inputs(&self) -> Result<(), BoxError> {
         let (current, earlier) = (
             self.secret_file.as_deref(),
             self.backup_secret_file.as_deref(),
@@ -133,7 +133,7 @@ impl Arguments {
             .or(self.secret_file.as_deref())
     }
 
-    fn list_deleted(&self) -> Result<(), Failed> {
+    fn list_deleted(&self) -> Result<(), BoxError> {
         let mut search = Search::new(&self.server, self.secret_of_backup())?;
         if self.from.is_some() || self.point.is_given() {
             search.add(None, |scratch| self.unpack(scratch))?;
@@ -143,7 +143,7 @@ impl Arguments {
         search.finish(self.json)
     }
 
-    fn unpack(&self, scratch: &Scratch) -> Result<Summary, Failed> {
+    fn unpack(&self, scratch: &Scratch) -> Result<Summary, BoxError> {
         let from = self.from.as_deref();
         let Some(from) = from.filter(|_| !self.point.is_given()) else {
             return self.point.restore(&self.server, from, &scratch.data());
@@ -171,7 +171,7 @@ impl Arguments {
         &self,
         extract: Extract,
         secrets: List<Secret<Vec<u8>>>,
-    ) -> Result<Vec<String>, Failed> {
+    ) -> Result<Vec<String>, BoxError> {
         let request = Request {
             action: Action::RecoverFromBackup {
                 extract: Box::new(extract.clone()),
@@ -206,7 +206,7 @@ impl Arguments {
     }
 }
 
-fn only_match(mut found: Vec<Extract>) -> Result<Extract, Failed> {
+fn only_match(mut found: Vec<Extract>) -> Result<Extract, BoxError> {
     if found.len() > 1 {
         let arns: Vec<_> = found
             .iter()

@@ -8,7 +8,7 @@ use strongroom_backup::{self as backup, NotRead, Summary};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-use crate::{Failed, files, server};
+use crate::{BoxError, files, server};
 
 /// It is removed when it is dropped, or when a signal ends the command.
 pub(crate) struct Scratch {
@@ -17,7 +17,7 @@ pub(crate) struct Scratch {
 }
 
 impl Scratch {
-    pub(crate) fn new() -> Result<Self, Failed> {
+    pub(crate) fn new() -> Result<Self, BoxError> {
         server::forbid_dumps()?;
         let folder = TempDir::with_prefix("strongroom-").map_err(|error| no_space(&error))?;
         let runtime = Runtime::new()?;
@@ -31,7 +31,11 @@ impl Scratch {
     }
 
     /// Unpacks the store and the seal of the backup `name`.
-    pub(super) fn unpack(&self, name: &dyn Display, source: impl Read) -> Result<Summary, Failed> {
+    pub(super) fn unpack(
+        &self,
+        name: &dyn Display,
+        source: impl Read,
+    ) -> Result<Summary, BoxError> {
         backup::unpack(BufReader::new(source), &self.data(), &mut |_, _| {})
             .map_err(|error| explain(name, error).into())
     }

@@ -22,7 +22,7 @@ use crate::findings::Findings;
 use crate::operator::Server;
 use crate::progress::Progress;
 use crate::table::size;
-use crate::{Failed, config, files, object_backup, terminal};
+use crate::{BoxError, config, files, object_backup, terminal};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -39,14 +39,14 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let mut out = Findings::new(arguments.json, super::keys::LABEL_COLUMNS);
     let result = verify(&mut out, arguments);
     out.finish()?;
     result
 }
 
-fn verify(out: &mut Findings, arguments: &Arguments) -> Result<(), Failed> {
+fn verify(out: &mut Findings, arguments: &Arguments) -> Result<(), BoxError> {
     let (source, secret_file) = (arguments.file.as_deref(), arguments.secret_file.as_deref());
     if source.is_some_and(files::is_standard)
         && secret_file.is_some_and(terminal::is_standard_input)
@@ -78,7 +78,7 @@ fn verify_target(
     server: &Server,
     folder: Option<&Path>,
     secret_file: Option<&Path>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let env = Env::system();
     let (start, target) = (env.clock.now(), target(server, folder, &env)?);
     let contents = Contents::of(&target, Scope::Everything)?;
@@ -127,7 +127,11 @@ fn read_own_domain(server: &Server) -> Option<String> {
     Some(hex::encode(&domain))
 }
 
-fn verify_file(out: &mut Findings, file: &Path, secret_file: Option<&Path>) -> Result<(), Failed> {
+fn verify_file(
+    out: &mut Findings,
+    file: &Path,
+    secret_file: Option<&Path>,
+) -> Result<(), BoxError> {
     let source = Progress::of(files::open(file)?, &Env::system());
     verify_server(out, file, source, secret_file)
 }
@@ -137,7 +141,7 @@ fn verify_server(
     file: &Path,
     source: impl Read,
     secret_file: Option<&Path>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let scratch = secret_file.map(|_| Scratch::new()).transpose()?;
     let mut input = BufReader::new(source.take(u64::MAX));
     // They come before the log that they are for.

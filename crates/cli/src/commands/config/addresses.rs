@@ -11,14 +11,14 @@ use strongroom_base::hex;
 
 use crate::commands::serve::listeners::{addresses, overlap};
 use crate::config::Config;
-use crate::{Failed, ports};
+use crate::{BoxError, ports};
 
 /// The kernel's TCP sockets. Unlike /proc/net, these paths exist under `ProcSubset=pid`.
 const SOCKET_TABLES: [&str; 2] = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
 const STATE_LISTEN: &str = "0A";
 
 /// Returns an error for each address that is foreign to this machine, or taken.
-pub(super) fn errors(config: &Config, will_join: bool) -> Vec<Failed> {
+pub(super) fn errors(config: &Config, will_join: bool) -> Vec<BoxError> {
     // A node that waits to join has no admin socket yet.
     let may_run = will_join
         || socket_path(&config.data)

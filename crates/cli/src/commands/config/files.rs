@@ -14,7 +14,7 @@ use strongroom_store::{Folder, Kind, folder_of};
 
 use crate::config::Config;
 use crate::secret_source::Sources;
-use crate::{Failed, data_folder, ownership};
+use crate::{BoxError, data_folder, ownership};
 
 /// Any other unreadable file, such as a copy that root has made, only causes a warning.
 const OPENED_AT_START: [&str; 7] = [
@@ -28,7 +28,7 @@ const OPENED_AT_START: [&str; 7] = [
 ];
 
 /// Fails if this user's server could not open the data folder.
-pub(super) fn check_data(config: &Config) -> Result<(), Failed> {
+pub(super) fn check_data(config: &Config) -> Result<(), BoxError> {
     let data = &config.data;
     let explain = |error| data_folder::explain(data, &error);
     Folder::check(data, Kind::Server).map_err(explain)?;

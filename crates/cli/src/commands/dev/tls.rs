@@ -14,7 +14,7 @@ use strongroom_store::Folder;
 use crate::local_ca::installed::Installed;
 use crate::local_ca::{Authority, CA_KEY_FILE, generate_key, parse_name};
 use crate::operator::quoted;
-use crate::{Failed, input};
+use crate::{BoxError, input};
 
 pub(super) const CHAIN_FILE: &str = "tls.pem";
 pub(super) const KEY_FILE: &str = "tls.key";
@@ -40,7 +40,7 @@ impl TlsArguments {
     }
 
     /// Returns the shell line that unsets the CA of an earlier start with TLS, but no other bundle.
-    pub(super) fn bundle_removal(&self, folder: &Folder) -> Result<String, Failed> {
+    pub(super) fn bundle_removal(&self, folder: &Folder) -> Result<String, BoxError> {
         let ca = std::path::absolute(folder.path().join(CA_FILE))?;
         if self.tls || !ca.try_exists()? {
             return Ok(String::new());
@@ -58,7 +58,7 @@ impl TlsArguments {
         env: &Env,
         folder: &Folder,
         addresses: impl Iterator<Item = IpAddr>,
-    ) -> Result<Option<(Acceptor, PathBuf)>, Failed> {
+    ) -> Result<Option<(Acceptor, PathBuf)>, BoxError> {
         if !self.tls && self.kmip.is_none() {
             return Ok(None);
         }
@@ -89,7 +89,7 @@ impl TlsArguments {
     }
 }
 
-fn create(env: &Env, folder: &Folder, names: &[String]) -> Result<(), Failed> {
+fn create(env: &Env, folder: &Folder, names: &[String]) -> Result<(), BoxError> {
     let (authority, key) = (Authority::generate(env)?, generate_key()?);
     let root = authority.root(env, names)?;
     let chain = authority.issue(env, names, &key)? + &root;
@@ -101,8 +101,8 @@ fn create(env: &Env, folder: &Folder, names: &[String]) -> Result<(), Failed> {
     Ok(folder.replace_file(CA_FILE, root.as_bytes())?)
 }
 
-fn renew(env: &Env, folder: &Folder, names: &[String]) -> Result<(), Failed> {
-    let find = || -> Result<Installed, Failed> {
+fn renew(env: &Env, folder: &Folder, names: &[String]) -> Result<(), BoxError> {
+    let find = || -> Result<Installed, BoxError> {
         Installed::find(&folder.path().join(CHAIN_FILE))?
             .ok_or_else(|| format!("{CHAIN_FILE} is not from the development CA").into())
     };

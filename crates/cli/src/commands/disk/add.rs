@@ -1,13 +1,13 @@
 //! `strongroom disk add`. It never replaces a machine's key, which would lock its disks.
 
 use serde_json::{Value, json};
-use strongroom_http_client::{NotDone, Service};
+use strongroom_http_client::{RequestError, Service};
 use strongroom_service_disks::{ALIAS_PREFIX, NAME_TAG, NETWORKS_TAG, PRINCIPAL, SIGNING_ALIAS};
 
 use super::machine::{describe, tag, tags, text};
-use crate::customer::{Asked, Customer};
+use crate::api_client::{ApiClient, Asked};
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 use strongroom_commands::commands::alias;
 
 const SPEC: &str = "ECC_NIST_P521";
@@ -17,43 +17,45 @@ const TEMPORARY_ERRORS: [&str; 2] = ["InternalServiceException", "ThrottlingExce
 
 /// Makes a new key, or `existing`, the key of the machine `name`.
 pub(super) fn add(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     name: &str,
     networks: &str,
     existing: Option<&str>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let alias = format!("{ALIAS_PREFIX}{name}");
-    let aliases = alias::list(customer)?;
+    let aliases = alias::list(api_client)?;
     let exists = |wanted: &str| aliases.iter().any(|it| text(it, "AliasName") == wanted);
     if exists(&alias) {
         let remedy = format!("run `strongroom disk show {name}`, or choose another name");
         return Err(format!("the machine {name} already exists; {remedy}").into());
     }
-    let existing = existing.map(|key| adopt(customer, name, key)).transpose()?;
+    let existing = existing
+        .map(|key| adopt(api_client, name, key))
+        .transpose()?;
     if existing.is_none() {
-        refuse_second_key(customer, name)?;
+        refuse_second_key(api_client, name)?;
     }
     if !exists(SIGNING_ALIAS) {
-        create_signing_key(customer)?;
+        create_signing_key(api_client)?;
     }
     let key = match existing {
         Some(key) => key,
-        None => create(customer, USAGE, &format!("Unlocks the disks of {name}"))?,
+        None => create(api_client, USAGE, &format!("Unlocks the disks of {name}"))?,
     };
     let input = json!({ "KeyId": key, "Tags": [
         { "TagKey": NAME_TAG, "TagValue": name },
         { "TagKey": NETWORKS_TAG, "TagValue": networks },
     ] });
-    allow(customer, &key, "kms:DeriveSharedSecret")
-        .and_then(|()| customer.call(&Asked::about("TagResource", &key), &input))
-        .and_then(|_| alias::create(customer, &alias, &key))
+    allow(api_client, &key, "kms:DeriveSharedSecret")
+        .and_then(|()| api_client.call(&Asked::about("TagResource", &key), &input))
+        .and_then(|_| alias::create(api_client, &alias, &key))
         .map_err(|error| format!("{name} was not added (repeat with --key {key}): {error}").into())
 }
 
 /// Fails if the machine `name` has lost its alias, but still has a key.
-fn refuse_second_key(customer: &mut Customer, name: &str) -> Result<(), Failed> {
+fn refuse_second_key(api_client: &mut ApiClient, name: &str) -> Result<(), BoxError> {
     let mut kept = Vec::new();
-    for key in tagged_keys(customer, name)? {
+    for key in tagged_keys(api_client, name)? {
         let id = printable(text(&key, "KeyId"));
         match key.pointer("/Metadata/KeyState").and_then(Value::as_str) {
             Some("PendingDeletion" | "PendingReplicaDeletion") => output::note(&format!(
@@ -78,23 +80,25 @@ fn refuse_second_key(customer: &mut Customer, name: &str) -> Result<(), Failed> 
          for a new key, which opens none of them, first run \
          `aws kms untag-resource --key-id {key} --tag-keys {NAME_TAG} --region {}`",
         kept.join(" or "),
-        customer.current_region()
+        api_client.current_region()
     )
     .into())
 }
 
 /// Returns the keys whose tag names the machine. The caller need not be allowed to search, and an
 /// older server cannot, so an incomplete result only causes a warning.
-fn tagged_keys(customer: &mut Customer, name: &str) -> Result<Vec<Value>, Failed> {
+fn tagged_keys(api_client: &mut ApiClient, name: &str) -> Result<Vec<Value>, BoxError> {
     let filter = format!("{NAME_TAG}={name}");
-    customer.switch_to(Service::STRONGROOM)?;
+    api_client.switch_to(Service::STRONGROOM)?;
     let input = json!({ "Filters": [{ "Name": "tag", "Value": filter }], "Limit": 1000 });
-    let found = match customer.try_call(SEARCH, &input) {
+    let found = match api_client.try_call(SEARCH, &input) {
         Ok(found) => found,
-        Err(NotDone::Refused { code, .. }) if !TEMPORARY_ERRORS.contains(&&*code) => Value::Null,
-        Err(error) => return Err(customer.explained(&error, &Asked::of(SEARCH))),
+        Err(RequestError::Refused { code, .. }) if !TEMPORARY_ERRORS.contains(&&*code) => {
+            Value::Null
+        }
+        Err(error) => return Err(api_client.explained(&error, &Asked::of(SEARCH))),
     };
-    customer.switch_to(Service::KMS)?;
+    api_client.switch_to(Service::KMS)?;
     if found.is_null() || found.get("Undetermined").and_then(Value::as_u64) > Some(0) {
         output::note(&format!(
             "strongroom: warning: not all keys could be searched for the tag {filter}; a new key \
@@ -106,14 +110,14 @@ fn tagged_keys(customer: &mut Customer, name: &str) -> Result<Vec<Value>, Failed
 }
 
 /// Of several commands that run at once, all use the key that gets the alias first.
-fn create_signing_key(customer: &mut Customer) -> Result<(), Failed> {
-    let key = create(customer, "SIGN_VERIFY", "Signs advertisements for disks")?;
-    let allowed = allow(customer, &key, "kms:Sign");
-    let Err(error) = allowed.and_then(|()| alias::create(customer, SIGNING_ALIAS, &key)) else {
+fn create_signing_key(api_client: &mut ApiClient) -> Result<(), BoxError> {
+    let key = create(api_client, "SIGN_VERIFY", "Signs advertisements for disks")?;
+    let allowed = allow(api_client, &key, "kms:Sign");
+    let Err(error) = allowed.and_then(|()| alias::create(api_client, SIGNING_ALIAS, &key)) else {
         return Ok(());
     };
     let unused = format!("the signing key {key} was created, but is unused: {error}");
-    match describe(customer, SIGNING_ALIAS) {
+    match describe(api_client, SIGNING_ALIAS) {
         Ok(first) if text(&first, "Arn") == key => {}
         Ok(_) => output::note(&format!("strongroom: warning: {unused}")),
         Err(_) => return Err(unused.into()),
@@ -122,30 +126,30 @@ fn create_signing_key(customer: &mut Customer) -> Result<(), Failed> {
 }
 
 /// Returns the ARN of `key`, if it can become the key of the machine `name`.
-fn adopt(customer: &mut Customer, name: &str, key: &str) -> Result<String, Failed> {
-    let metadata = describe(customer, key)?;
+fn adopt(api_client: &mut ApiClient, name: &str, key: &str) -> Result<String, BoxError> {
+    let metadata = describe(api_client, key)?;
     let arn = text(&metadata, "Arn");
     if text(&metadata, "KeySpec") != SPEC || text(&metadata, "KeyUsage") != USAGE {
         return Err(format!("--key must name an {SPEC} key for {USAGE}").into());
     }
-    if tag(&tags(customer, arn)?, NAME_TAG).is_some_and(|owner| owner != name) {
+    if tag(&tags(api_client, arn)?, NAME_TAG).is_some_and(|owner| owner != name) {
         return Err(format!("{arn} belongs to another machine; see its tag {NAME_TAG}").into());
     }
     Ok(arn.to_owned())
 }
 
 /// Creates a key, and returns its ARN.
-fn create(customer: &mut Customer, usage: &str, description: &str) -> Result<String, Failed> {
+fn create(api_client: &mut ApiClient, usage: &str, description: &str) -> Result<String, BoxError> {
     let input = json!({ "KeySpec": SPEC, "KeyUsage": usage, "Description": description });
-    let output = customer.call(&Asked::of("CreateKey"), &input)?;
+    let output = api_client.call(&Asked::of("CreateKey"), &input)?;
     let arn = output.pointer("/KeyMetadata/Arn").and_then(Value::as_str);
     Ok(arn.ok_or("CreateKey returned no ARN")?.to_owned())
 }
 
 /// Adds a statement to the policy of `key` that allows `action` to the listener for disks.
-fn allow(customer: &mut Customer, key: &str, action: &str) -> Result<(), Failed> {
+fn allow(api_client: &mut ApiClient, key: &str, action: &str) -> Result<(), BoxError> {
     let input = json!({ "KeyId": key, "PolicyName": "default" });
-    let output = customer.call(&Asked::about("GetKeyPolicy", key), &input)?;
+    let output = api_client.call(&Asked::about("GetKeyPolicy", key), &input)?;
     let mut policy: Value = serde_json::from_str(text(&output, "Policy"))?;
     let member = policy.get_mut("Statement");
     let member = member.ok_or("the key policy has no statement")?;
@@ -166,6 +170,6 @@ fn allow(customer: &mut Customer, key: &str, action: &str) -> Result<(), Failed>
     statements.push(statement);
     *member = statements.into();
     let input = json!({ "KeyId": key, "PolicyName": "default", "Policy": policy.to_string() });
-    customer.call(&Asked::about("PutKeyPolicy", key), &input)?;
+    api_client.call(&Asked::about("PutKeyPolicy", key), &input)?;
     Ok(())
 }

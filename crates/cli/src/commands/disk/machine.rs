@@ -8,8 +8,8 @@ use strongroom_aws::strongroom::TARGET_PREFIX;
 use strongroom_http_client::Service;
 use strongroom_service_disks::{ALIAS_PREFIX, NAME_TAG, NETWORKS_TAG, Point, SIGNING_ALIAS};
 
-use crate::Failed;
-use crate::customer::{Asked, Customer};
+use crate::BoxError;
+use crate::api_client::{ApiClient, Asked};
 
 const STRONGROOM: Service = Service {
     signing_name: "strongroom",
@@ -26,11 +26,11 @@ pub(super) struct Machine {
 
 impl Machine {
     /// Fails if the alias was moved to a key that is not the machine's.
-    pub(super) fn find(customer: &mut Customer, name: &str) -> Result<Self, Failed> {
+    pub(super) fn find(api_client: &mut ApiClient, name: &str) -> Result<Self, BoxError> {
         let alias = format!("{ALIAS_PREFIX}{name}");
-        let key = describe(customer, &alias)?;
+        let key = describe(api_client, &alias)?;
         let arn = text(&key, "Arn");
-        let tags = tags(customer, arn)?;
+        let tags = tags(api_client, arn)?;
         if tag(&tags, NAME_TAG) != Some(name) {
             return Err(format!(
                 "{alias} refers to {arn}, which lacks the tag {NAME_TAG}={name}, so the machine \
@@ -53,9 +53,9 @@ impl Machine {
     }
 
     /// Returns it as `list --json` prints it.
-    pub(super) fn summary(&self, customer: &mut Customer) -> Result<Value, Failed> {
+    pub(super) fn summary(&self, api_client: &mut ApiClient) -> Result<Value, BoxError> {
         let input = json!({ "KeyId": self.arn });
-        let usage = customer.call(&Asked::about("GetKeyLastUsage", &self.arn), &input)?;
+        let usage = api_client.call(&Asked::about("GetKeyLastUsage", &self.arn), &input)?;
         let seconds = usage.pointer("/KeyLastUsage/Timestamp");
         let last_unlock = seconds.and_then(Value::as_f64).and_then(time);
         let networks: Vec<&str> = self.networks.split_whitespace().collect();
@@ -70,10 +70,10 @@ impl Machine {
 }
 
 /// Returns the URL of the server's listener for disks.
-pub(super) fn listener_url(customer: &mut Customer) -> Result<String, Failed> {
-    customer.switch_to(STRONGROOM)?;
-    let listener = customer.call(&Asked::of("DescribeDiskListener"), &json!({}))?;
-    customer.switch_to(Service::KMS)?;
+pub(super) fn listener_url(api_client: &mut ApiClient) -> Result<String, BoxError> {
+    api_client.switch_to(STRONGROOM)?;
+    let listener = api_client.call(&Asked::of("DescribeDiskListener"), &json!({}))?;
+    api_client.switch_to(Service::KMS)?;
     match text(&listener, "Url") {
         "" => Err("the server does not unlock disks; add [disks] to its configuration".into()),
         url => Ok(url.to_owned()),
@@ -81,9 +81,9 @@ pub(super) fn listener_url(customer: &mut Customer) -> Result<String, Failed> {
 }
 
 /// Returns the thumbprint of the key that signs advertisements.
-pub(super) fn thumbprint(customer: &mut Customer) -> Result<String, Failed> {
+pub(super) fn thumbprint(api_client: &mut ApiClient) -> Result<String, BoxError> {
     let input = json!({ "KeyId": SIGNING_ALIAS });
-    let key = customer.call(&Asked::about("GetPublicKey", SIGNING_ALIAS), &input)?;
+    let key = api_client.call(&Asked::about("GetPublicKey", SIGNING_ALIAS), &input)?;
     let spki = STANDARD.decode(text(&key, "PublicKey")).unwrap_or_default();
     match Point::from_spki(&spki) {
         Some(point) => Ok(point.thumbprint()),
@@ -92,15 +92,15 @@ pub(super) fn thumbprint(customer: &mut Customer) -> Result<String, Failed> {
 }
 
 /// Returns the metadata of `key`.
-pub(super) fn describe(customer: &mut Customer, key: &str) -> Result<Value, Failed> {
-    let output = customer.call(&Asked::about("DescribeKey", key), &json!({ "KeyId": key }))?;
+pub(super) fn describe(api_client: &mut ApiClient, key: &str) -> Result<Value, BoxError> {
+    let output = api_client.call(&Asked::about("DescribeKey", key), &json!({ "KeyId": key }))?;
     Ok(output.get("KeyMetadata").cloned().unwrap_or_default())
 }
 
-pub(super) fn tags(customer: &mut Customer, key: &str) -> Result<Vec<Value>, Failed> {
+pub(super) fn tags(api_client: &mut ApiClient, key: &str) -> Result<Vec<Value>, BoxError> {
     let asked = Asked::about("ListResourceTags", key);
     let input = json!({ "KeyId": key });
-    customer.list_pages(&asked, "Tags", input, ["NextMarker", "Marker"])
+    api_client.list_pages(&asked, "Tags", input, ["NextMarker", "Marker"])
 }
 
 pub(super) fn tag<'t>(tags: &'t [Value], name: &str) -> Option<&'t str> {

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use strongroom_audit::cloudtrail::is_denial;
 use strongroom_audit::{Outcome, Record};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::commands::audit::{copies, segments};
 
 /// How long a record of another node may take to arrive.
@@ -16,7 +16,7 @@ const COPY_DELAY: Duration = Duration::from_secs(1);
 const COPY_ATTEMPTS_MAX: usize = 5;
 
 /// Returns the record with the request ID or event ID `id`; of several, the last denied one.
-pub(super) fn find(data: &Path, id: &str) -> Result<Record, Failed> {
+pub(super) fn find(data: &Path, id: &str) -> Result<Record, BoxError> {
     let logs = copies::logs(data)?;
     let mut listed = segments::of_data(data)?;
     for log in &logs {
@@ -63,7 +63,7 @@ pub(super) fn denial_message(record: &Record) -> Option<&str> {
 fn search(
     mut listed: Vec<(u64, PathBuf)>,
     id: &str,
-    damage: &mut Option<Failed>,
+    damage: &mut Option<BoxError>,
 ) -> Option<Record> {
     listed.sort_by_cached_key(|(_, path)| Reverse(modified(path)));
     listed.iter().find_map(|(_, path)| {

@@ -11,12 +11,12 @@ use strongroom_core::storage::records::decisions::{DecisionRecord, StatementReco
 use strongroom_server::services::explain::{ExplainQuestion, Explanation, MatchedStatement};
 
 use super::audit_record;
-use crate::Failed;
+use crate::BoxError;
 use crate::operator::{Server, quoted};
 use crate::table::printable;
 
 /// Explains the call with the request ID or event ID `id`. Fails unless it was denied.
-pub(super) fn explain(server: &Server, id: &str) -> Result<DeniedCall, Failed> {
+pub(super) fn explain(server: &Server, id: &str) -> Result<DeniedCall, BoxError> {
     let _source = crate::commands::audit::evicted::attach(server)?;
     let record = audit_record::find(&server.data()?, id)?;
     let operation = format!("{}:{}", record.service, record.operation);

@@ -13,7 +13,7 @@ use strongroom_http_client::exchange::{Exchange, TIMEOUT};
 use strongroom_http_client::roots;
 
 use crate::delivery::read_secret;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// Is set once the ConfigMap has the record.
 const RECORD_VARIABLE: &str = "STRONGROOM_INITIALIZED";
@@ -24,7 +24,7 @@ const CREDENTIALS_VARIABLE: &str = "STRONGROOM_INSTALLATION_CREDENTIALS";
 const RECORD: &str = r#"{"data": {"initialized": "true"}}"#;
 
 /// Fails if the installation has had a server, whose keys a new one in `data` would lack.
-pub(super) fn require_new(data: &Path) -> Result<(), Failed> {
+pub(super) fn require_new(data: &Path) -> Result<(), BoxError> {
     if env::var_os(RECORD_VARIABLE).is_none() {
         return Ok(());
     }
@@ -42,7 +42,7 @@ pub(super) fn require_new(data: &Path) -> Result<(), Failed> {
     clippy::disallowed_methods,
     reason = "Kubernetes passes the record as a variable"
 )]
-pub(super) async fn record() -> Result<(), Failed> {
+pub(super) async fn record() -> Result<(), BoxError> {
     let (Ok(url), None) = (env::var(URL_VARIABLE), env::var_os(RECORD_VARIABLE)) else {
         return Ok(());
     };
@@ -62,7 +62,7 @@ pub(super) async fn record_or_warn() {
     }
 }
 
-async fn patch(url: &str) -> Result<(), Failed> {
+async fn patch(url: &str) -> Result<(), BoxError> {
     let folder = env::var_os(CREDENTIALS_VARIABLE).map(PathBuf::from);
     let folder = folder.ok_or_else(|| format!("{CREDENTIALS_VARIABLE} is not set"))?;
     let token = read_secret(&folder.join("token"), CREDENTIALS_VARIABLE)?;

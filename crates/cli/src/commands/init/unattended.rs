@@ -22,7 +22,7 @@ use crate::commands::encrypt_secret;
 use crate::config::Config;
 use crate::joining::{self, JoinPort};
 use crate::secret_source::Source;
-use crate::{Failed, data_folder, output, server, terminal};
+use crate::{BoxError, data_folder, output, server, terminal};
 
 /// Marks a new data folder that still needs [`complete`].
 const PENDING_FILE: &str = "init.pending";
@@ -32,7 +32,7 @@ pub(super) fn run(
     secret_file: &Path,
     store: Option<&Location>,
     account: AccountId,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     server::start_logging(config.log.format, Level::INFO);
     let outcome = server::block_on(async {
         let stop = server::told_to_end()?;
@@ -53,7 +53,7 @@ async fn initialize(
     secret_file: &Path,
     store: Option<&Location>,
     account: AccountId,
-) -> Result<&'static str, Failed> {
+) -> Result<&'static str, BoxError> {
     if config.cluster.is_some() && store.is_none() {
         return Err(
             "the configuration has a [cluster] table; add --store etcd://HOST:PORT/PREFIX".into(),
@@ -79,7 +79,7 @@ async fn initialize(
 }
 
 /// Returns whether this node is to begin a cluster in `store`.
-async fn may_found(config: &Config, store: &Location) -> Result<bool, Failed> {
+async fn may_found(config: &Config, store: &Location) -> Result<bool, BoxError> {
     let cluster = cluster::required(config.cluster.as_ref())?;
     let table = cluster.join.as_ref().ok_or(
         "--unattended must ask the other nodes whether they have data; add a [cluster.join] table",
@@ -98,7 +98,7 @@ async fn may_found(config: &Config, store: &Location) -> Result<bool, Failed> {
 }
 
 /// An empty data folder beside a used backup target was lost. A new domain would serve without its keys.
-async fn require_no_history(config: &Config) -> Result<(), Failed> {
+async fn require_no_history(config: &Config) -> Result<(), BoxError> {
     let Some(backup) = &config.backup else {
         return Ok(());
     };
@@ -127,7 +127,7 @@ async fn create(
     secret_file: &Path,
     store: Option<&Location>,
     account: AccountId,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let passphrase = terminal::new_passphrase("Passphrase", Some(secret_file))?;
     let (env, draft) = (Env::system(), FolderDraft::begin(&config.data)?);
     let in_folder = || draft.content().join(ANCHOR_FILE);
@@ -144,7 +144,7 @@ async fn create(
 }
 
 /// Does the steps that involve other machines. Each can be repeated.
-async fn complete(config: &Config, secret_file: &Path) -> Result<(), Failed> {
+async fn complete(config: &Config, secret_file: &Path) -> Result<(), BoxError> {
     let data = &config.data;
     if let Some(Source::Kms(kms)) = config.unseal_sources()?.secret {
         encrypt_secret::encrypt(&config.key_program(), &kms, data, Some(secret_file)).await?;

@@ -14,7 +14,7 @@ use strongroom_crypto::certificate::Certificate;
 use strongroom_http_client::certificates;
 use strongroom_store::make_folder;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::local_ca::{DAY_SECONDS, parameters, pem};
 
 #[derive(clap::Args)]
@@ -42,7 +42,7 @@ pub(super) struct ClientFiles {
 }
 
 impl ClientFiles {
-    pub(super) fn write(env: &Env, options: &FileOptions, name: &str) -> Result<Self, Failed> {
+    pub(super) fn write(env: &Env, options: &FileOptions, name: &str) -> Result<Self, BoxError> {
         let ca = pem(&certificates(&options.server_ca)?);
         let (der, key) = match &options.certificate {
             Some(file) => (
@@ -122,7 +122,7 @@ impl Drop for ClientFiles {
 }
 
 /// Returns a self-signed certificate in DER, and its key in PEM. RSA suits the oldest clients too.
-fn generate(env: &Env, name: &str, days: u64) -> Result<(Vec<u8>, Secret<String>), Failed> {
+fn generate(env: &Env, name: &str, days: u64) -> Result<(Vec<u8>, Secret<String>), BoxError> {
     let key = KeyPair::generate_for(&PKCS_RSA_SHA256)?;
     let mut certificate = parameters(env, name, &[], Duration::from_secs(days * DAY_SECONDS))?;
     certificate.is_ca = IsCa::ExplicitNoCa;

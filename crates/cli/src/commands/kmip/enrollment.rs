@@ -9,9 +9,9 @@ use strongroom_kmip_protocol::Operation;
 
 use super::client_files::{ClientFiles, FileOptions};
 use super::space::{Space, is_exception, key_arn, key_statement, parse_name};
-use crate::customer::{Api, Customer, IAM};
+use crate::api_client::{Api, ApiClient, IAM};
 use crate::table::printable;
-use crate::{Failed, input, output};
+use crate::{BoxError, input, output};
 
 const POLICY_NAME: &str = "kmip";
 /// IAM's limit on a user's signing certificates.
@@ -40,16 +40,16 @@ pub(super) struct Enroll {
     space: Option<String>,
 }
 
-pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
+pub(super) fn enroll(arguments: &Enroll) -> Result<(), BoxError> {
     let Client { name, files, api } = &arguments.client;
     let space = arguments.space.as_deref().unwrap_or(name);
-    let mut customer = api.open()?;
+    let mut api_client = api.open()?;
     let key = arguments
         .key
         .as_deref()
-        .map(|key| key_arn(&mut customer, key))
+        .map(|key| key_arn(&mut api_client, key))
         .transpose()?;
-    let described = match Space::describe(&mut customer, space) {
+    let described = match Space::describe(&mut api_client, space) {
         Err(error) if arguments.space.is_none() && is_exception(&error, "AccessDenied") => {
             return Err(format!(
                 "cannot check that the space {space} has no objects of a former client: {error}\n  \
@@ -61,11 +61,11 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
     };
     let (described, key) = match described {
         Some(described) => {
-            let described = in_gateway_region(&mut customer, described, key.as_deref())?;
+            let described = in_gateway_region(&mut api_client, described, key.as_deref())?;
             if arguments.space.is_none() {
                 require_unused(&described)?;
             }
-            let key = choose_key(&mut customer, &described, key)?;
+            let key = choose_key(&mut api_client, &described, key)?;
             (Some(described), key)
         }
         None if key.is_none() && space != name => {
@@ -73,7 +73,7 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
         }
         None => (None, key),
     };
-    customer.switch_to(IAM)?;
+    api_client.switch_to(IAM)?;
     let files = ClientFiles::write(&Env::system(), files, name)?;
     let mut user = vec![
         ("UserName", name.as_str()),
@@ -86,7 +86,7 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
             ("Tags.member.2.Value", key.as_str()),
         ]);
     }
-    let created = customer.call_iam("CreateUser", &user).map_err(|error| {
+    let created = api_client.call_iam("CreateUser", &user).map_err(|error| {
         if !is_exception(&error, "EntityAlreadyExists") {
             return error;
         }
@@ -99,31 +99,31 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
         ("PolicyName", POLICY_NAME),
         ("PolicyDocument", policy.as_str()),
     ];
-    customer
+    api_client
         .call_iam("PutUserPolicy", &inline)
         .and_then(|_| {
             if let Some(space) = &described {
                 let key = key.as_deref().unwrap_or(DEFAULT_KEY);
-                if_available(space.check_client(&mut customer, name, key))?;
-                match space.set_key(&mut customer, key) {
+                if_available(space.check_client(&mut api_client, name, key))?;
+                match space.set_key(&mut api_client, key) {
                     // Until the space has a key, the tag has the same effect.
                     result if space.state.key_arn.is_none() => drop(if_available(result)?),
                     result => result?,
                 }
             }
-            upload(&mut customer, name, &files)
+            upload(&mut api_client, name, &files)
         })
-        .inspect_err(|_| remove_user(&mut customer, name))?;
+        .inspect_err(|_| remove_user(&mut api_client, name))?;
     let files = files.keep();
     Ok(output::print(&format!(
         "Enrolled {arn} in the space {space}.\n{files}"
     ))?)
 }
 
-pub(super) fn renew(Client { name, files, api }: &Client) -> Result<(), Failed> {
-    let mut customer = api.open()?;
-    customer.switch_to(IAM)?;
-    let listed = customer.call_iam("ListSigningCertificates", &[("UserName", name.as_str())])?;
+pub(super) fn renew(Client { name, files, api }: &Client) -> Result<(), BoxError> {
+    let mut api_client = api.open()?;
+    api_client.switch_to(IAM)?;
+    let listed = api_client.call_iam("ListSigningCertificates", &[("UserName", name.as_str())])?;
     let previous = elements(&listed, "CertificateId");
     let mut deletions = String::new();
     for (id, date) in previous.iter().zip(elements(&listed, "UploadDate")) {
@@ -136,7 +136,7 @@ pub(super) fn renew(Client { name, files, api }: &Client) -> Result<(), Failed> 
         .into());
     }
     let files = ClientFiles::write(&Env::system(), files, name)?;
-    upload(&mut customer, name, &files)?;
+    upload(&mut api_client, name, &files)?;
     output::print(&files.keep())?;
     if !previous.is_empty() {
         output::print(&format!(
@@ -147,7 +147,7 @@ pub(super) fn renew(Client { name, files, api }: &Client) -> Result<(), Failed> 
 }
 
 /// Objects outlive their client, so a namesake must not get them by accident.
-fn require_unused(Space { name, state }: &Space<'_>) -> Result<(), Failed> {
+fn require_unused(Space { name, state }: &Space<'_>) -> Result<(), BoxError> {
     let clients = &state.clients.0;
     // IAM refuses a name that is taken, with a better remedy.
     let is_taken = clients
@@ -166,7 +166,7 @@ fn require_unused(Space { name, state }: &Space<'_>) -> Result<(), Failed> {
 }
 
 /// Enrolling in a named space needs only IAM. It warns of each step that the server or the caller's policy lacks.
-fn if_available<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
+fn if_available<T>(result: Result<T, BoxError>) -> Result<Option<T>, BoxError> {
     match result {
         Err(error)
             if is_exception(&error, "AccessDenied") || is_exception(&error, "UnknownOperation") =>
@@ -182,31 +182,31 @@ fn if_available<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
 
 /// Goes to the Region of the only gateway, unless `key` or `--region` has chosen one.
 fn in_gateway_region<'n>(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     mut space: Space<'n>,
     key: Option<&str>,
-) -> Result<Space<'n>, Failed> {
+) -> Result<Space<'n>, BoxError> {
     if let (None, [region]) = (key, space.state.gateway_regions.0.as_slice())
-        && region.as_str() != customer.current_region().as_str()
+        && region.as_str() != api_client.current_region().as_str()
     {
-        customer.go_to(&format!("arn:aws:kmip:{}", region.as_str()))?;
-        space = Space::describe(customer, space.name)?;
+        api_client.go_to(&format!("arn:aws:kmip:{}", region.as_str()))?;
+        space = Space::describe(api_client, space.name)?;
     }
-    space.require_gateway(customer)?;
+    space.require_gateway(api_client)?;
     Ok(space)
 }
 
 /// Returns the ARN of the new client's key, or `None` for the default key.
 fn choose_key(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     space: &Space<'_>,
     wanted: Option<String>,
-) -> Result<Option<String>, Failed> {
+) -> Result<Option<String>, BoxError> {
     let mut keys = BTreeSet::new();
     for key in space.keys() {
         keys.insert(match key.contains(":key/") {
             true => key.to_owned(),
-            false => key_arn(customer, key)?,
+            false => key_arn(api_client, key)?,
         });
     }
     if keys.is_empty() && wanted.is_none() {
@@ -230,7 +230,7 @@ fn choose_key(
         }
         // Without a tag, the client can use the default key of any Region.
         (Some(key), None)
-            if is_untagged && key_arn(customer, DEFAULT_KEY).is_ok_and(|arn| arn == key) =>
+            if is_untagged && key_arn(api_client, DEFAULT_KEY).is_ok_and(|arn| arn == key) =>
         {
             Ok(None)
         }
@@ -238,7 +238,7 @@ fn choose_key(
     }
 }
 
-fn policy(user_arn: &str, space: &str, key: Option<&str>) -> Result<Value, Failed> {
+fn policy(user_arn: &str, space: &str, key: Option<&str>) -> Result<Value, BoxError> {
     let parts: Vec<&str> = user_arn.split(':').collect();
     let ["arn", partition, "iam", "", account, ..] = parts.as_slice() else {
         return Err("the endpoint did not return an IAM user; check its URL".into());
@@ -251,13 +251,13 @@ fn policy(user_arn: &str, space: &str, key: Option<&str>) -> Result<Value, Faile
     Ok(json!({ "Version": "2012-10-17", "Statement": statements }))
 }
 
-fn upload(customer: &mut Customer, name: &str, files: &ClientFiles) -> Result<(), Failed> {
+fn upload(api_client: &mut ApiClient, name: &str, files: &ClientFiles) -> Result<(), BoxError> {
     let parameters = [
         ("UserName", name),
         ("CertificateBody", files.certificate.as_str()),
     ];
-    customer.switch_to(IAM)?;
-    let output = customer.call_iam("UploadSigningCertificate", &parameters)?;
+    api_client.switch_to(IAM)?;
+    let output = api_client.call_iam("UploadSigningCertificate", &parameters)?;
     if elements(&output, "CertificateId").is_empty() {
         return Err("the endpoint did not return a certificate ID; check its URL".into());
     }
@@ -265,14 +265,14 @@ fn upload(customer: &mut Customer, name: &str, files: &ClientFiles) -> Result<()
 }
 
 /// Undoes an incomplete enrollment, so that the command can be repeated.
-fn remove_user(customer: &mut Customer, name: &str) {
-    let removed = customer.switch_to(IAM).and_then(|()| {
+fn remove_user(api_client: &mut ApiClient, name: &str) {
+    let removed = api_client.switch_to(IAM).and_then(|()| {
         // The policy may not exist. If it remains, DeleteUser fails.
-        let _ = customer.call_iam(
+        let _ = api_client.call_iam(
             "DeleteUserPolicy",
             &[("UserName", name), ("PolicyName", POLICY_NAME)],
         );
-        customer.call_iam("DeleteUser", &[("UserName", name)])
+        api_client.call_iam("DeleteUser", &[("UserName", name)])
     });
     if let Err(error) = removed {
         output::note(&format!(

@@ -20,7 +20,7 @@ use strongroom_workers::{Threads, processors};
 use tokio::runtime::Builder;
 use tracing::Level;
 
-use crate::{Failed, input, output, ports, server, supervision};
+use crate::{BoxError, input, output, ports, server, supervision};
 
 /// Each worker keeps idle connections to the server, whose socket limits their number.
 const WORKERS_MAX: usize = 4;
@@ -51,7 +51,7 @@ pub(super) struct Options {
     child: bool,
 }
 
-pub(super) fn run(options: &Options) -> Result<(), Failed> {
+pub(super) fn run(options: &Options) -> Result<(), BoxError> {
     let (Some(socket), Some(chain), Some(key)) =
         (&options.service, &options.certificate, &options.key)
     else {
@@ -88,7 +88,7 @@ async fn start(
     certificate: Certificate,
     listener: TcpListener,
     threads: &Threads,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let (signal, hangup) = (server::told_to_end()?, supervision::reload_requests()?);
     let stop = Box::pin(async {
         tokio::select! {

@@ -8,8 +8,8 @@ use strongroom_aws::kmip::{KEY_TAG, ObjectSummary};
 
 use super::objects;
 use super::space::{Space, decode, is_exception, key_arn, key_statement, parse_name};
-use crate::customer::{Api, Asked, Customer, IAM};
-use crate::{Failed, input, output};
+use crate::api_client::{Api, ApiClient, Asked, IAM};
+use crate::{BoxError, input, output};
 
 #[derive(clap::Args)]
 pub(super) struct Move {
@@ -29,49 +29,49 @@ pub(super) fn run(
         key,
         api,
     }: &Move,
-) -> Result<(), Failed> {
-    let customer = &mut api.open()?;
-    let key = key_arn(customer, key)?;
-    let space = Space::describe(customer, name)?;
+) -> Result<(), BoxError> {
+    let api_client = &mut api.open()?;
+    let key = key_arn(api_client, key)?;
+    let space = Space::describe(api_client, name)?;
     if space.state.object_keys.0.is_empty() {
-        space.require_gateway(customer)?;
+        space.require_gateway(api_client)?;
     }
     let mut former: BTreeSet<String> = space.keys().into_iter().map(str::to_owned).collect();
     former.extend(
-        list(customer, name)?
+        list(api_client, name)?
             .into_iter()
             .map(|object| object.key_arn.into_string()),
     );
     if former.is_empty() {
-        let region = customer.current_region();
+        let region = api_client.current_region();
         return Err(format!(
             "the space {name} has no clients or objects in {region}; see `strongroom kmip objects`"
         )
         .into());
     }
     let is_new = !former.remove(&key);
-    if let Err(error) = grant(customer, &space, &key) {
+    if let Err(error) = grant(api_client, &space, &key) {
         if is_new {
-            withdraw(customer, &space, &key);
+            withdraw(api_client, &space, &key);
         }
         return Err(error);
     }
-    space.set_key(customer, &key).inspect_err(|error| {
+    space.set_key(api_client, &key).inspect_err(|error| {
         // Another move came first. After any other error, the key may have been set.
         if is_new && is_exception(error, "IllegalOperation") {
-            withdraw(customer, &space, &key);
+            withdraw(api_client, &space, &key);
         }
     })?;
-    retag(customer, &space, &key)?;
-    let count = move_objects(customer, name, &key)?;
-    let current = Space::describe(customer, name)?;
+    retag(api_client, &space, &key)?;
+    let count = move_objects(api_client, name, &key)?;
+    let current = Space::describe(api_client, name)?;
     if current.keys().iter().any(|used| *used != key)
         || current.state.clients.0.len() > space.state.clients.0.len()
     {
         return Err("the space has changed during the move; run the command again".into());
     }
     for key in &former {
-        withdraw(customer, &space, key);
+        withdraw(api_client, &space, key);
     }
     Ok(output::print(&format!(
         "The space {name} uses only {key}. Objects moved: {count}.\n"
@@ -85,7 +85,7 @@ fn policy_name(key: &str) -> String {
     format!("kmip-{region}-{}", key.rsplit('/').next().unwrap_or(key))
 }
 
-fn grant(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Failed> {
+fn grant(api_client: &mut ApiClient, space: &Space<'_>, key: &str) -> Result<(), BoxError> {
     let policy = json!({ "Version": "2012-10-17", "Statement": [key_statement(key)] }).to_string();
     for client in &space.state.clients.0 {
         let user = client.user_name.as_str();
@@ -94,20 +94,20 @@ fn grant(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Fa
             ("PolicyName", &policy_name(key)),
             ("PolicyDocument", &policy),
         ];
-        customer.switch_to(IAM)?;
-        customer.call_iam("PutUserPolicy", &parameters)?;
-        space.check_client(customer, user, key)?;
+        api_client.switch_to(IAM)?;
+        api_client.call_iam("PutUserPolicy", &parameters)?;
+        space.check_client(api_client, user, key)?;
     }
     Ok(())
 }
 
-fn withdraw(customer: &mut Customer, space: &Space<'_>, key: &str) {
+fn withdraw(api_client: &mut ApiClient, space: &Space<'_>, key: &str) {
     for client in &space.state.clients.0 {
         let (user, policy) = (client.user_name.as_str(), policy_name(key));
         let parameters = [("UserName", user), ("PolicyName", &policy)];
-        let deleted = customer
+        let deleted = api_client
             .switch_to(IAM)
-            .and_then(|()| customer.call_iam("DeleteUserPolicy", &parameters));
+            .and_then(|()| api_client.call_iam("DeleteUserPolicy", &parameters));
         if let Err(error) = deleted
             && !is_exception(&error, "NoSuchEntity")
         {
@@ -120,8 +120,8 @@ fn withdraw(customer: &mut Customer, space: &Space<'_>, key: &str) {
 
 /// Points the clients' tags at `key`, because the replacement of a key treats such a tag as a use.
 /// A tag that is not an ARN in this Region stays: it may also select a key in other Regions.
-fn retag(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Failed> {
-    customer.switch_to(IAM)?;
+fn retag(api_client: &mut ApiClient, space: &Space<'_>, key: &str) -> Result<(), BoxError> {
+    api_client.switch_to(IAM)?;
     for client in &space.state.clients.0 {
         let is_arn = client
             .key_tag
@@ -135,21 +135,21 @@ fn retag(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Fa
             ("Tags.member.1.Key", KEY_TAG),
             ("Tags.member.1.Value", key),
         ];
-        customer.call_iam("TagUser", &parameters)?;
+        api_client.call_iam("TagUser", &parameters)?;
     }
     Ok(())
 }
 
 /// Returns the number of objects that it moved. One unusable key does not hold up the others.
-fn move_objects(customer: &mut Customer, space: &str, key: &str) -> Result<usize, Failed> {
+fn move_objects(api_client: &mut ApiClient, space: &str, key: &str) -> Result<usize, BoxError> {
     let (mut moved, mut failures) = (0, BTreeMap::new());
-    for object in list(customer, space)? {
+    for object in list(api_client, space)? {
         let former = object.key_arn.into_string();
         if former == key || failures.contains_key(&former) {
             continue;
         }
         let input = json!({ "Object": format!("{space}/{}", object.id.as_str()) });
-        match customer.call(&Asked::of("MoveObject"), &input) {
+        match api_client.call(&Asked::of("MoveObject"), &input) {
             Ok(_) => moved += 1,
             // Its 30 days have ended.
             Err(error) if is_exception(&error, "ItemNotFound") => {}
@@ -167,8 +167,8 @@ fn move_objects(customer: &mut Customer, space: &str, key: &str) -> Result<usize
     Err(message.into())
 }
 
-fn list(customer: &mut Customer, space: &str) -> Result<Vec<ObjectSummary>, Failed> {
-    objects::fetch(customer, Some(space))?
+fn list(api_client: &mut ApiClient, space: &str) -> Result<Vec<ObjectSummary>, BoxError> {
+    objects::fetch(api_client, Some(space))?
         .iter()
         .map(decode)
         .collect()

@@ -7,8 +7,8 @@ use strongroom_aws::kmip::ObjectSummary;
 use strongroom_aws::time::iso8601;
 
 use super::space::{KMIP, decode};
-use crate::Failed;
-use crate::customer::{Api, Asked, Customer};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::output::{self, Standard};
 use crate::table::table;
 
@@ -68,7 +68,7 @@ pub(super) struct Restore {
     unlock: Vec<String>,
 }
 
-pub(super) fn list(arguments: &List) -> Result<(), Failed> {
+pub(super) fn list(arguments: &List) -> Result<(), BoxError> {
     let objects = fetch(&mut arguments.api.open()?, arguments.space.as_deref())?;
     if arguments.json {
         writeln!(Standard, "{:#}", Value::from(objects))?;
@@ -77,9 +77,12 @@ pub(super) fn list(arguments: &List) -> Result<(), Failed> {
     print(&objects)
 }
 
-pub(super) fn fetch(customer: &mut Customer, space: Option<&str>) -> Result<Vec<Value>, Failed> {
-    customer.switch_to(KMIP)?;
-    customer.list_pages(
+pub(super) fn fetch(
+    api_client: &mut ApiClient,
+    space: Option<&str>,
+) -> Result<Vec<Value>, BoxError> {
+    api_client.switch_to(KMIP)?;
+    api_client.list_pages(
         &Asked::of("ListObjects"),
         "Objects",
         json!({ "Space": space }),
@@ -94,7 +97,7 @@ pub(super) fn restore(
         activate,
         unlock,
     }: &Restore,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let input = json!({
         "Object": object.reference(), "Name": name, "Activate": activate,
         "Unlock": (!unlock.is_empty()).then_some(unlock),
@@ -131,7 +134,7 @@ pub(super) fn restore(
     }
 }
 
-pub(super) fn rename(Rename { object, name }: &Rename) -> Result<(), Failed> {
+pub(super) fn rename(Rename { object, name }: &Rename) -> Result<(), BoxError> {
     let input = json!({ "Object": object.reference(), "Name": name });
     object.change("RenameObject", &input).map(drop)
 }
@@ -141,12 +144,12 @@ pub(super) fn revoke(
         object,
         compromised,
     }: &Revoke,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let input = json!({ "Object": object.reference(), "Compromised": compromised });
     object.change("RevokeObject", &input).map(drop)
 }
 
-pub(super) fn destroy(object: &Object) -> Result<(), Failed> {
+pub(super) fn destroy(object: &Object) -> Result<(), BoxError> {
     let input = json!({ "Object": object.reference() });
     object.change("DestroyObject", &input).map(drop)
 }
@@ -157,17 +160,17 @@ impl Object {
     }
 
     /// Prints and returns the changed object.
-    fn change(&self, operation: &'static str, input: &Value) -> Result<ObjectSummary, Failed> {
-        let mut customer = self.api.open()?;
-        customer.switch_to(KMIP)?;
-        let response = customer.call(&Asked::of(operation), input)?;
+    fn change(&self, operation: &'static str, input: &Value) -> Result<ObjectSummary, BoxError> {
+        let mut api_client = self.api.open()?;
+        api_client.switch_to(KMIP)?;
+        let response = api_client.call(&Asked::of(operation), input)?;
         let object = response.get("Object").unwrap_or(&Value::Null);
         print(std::slice::from_ref(object))?;
         decode(object)
     }
 }
 
-fn print(objects: &[Value]) -> Result<(), Failed> {
+fn print(objects: &[Value]) -> Result<(), BoxError> {
     let mut rows = objects.iter().map(row).collect::<Result<Vec<_>, _>>()?;
     rows.sort();
     let titles = [
@@ -182,7 +185,7 @@ fn print(objects: &[Value]) -> Result<(), Failed> {
     Ok(())
 }
 
-fn row(object: &Value) -> Result<[String; 6], Failed> {
+fn row(object: &Value) -> Result<[String; 6], BoxError> {
     let object: ObjectSummary = decode(object)?;
     let names: Vec<&str> = object.names.0.iter().map(|name| name.as_str()).collect();
     Ok([

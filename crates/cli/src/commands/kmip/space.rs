@@ -9,9 +9,9 @@ use strongroom_aws::kmip::{
 use strongroom_aws::shape::{self, Shape};
 use strongroom_http_client::Service;
 
-use crate::customer::{Asked, Customer};
+use crate::api_client::{ApiClient, Asked};
 use crate::table::printable;
-use crate::{Failed, input};
+use crate::{BoxError, input};
 
 pub(super) const KMIP: Service = Service {
     signing_name: SIGNING_NAME,
@@ -27,13 +27,17 @@ pub(super) struct Space<'n> {
 }
 
 impl<'n> Space<'n> {
-    pub(super) fn describe(customer: &mut Customer, name: &'n str) -> Result<Self, Failed> {
-        let state = decode(&call(customer, "DescribeSpace", &json!({ "Space": name }))?)?;
+    pub(super) fn describe(api_client: &mut ApiClient, name: &'n str) -> Result<Self, BoxError> {
+        let state = decode(&call(
+            api_client,
+            "DescribeSpace",
+            &json!({ "Space": name }),
+        )?)?;
         Ok(Self { name, state })
     }
 
     /// Fails if the server knows of gateways, but of none for the Region of the calls.
-    pub(super) fn require_gateway(&self, customer: &Customer) -> Result<(), Failed> {
+    pub(super) fn require_gateway(&self, api_client: &ApiClient) -> Result<(), BoxError> {
         let served: Vec<&str> = self
             .state
             .gateway_regions
@@ -41,7 +45,7 @@ impl<'n> Space<'n> {
             .iter()
             .map(Text::as_str)
             .collect();
-        let region = customer.current_region().as_str();
+        let region = api_client.current_region().as_str();
         if served.is_empty() || served.contains(&region) {
             return Ok(());
         }
@@ -70,12 +74,12 @@ impl<'n> Space<'n> {
     /// Fails unless KMS lets `client` store and read objects under `key`.
     pub(super) fn check_client(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         client: &str,
         key: &str,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         let input = json!({ "Space": self.name, "UserName": client, "KeyId": key });
-        let output = call(customer, "CheckClient", &input)?;
+        let output = call(api_client, "CheckClient", &input)?;
         let Some(obstacle) = output.get("Obstacle").and_then(Value::as_str) else {
             return Ok(());
         };
@@ -90,22 +94,22 @@ impl<'n> Space<'n> {
     }
 
     /// Makes `key` the key of all new objects.
-    pub(super) fn set_key(&self, customer: &mut Customer, key: &str) -> Result<(), Failed> {
+    pub(super) fn set_key(&self, api_client: &mut ApiClient, key: &str) -> Result<(), BoxError> {
         let previous = self.state.key_arn.as_ref().map(Text::as_str);
         if previous != Some(key) {
             let input = json!({ "Space": self.name, "KeyId": key, "PreviousKeyArn": previous });
-            call(customer, "UpdateSpace", &input)?;
+            call(api_client, "UpdateSpace", &input)?;
         }
         Ok(())
     }
 }
 
 /// Resolves an alias, because a policy needs an ARN.
-pub(super) fn key_arn(customer: &mut Customer, key: &str) -> Result<String, Failed> {
-    customer.go_to(key)?;
+pub(super) fn key_arn(api_client: &mut ApiClient, key: &str) -> Result<String, BoxError> {
+    api_client.go_to(key)?;
     // Unlike a call, this fails without an endpoint instead of contacting AWS.
-    customer.switch_to(Service::KMS)?;
-    let output = customer.call(&Asked::about("DescribeKey", key), &json!({ "KeyId": key }))?;
+    api_client.switch_to(Service::KMS)?;
+    let output = api_client.call(&Asked::about("DescribeKey", key), &json!({ "KeyId": key }))?;
     let field = |name: &str| output.get("KeyMetadata")?.get(name)?.as_str();
     match (field("Arn"), field("KeySpec"), field("KeyState")) {
         (Some(arn), Some("SYMMETRIC_DEFAULT"), Some("Enabled")) => Ok(arn.to_owned()),
@@ -140,13 +144,13 @@ pub(super) fn parse_name(text: &str) -> Result<String, &'static str> {
     Ok(name)
 }
 
-pub(super) fn decode<S: Shape>(output: &Value) -> Result<S, Failed> {
+pub(super) fn decode<S: Shape>(output: &Value) -> Result<S, BoxError> {
     shape::decode(output.to_string().as_bytes())
         .map_err(|_| "the endpoint did not return a response of KMIP; check its URL".into())
 }
 
 /// Returns whether the error of a call is the exception `name`.
-pub(super) fn is_exception(error: &Failed, name: &str) -> bool {
+pub(super) fn is_exception(error: &BoxError, name: &str) -> bool {
     error.to_string().starts_with(name)
 }
 
@@ -154,7 +158,11 @@ fn kms_actions() -> [String; 3] {
     KMS_OPERATIONS.map(|operation| format!("kms:{operation}"))
 }
 
-fn call(customer: &mut Customer, operation: &'static str, input: &Value) -> Result<Value, Failed> {
-    customer.switch_to(KMIP)?;
-    customer.call(&Asked::of(operation), input)
+fn call(
+    api_client: &mut ApiClient,
+    operation: &'static str,
+    input: &Value,
+) -> Result<Value, BoxError> {
+    api_client.switch_to(KMIP)?;
+    api_client.call(&Asked::of(operation), input)
 }

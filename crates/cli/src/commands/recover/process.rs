@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use super::SECRET_VARIABLE;
 use crate::operator::Server;
 use crate::owner::Owner;
-use crate::{Failed, files, package, server};
+use crate::{BoxError, files, package, server};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How many polls in a row a server that is no child may leave unanswered: half a minute.
@@ -29,7 +29,7 @@ pub(super) struct Process {
 
 impl Process {
     /// Starts the server of the file `config`, unless it runs already.
-    pub(super) fn start(server: &Server, config: &Path, owner: Owner) -> Result<Self, Failed> {
+    pub(super) fn start(server: &Server, config: &Path, owner: Owner) -> Result<Self, BoxError> {
         // sd_booted(3) tests this folder.
         if package::has_unit_for(config)
             && geteuid().is_root()
@@ -51,7 +51,7 @@ impl Process {
     }
 
     /// Starts the server of the file `config` as a child.
-    pub(super) fn spawn(config: &Path, owner: Owner) -> Result<Self, Failed> {
+    pub(super) fn spawn(config: &Path, owner: Owner) -> Result<Self, BoxError> {
         let (log, mut command) = (
             tempfile::tempfile()?,
             Command::new(std::env::current_exe()?),
@@ -87,7 +87,7 @@ impl Process {
         &mut self,
         server: &Server,
         mut is_reached: impl FnMut(&StatusAnswer) -> bool,
-    ) -> Result<StatusAnswer, Failed> {
+    ) -> Result<StatusAnswer, BoxError> {
         server::block_on(async {
             let mut silent_polls = 0;
             loop {
@@ -103,7 +103,7 @@ impl Process {
         })
     }
 
-    fn check_running(&mut self) -> Result<(), Failed> {
+    fn check_running(&mut self) -> Result<(), BoxError> {
         let Some((child, log, _)) = &mut self.child else {
             return Ok(());
         };

@@ -20,7 +20,7 @@ use crate::commands::restore::{
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::table::printable;
-use crate::{Failed, config, files, object_backup};
+use crate::{BoxError, config, files, object_backup};
 
 const UNSHARED_REMEDY: &str = "if the cluster still runs, start all nodes, and follow `strongroom \
                                status`; otherwise copy any separate backup folders of its nodes into \
@@ -45,7 +45,7 @@ impl<'s> Source<'s> {
         server: &Server,
         path: Option<&'s Path>,
         point: &'s JournalPoint,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         let place = match path {
             Some(file) if !file.is_dir() && !point.is_given() => {
                 match find_scheduled(server, file)? {
@@ -85,7 +85,7 @@ impl<'s> Source<'s> {
         out: &mut Findings,
         draft: &FolderDraft,
         accepts_risk: bool,
-    ) -> Result<(Summary, Verdict), Failed> {
+    ) -> Result<(Summary, Verdict), BoxError> {
         let (start, mut doubts) = (Env::system().clock.now(), vec![Doubt::NoJournal]);
         let mut is_at_end = true;
         let summary = match self.place {
@@ -143,7 +143,7 @@ fn from_target(
     point: &JournalPoint,
     draft: &FolderDraft,
     (doubts, is_at_end): (&mut Vec<Doubt>, &mut bool),
-) -> Result<Summary, Failed> {
+) -> Result<Summary, BoxError> {
     out.add("target", target)?;
     let restored = match point.is_given() {
         true => Some(point.fill(target, draft, false)?),
@@ -182,7 +182,7 @@ fn from_backup(
     name: &str,
     source: impl Read,
     draft: &FolderDraft,
-) -> Result<Summary, Failed> {
+) -> Result<Summary, BoxError> {
     let name = printable(name);
     let summary = backup::fill(&Env::system(), BufReader::new(source), draft)
         .map_err(|error| format!("{name}: {error}"))?;

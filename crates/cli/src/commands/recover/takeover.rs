@@ -20,7 +20,7 @@ use crate::findings::Findings;
 use crate::operator::Server;
 use crate::output::{self, Standard};
 use crate::table::printable;
-use crate::{Failed, admin_env};
+use crate::{BoxError, admin_env};
 
 /// How long the first backup of the new history is waited for.
 const BACKUP_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -37,7 +37,7 @@ pub(super) fn run(
     arguments: &Arguments,
     process: &mut Process,
     Restored { secrets, doubts }: &mut Restored,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let server = &arguments.server;
     open_on_hold(server, process, secrets)?;
     admin_env::point_at(server);
@@ -56,7 +56,7 @@ pub(super) fn open_on_hold(
     server: &Server,
     process: &mut Process,
     secrets: &[Secret<Vec<u8>>],
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     if unseal(server, process, secrets)?.state == "unanchored" {
         let origin =
             Origin::read(&server.data()?)?.ok_or("the data folder does not name its backup")?;
@@ -71,7 +71,7 @@ fn unseal(
     server: &Server,
     process: &mut Process,
     secrets: &[Secret<Vec<u8>>],
-) -> Result<StatusAnswer, Failed> {
+) -> Result<StatusAnswer, BoxError> {
     let has_settled =
         |status: &StatusAnswer| !matches!(status.state.as_str(), "restarting" | "opening");
     let (mut status, mut refusal) = (process.wait_for(server, has_settled)?, None);
@@ -95,7 +95,7 @@ fn end_hold(
     out: &mut Findings,
     arguments: &Arguments,
     doubts: &mut Vec<String>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let (server, keep) = (&arguments.server, arguments.keep);
     let (work, listed) = resume::ask(server, keep, true, None)?;
     if work.is_none() || listed.needs_settling {
@@ -153,7 +153,11 @@ fn end_hold(
 }
 
 /// Waits until the new history has a backup or a failure, and prints the health conditions.
-fn report_health(out: &mut Findings, server: &Server, process: &mut Process) -> Result<(), Failed> {
+fn report_health(
+    out: &mut Findings,
+    server: &Server,
+    process: &mut Process,
+) -> Result<(), BoxError> {
     let clock = Env::system().clock;
     let start = clock.monotonic();
     let status = process.wait_for(server, |status| {

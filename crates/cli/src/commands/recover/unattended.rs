@@ -18,11 +18,11 @@ use crate::findings::Findings;
 use crate::operator::Server;
 use crate::owner::Owner;
 use crate::secret_source::Source;
-use crate::{Failed, output, server};
+use crate::{BoxError, output, server};
 
 /// Returns whether the data folder of the configuration at `path` was recovered. That needs an empty
 /// folder and a journal in the target, or an interrupted recovery.
-pub(crate) fn run(path: &Path, config: &Config, secret_file: &Path) -> Result<bool, Failed> {
+pub(crate) fn run(path: &Path, config: &Config, secret_file: &Path) -> Result<bool, BoxError> {
     // A node gets its data from the others.
     if config.cluster.is_some() {
         return Ok(false);
@@ -52,7 +52,7 @@ pub(crate) fn run(path: &Path, config: &Config, secret_file: &Path) -> Result<bo
     Ok(true)
 }
 
-fn is_due(config: &Config) -> Result<bool, Failed> {
+fn is_due(config: &Config) -> Result<bool, BoxError> {
     if !FolderDraft::can_begin(&config.data)? {
         let has = |file| config.data.join(file).try_exists();
         return Ok(has(PROGRESS_FILE)? && has(hold::MARKER_FILE)?);
@@ -65,7 +65,7 @@ fn is_due(config: &Config) -> Result<bool, Failed> {
     Ok(contents::has_journal(&*target).unwrap_or(false))
 }
 
-fn recover(path: &Path, config: &Config, secret_file: &Path) -> Result<(), Failed> {
+fn recover(path: &Path, config: &Config, secret_file: &Path) -> Result<(), BoxError> {
     let arguments = Arguments {
         source: None,
         point: JournalPoint::default(),
@@ -94,7 +94,7 @@ fn recover(path: &Path, config: &Config, secret_file: &Path) -> Result<(), Faile
 }
 
 /// Backups omit the encrypted secret.
-fn encrypt_secret_again(config: &Config, secret_file: &Path) -> Result<(), Failed> {
+fn encrypt_secret_again(config: &Config, secret_file: &Path) -> Result<(), BoxError> {
     if let Some(Source::Kms(kms)) = config.unseal_sources()?.secret {
         let (program, data) = (config.key_program(), &config.data);
         server::block_on(encrypt_secret::encrypt(

@@ -10,7 +10,7 @@ use strongroom_base::Env;
 use strongroom_core::restriction::Activity;
 use strongroom_health::Condition;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::commands::restore::{doubt_if_ahead, doubt_if_old};
 use crate::config::{self, Config};
 use crate::findings::Findings;
@@ -116,7 +116,7 @@ impl Verdict {
     }
 
     /// Fails if keys may be missing.
-    pub(crate) fn check(&self, out: &mut Findings) -> Result<(), Failed> {
+    pub(crate) fn check(&self, out: &mut Findings) -> Result<(), BoxError> {
         super::report::set_doubts(out, &self.doubts());
         if self.faults.is_empty() {
             return Ok(());

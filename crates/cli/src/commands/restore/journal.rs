@@ -15,7 +15,7 @@ use strongroom_store::{FolderDraft, Kind};
 
 use crate::operator::Server;
 use crate::owner::Owner;
-use crate::{Failed, config, data_folder, output};
+use crate::{BoxError, config, data_folder, output};
 
 /// A server writes a journal file every minute, so an older end needs an explanation.
 const END_AGE_MAX: Duration = Duration::from_mins(5);
@@ -45,7 +45,7 @@ impl JournalPoint {
         server: &Server,
         folder: Option<&Path>,
         data: &Path,
-    ) -> Result<Summary, Failed> {
+    ) -> Result<Summary, BoxError> {
         Ok(self.restore_as(server, folder, data, false)?.summary)
     }
 
@@ -55,7 +55,7 @@ impl JournalPoint {
         folder: Option<&Path>,
         data: &Path,
         is_standby: bool,
-    ) -> Result<Restored, Failed> {
+    ) -> Result<Restored, BoxError> {
         let target = target(server, folder, &Env::system())?;
         Owner::of_new(data).run(|| {
             let explain = |error| data_folder::explain(data, &error);
@@ -79,7 +79,7 @@ impl JournalPoint {
         target: &Arc<dyn Target>,
         draft: &FolderDraft,
         is_standby: bool,
-    ) -> Result<Restored, Failed> {
+    ) -> Result<Restored, BoxError> {
         Ok(self.fill_if_any(target, draft, is_standby)?.ok_or_else(|| {
             format!(
                 "{target} has no journal, or none of its newest history\n  name the folder that \
@@ -94,7 +94,7 @@ impl JournalPoint {
         target: &Arc<dyn Target>,
         draft: &FolderDraft,
         is_standby: bool,
-    ) -> Result<Option<Restored>, Failed> {
+    ) -> Result<Option<Restored>, BoxError> {
         let env = Env::system();
         let request = Request {
             target: Arc::clone(target),
@@ -163,7 +163,7 @@ pub(crate) fn ask_target<T: Send + 'static>(
 pub(crate) type Scheduled = (Arc<dyn Target>, Name);
 
 /// Looks for a backup called `file` in the configured target, unless there is such a file here.
-pub(crate) fn find_scheduled(server: &Server, file: &Path) -> Result<Option<Scheduled>, Failed> {
+pub(crate) fn find_scheduled(server: &Server, file: &Path) -> Result<Option<Scheduled>, BoxError> {
     let name = file
         .to_str()
         .filter(|name| name.starts_with("strongroom-") && !file.exists());
@@ -183,7 +183,7 @@ pub(crate) fn target(
     server: &Server,
     folder: Option<&Path>,
     env: &Env,
-) -> Result<Arc<dyn Target>, Failed> {
+) -> Result<Arc<dyn Target>, BoxError> {
     if let Some(folder) = folder {
         return match folder.metadata() {
             Ok(found) if found.is_dir() => Ok(Arc::new(FolderTarget::new(folder.to_owned()))),

@@ -17,10 +17,10 @@ use crate::object_backup::copies::Found;
 use crate::operator::quoted;
 use crate::output::Standard;
 use crate::owner::Owner;
-use crate::{Failed, object_backup, terminal};
+use crate::{BoxError, object_backup, terminal};
 
 /// Restores the named copy, or else the newest, into `folder`.
-pub(super) fn restore(arguments: &Arguments, folder: &Path) -> Result<(), Failed> {
+pub(super) fn restore(arguments: &Arguments, folder: &Path) -> Result<(), BoxError> {
     let (server, secret_file) = (&arguments.server, arguments.secret_file.as_deref());
     crate::server::forbid_dumps()?;
     terminal::check_secret_file(secret_file)?;

@@ -14,7 +14,7 @@ use super::location::{Backend, Location};
 use crate::operator::{Server, unexpected};
 use crate::output::Standard;
 use crate::table::{printable, table};
-use crate::{Failed, server};
+use crate::{BoxError, server};
 
 #[derive(clap::Args)]
 pub(super) struct Targets {
@@ -58,7 +58,7 @@ enum State {
     Unbound(String),
 }
 
-pub(super) fn list(List { targets, json }: &List) -> Result<(), Failed> {
+pub(super) fn list(List { targets, json }: &List) -> Result<(), BoxError> {
     targets.location.proxy.apply()?;
     let bindings = match targets.location.backend(&Env::system())? {
         Backend::Folder(path) => {
@@ -111,7 +111,7 @@ pub(super) fn list(List { targets, json }: &List) -> Result<(), Failed> {
     Ok(())
 }
 
-pub(super) fn adopt(arguments: &Adopt) -> Result<(), Failed> {
+pub(super) fn adopt(arguments: &Adopt) -> Result<(), BoxError> {
     let Targets { location, server } = &arguments.targets;
     location.proxy.apply()?;
     let name = input::trim(&arguments.bucket);
@@ -171,7 +171,7 @@ pub(super) fn adopt(arguments: &Adopt) -> Result<(), Failed> {
     Ok(writeln!(Standard, "{message}")?)
 }
 
-pub(super) fn forget_store(server: &Server) -> Result<(), Failed> {
+pub(super) fn forget_store(server: &Server) -> Result<(), BoxError> {
     server.ask(request::ForgetObjectStore {})?;
     Ok(writeln!(
         Standard,
@@ -180,7 +180,7 @@ pub(super) fn forget_store(server: &Server) -> Result<(), Failed> {
 }
 
 /// Binds a remote store's bucket to the bucket that the server already has.
-fn bind(location: &Location, name: &str, binding: Binding) -> Result<(), Failed> {
+fn bind(location: &Location, name: &str, binding: Binding) -> Result<(), BoxError> {
     let Backend::Remote(remote, _) = location.backend(&Env::system())? else {
         return Err(unexpected());
     };
@@ -196,11 +196,11 @@ fn bind(location: &Location, name: &str, binding: Binding) -> Result<(), Failed>
     )?)
 }
 
-fn in_folder(path: &std::path::Path) -> Result<Vec<(String, Binding)>, Failed> {
+fn in_folder(path: &std::path::Path) -> Result<Vec<(String, Binding)>, BoxError> {
     folder::bindings(path).map_err(|error| format!("{}: {error}", path.display()).into())
 }
 
-fn state(server: &Server, name: &str, binding: Option<&Binding>) -> Result<State, Failed> {
+fn state(server: &Server, name: &str, binding: Option<&Binding>) -> Result<State, BoxError> {
     let name = name.to_owned();
     let BucketId { id } = server.ask(request::GetBucketId { name })?;
     Ok(match (id, binding) {

@@ -9,7 +9,7 @@ use landlock::{
 };
 use strongroom_store::{folder_of, make_folder};
 
-use crate::Failed;
+use crate::BoxError;
 
 /// The unit sets a variable, because a drop-in replaces all of its options.
 const VARIABLE: &str = "STRONGROOM_GATEWAY_CONFINE";
@@ -22,7 +22,7 @@ const SYSTEM_FOLDERS: [&str; 9] = [
 pub(super) fn apply<'p>(
     objects: Option<&Path>,
     files: impl Iterator<Item = &'p PathBuf>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     match env::var_os(VARIABLE).unwrap_or_default().to_str() {
         Some("1") => {}
         Some("" | "0") => return Ok(()),

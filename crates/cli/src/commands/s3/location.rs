@@ -9,7 +9,7 @@ use strongroom_s3_gateway::store::remote::{Remote, RemoteOptions};
 
 use crate::forward_proxy::ProxyArguments;
 use crate::secret_source::credentials;
-use crate::{Failed, input};
+use crate::{BoxError, input};
 
 #[derive(clap::Args)]
 pub(super) struct Location {
@@ -58,7 +58,7 @@ impl Location {
         format!("{scheme}://{host}:{port}{path}")
     }
 
-    pub(super) fn backend(&self, env: &Env) -> Result<Backend<'_>, Failed> {
+    pub(super) fn backend(&self, env: &Env) -> Result<Backend<'_>, BoxError> {
         match (&self.folder, &self.store, &self.store_credentials) {
             (Some(folder), None, _) => Ok(Backend::Folder(folder)),
             (None, Some(endpoint), Some(file)) => {
@@ -78,6 +78,6 @@ impl Location {
     }
 }
 
-pub(super) fn read_credentials(file: &Path) -> Result<Credentials, Failed> {
+pub(super) fn read_credentials(file: &Path) -> Result<Credentials, BoxError> {
     Ok(credentials::read(file, "the --store-credentials file")?)
 }

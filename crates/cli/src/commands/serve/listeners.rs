@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::config::Config;
 
 /// The listeners that use `[tls]`. The others have TLS of their own, or carry no secrets.
@@ -14,7 +14,7 @@ const SHARING_TLS: [&str; 4] = [
 ];
 
 /// Fails if other machines could reach a listener that needs TLS and has none.
-pub(super) fn check_encrypted(config: &Config) -> Result<(), Failed> {
+pub(super) fn check_encrypted(config: &Config) -> Result<(), BoxError> {
     if config.tls.is_some() || config.allow_plain_http {
         return Ok(());
     }
@@ -33,7 +33,7 @@ pub(super) fn check_encrypted(config: &Config) -> Result<(), Failed> {
 }
 
 /// Fails if two settings name the same port, which the kernel would report as a port in use.
-pub(super) fn check_distinct(config: &Config) -> Result<(), Failed> {
+pub(super) fn check_distinct(config: &Config) -> Result<(), BoxError> {
     let mut earlier: Vec<(&str, SocketAddr)> = Vec::new();
     for (name, address) in addresses(config) {
         if let Some((other, _)) = earlier.iter().find(|(_, other)| overlap(*other, address)) {

@@ -29,7 +29,7 @@ use crate::secret_source::Sources;
 use crate::server::{self, Listen};
 use crate::xks_proxy::{self, XksProxy};
 use crate::{
-    Failed, console, data_folder, disk_listener, input, pki_listeners, retention,
+    BoxError, console, data_folder, disk_listener, input, pki_listeners, retention,
     rotation_functions, tokens, webhooks, xks_endpoints,
 };
 
@@ -48,7 +48,7 @@ pub(crate) struct Loaded {
     pub(super) heartbeat: Option<Heartbeat>,
 }
 
-pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
+pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, BoxError> {
     data_folder::refuse_zeroized(&config.data)?;
     listeners::check_distinct(config)?;
     listeners::check_encrypted(config)?;
@@ -111,7 +111,7 @@ pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
 }
 
 /// Only a bucket can be unable to hold a journal.
-fn require_journal_in_folder(config: &Config, settings: &Settings) -> Result<(), Failed> {
+fn require_journal_in_folder(config: &Config, settings: &Settings) -> Result<(), BoxError> {
     let has_folder = config.backup.iter().any(|table| table.folder.is_some());
     if has_folder && settings.journal.is_none() && !config.health.accepts(Condition::NoJournal) {
         return Err(
@@ -128,7 +128,7 @@ fn listen(
     config: &Config,
     certificate: Option<&Arc<Certificate>>,
     xks_proxy: Option<XksProxy>,
-) -> Result<Listen, Failed> {
+) -> Result<Listen, BoxError> {
     let services = config.service.iter();
     Ok(Listen {
         address: config.listen,
@@ -153,7 +153,7 @@ fn listen(
     })
 }
 
-fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
+fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, BoxError> {
     let quotas = config.quotas.as_ref().map(quotas::Written::validate);
     let services = config.service.iter();
     Ok(Settings {
@@ -192,7 +192,7 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
     })
 }
 
-fn status_accounts(config: &Config) -> Result<Arc<[AccountId]>, Failed> {
+fn status_accounts(config: &Config) -> Result<Arc<[AccountId]>, BoxError> {
     let listed = config
         .console
         .iter()
@@ -201,7 +201,7 @@ fn status_accounts(config: &Config) -> Result<Arc<[AccountId]>, Failed> {
     accounts.map_err(|reason| format!("[console] status_accounts: {reason}").into())
 }
 
-fn standby_metrics(config: &Config) -> Result<Arc<[Endpoint]>, Failed> {
+fn standby_metrics(config: &Config) -> Result<Arc<[Endpoint]>, BoxError> {
     let tables = config.console.iter();
     let mut endpoints = Vec::new();
     for url in tables.flat_map(|table| &table.standby_metrics) {

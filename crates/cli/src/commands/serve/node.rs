@@ -17,13 +17,13 @@ use strongroom_store_etcd::Etcd;
 use crate::config::Config;
 use crate::joining::credential::Credential;
 use crate::joining::{self, JoinPort};
-use crate::{Failed, cluster, data_folder, ports, supervision};
+use crate::{BoxError, cluster, data_folder, ports, supervision};
 
 /// The longest file whose content is compared between nodes.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// With `[cluster.join]`, opens the join port, and fills an empty data folder from an invitation.
-pub(super) async fn join(config: &Config) -> Result<Option<JoinPort>, Failed> {
+pub(super) async fn join(config: &Config) -> Result<Option<JoinPort>, BoxError> {
     let (Some(cluster), Some(table)) = (&config.cluster, join_table(config)) else {
         return Ok(None);
     };
@@ -56,7 +56,7 @@ fn join_table(config: &Config) -> Option<&cluster::JoinTable> {
 }
 
 /// Returns how the server takes part in its cluster, or `None` for a single server.
-pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
+pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, BoxError> {
     let Some(file) = node_file(config)? else {
         return Ok(None);
     };
@@ -85,7 +85,7 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
 }
 
 /// Checks what [`join`] reads, and returns whether it would wait for an invitation.
-pub(crate) fn will_join(config: &Config) -> Result<bool, Failed> {
+pub(crate) fn will_join(config: &Config) -> Result<bool, BoxError> {
     let Some(table) = join_table(config) else {
         return Ok(false);
     };
@@ -94,7 +94,7 @@ pub(crate) fn will_join(config: &Config) -> Result<bool, Failed> {
 }
 
 /// Checks the files that [`options`] reads. etcd is not contacted.
-pub(crate) fn check(config: &Config) -> Result<(), Failed> {
+pub(crate) fn check(config: &Config) -> Result<(), BoxError> {
     if let Some(file) = node_file(config)? {
         cluster::required(config.cluster.as_ref())?.connect_to(&file, &config.data)?;
     }
@@ -103,7 +103,7 @@ pub(crate) fn check(config: &Config) -> Result<(), Failed> {
 
 /// The folder and the configuration must agree, so that a node never serves its copy alone by
 /// mistake.
-fn node_file(config: &Config) -> Result<Option<NodeFile>, Failed> {
+fn node_file(config: &Config) -> Result<Option<NodeFile>, BoxError> {
     let read = NodeFile::read(&config.data);
     if config.cluster.is_none() && matches!(read, Ok(None)) {
         return Ok(None);

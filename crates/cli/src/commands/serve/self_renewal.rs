@@ -10,7 +10,7 @@ use tokio::signal::unix::Signal;
 
 use crate::local_ca::CA_KEY_FILE;
 use crate::local_ca::installed::Installed;
-use crate::{Failed, ownership};
+use crate::{BoxError, ownership};
 
 const INTERVAL: Duration = Duration::from_secs(60 * 60);
 
@@ -26,7 +26,7 @@ pub(super) async fn watch(chain: PathBuf, key: PathBuf, mut reload: Signal) {
     }
 }
 
-fn renew_if_due(chain: &Path, key: &Path) -> Result<(), Failed> {
+fn renew_if_due(chain: &Path, key: &Path) -> Result<(), BoxError> {
     let (env, ca_key) = (Env::system(), chain.with_file_name(CA_KEY_FILE));
     if ca_key.is_file()
         && ownership::check_access(&ca_key, Access::READ_OK).is_ok()

@@ -14,7 +14,7 @@ use strongroom_server::server::tls_review::CA_FILE;
 use super::arguments::Arguments;
 use super::plan::{CHAIN_FILE, KEY_FILE, Plan};
 use super::staging::{Access, Staging};
-use crate::Failed;
+use crate::BoxError;
 use crate::local_ca::{Authority, CA_KEY_FILE, generate_key, pem};
 
 /// Drafts the TLS files. Returns whether clients need the CA file.
@@ -23,7 +23,7 @@ pub(super) fn draft(
     plan: &Plan,
     staging: &Staging,
     env: &Env,
-) -> Result<bool, Failed> {
+) -> Result<bool, BoxError> {
     let now = env.clock.now().since(UnixMillis(0));
     let (Some(chain_file), Some(key_file)) = (&arguments.certificate, &arguments.key) else {
         create(&arguments.names, plan, staging, env)?;
@@ -50,7 +50,7 @@ pub(super) fn draft(
 
     let (folder, owner) = (&plan.layout.folder, plan.layout.owner);
     // A file that is already in its place stays, if the server can read it.
-    let copy = |source: &Path, name: &str, text: &str, access: Access| -> Result<(), Failed> {
+    let copy = |source: &Path, name: &str, text: &str, access: Access| -> Result<(), BoxError> {
         let target = folder.join(name);
         if !is_same_file(source, &target) {
             return staging.write(name, text, access);
@@ -72,7 +72,7 @@ pub(super) fn draft(
 }
 
 /// Creates a CA, so that clients keep trusting the server when its certificate is renewed.
-fn create(names: &[String], plan: &Plan, staging: &Staging, env: &Env) -> Result<(), Failed> {
+fn create(names: &[String], plan: &Plan, staging: &Staging, env: &Env) -> Result<(), BoxError> {
     let mut names = names.to_vec();
     let address = Some(plan.listen.ip()).filter(|ip| !ip.is_unspecified());
     let local = ["localhost".to_owned(), "127.0.0.1".to_owned()];

@@ -14,7 +14,7 @@ use crate::backup_schedule::normalize;
 use crate::delivery::read_secret;
 use crate::owner::Owner;
 use crate::webhooks::{receiver, template_for};
-use crate::{Failed, config, documents, operator, ports};
+use crate::{BoxError, config, documents, operator, ports};
 
 pub(super) const PACKAGE_FOLDER: &str = "/etc/strongroom";
 /// The packaged configuration, after setup has written its own.
@@ -70,7 +70,7 @@ pub(super) struct Webhook {
 
 impl Layout {
     /// Fails if `folder` or its data folder already belongs to a server.
-    pub(super) fn find(folder: PathBuf) -> Result<Self, Failed> {
+    pub(super) fn find(folder: PathBuf) -> Result<Self, BoxError> {
         let file = folder.join(CONFIG_FILE);
         let is_packaged = has_packaged_settings(&file);
         if !is_packaged && exists(&file) {
@@ -123,7 +123,7 @@ impl Layout {
         folders.is_some_and(|(backups, data)| strongroom_backup::shares_disk(&backups, &data))
     }
 
-    fn check_backups(&self, backups: &Path) -> Result<(), Failed> {
+    fn check_backups(&self, backups: &Path) -> Result<(), BoxError> {
         let normal = normalize(backups)?;
         if normal.starts_with(normalize(&self.data)?) {
             return Err("--backup-folder is inside the data folder; choose another".into());
@@ -145,7 +145,7 @@ impl Layout {
 
 impl Plan {
     /// Fills in the defaults, and checks that the addresses are free.
-    pub(super) fn new(arguments: &Arguments, layout: Layout) -> Result<Self, Failed> {
+    pub(super) fn new(arguments: &Arguments, layout: Layout) -> Result<Self, BoxError> {
         let name = arguments.names.first();
         let name = name.ok_or("pass --name HOST, the host name or IP address that clients use")?;
         let [listen, console, metrics] = addresses(arguments)?;
@@ -210,7 +210,7 @@ pub(super) fn exists(path: &Path) -> bool {
 }
 
 /// Returns an absolute path that can be written into a configuration.
-pub(super) fn absolute(path: &Path) -> Result<PathBuf, Failed> {
+pub(super) fn absolute(path: &Path) -> Result<PathBuf, BoxError> {
     let path = strongroom_base::input::path::expand(Path::new(""), path)?;
     let path: PathBuf = std::path::absolute(path)?.components().collect();
     match path.to_str() {
@@ -219,7 +219,7 @@ pub(super) fn absolute(path: &Path) -> Result<PathBuf, Failed> {
     }
 }
 
-fn webhook(url: &str, token_file: Option<&Path>) -> Result<Webhook, Failed> {
+fn webhook(url: &str, token_file: Option<&Path>) -> Result<Webhook, BoxError> {
     let token = token_file.map(|file| read_secret(file, "--webhook-token-file"));
     let token = token.transpose()?;
     let mut copy = token
@@ -240,7 +240,7 @@ fn webhook(url: &str, token_file: Option<&Path>) -> Result<Webhook, Failed> {
 }
 
 /// Returns the addresses of the API, the console and metrics.
-fn addresses(arguments: &Arguments) -> Result<[SocketAddr; 3], Failed> {
+fn addresses(arguments: &Arguments) -> Result<[SocketAddr; 3], BoxError> {
     let listen = arguments.listen.unwrap_or(LISTEN);
     // All listeners stay open until the end, so that no two get the same port.
     let _api = bind("--listen", listen)?;
@@ -258,7 +258,7 @@ fn addresses(arguments: &Arguments) -> Result<[SocketAddr; 3], Failed> {
     Ok([listen, console.local_addr()?, metrics.local_addr()?])
 }
 
-fn bind(option: &str, address: SocketAddr) -> Result<TcpListener, Failed> {
+fn bind(option: &str, address: SocketAddr) -> Result<TcpListener, BoxError> {
     if address.port() == 0 {
         return Err(format!("{option} needs a fixed port, not 0").into());
     }
@@ -270,7 +270,7 @@ fn bind_first(
     option: &str,
     ip: IpAddr,
     candidates: impl Iterator<Item = u16>,
-) -> Result<TcpListener, Failed> {
+) -> Result<TcpListener, BoxError> {
     let mut allowed = candidates.filter(|port| *port >= UNPRIVILEGED_PORT_MIN);
     let free = allowed.find_map(|port| TcpListener::bind((ip, port)).ok());
     free.ok_or_else(|| format!("no port near that of the API is free; pass {option} ADDR").into())

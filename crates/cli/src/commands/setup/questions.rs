@@ -9,7 +9,7 @@ use super::arguments::Arguments;
 use super::plan::{LISTEN, Layout, TPM_DEVICE, absolute};
 use crate::local_ca::parse_name;
 use crate::webhooks::parse_url;
-use crate::{Failed, input, output};
+use crate::{BoxError, input, output};
 
 const ANSWER_BYTES_MAX: u64 = 4096;
 /// The PCR that holds the Secure Boot state.
@@ -20,19 +20,19 @@ pub(super) fn are_wanted(arguments: &Arguments) -> bool {
     io::stdin().is_terminal() && arguments.secret_file.is_none() && arguments.shares.is_none()
 }
 
-pub(super) fn folder() -> Result<PathBuf, Failed> {
+pub(super) fn folder() -> Result<PathBuf, BoxError> {
     answer("Folder for the configuration and data", "strongroom", path)
 }
 
-pub(super) fn ask(arguments: &mut Arguments, layout: &Layout) -> Result<(), Failed> {
+pub(super) fn ask(arguments: &mut Arguments, layout: &Layout) -> Result<(), BoxError> {
     if arguments.names.is_empty() {
         let system = rustix::system::uname();
         let host = system.nodename().to_string_lossy();
-        let parse = |text: &str| -> Result<String, Failed> { Ok(parse_name(text)?) };
+        let parse = |text: &str| -> Result<String, BoxError> { Ok(parse_name(text)?) };
         arguments.names = vec![answer("Host name that clients use", &host, parse)?];
     }
     if arguments.listen.is_none() {
-        let parse = |text: &str| input::listen(text).map_err(Failed::from);
+        let parse = |text: &str| input::listen(text).map_err(BoxError::from);
         arguments.listen = Some(answer("Address to listen on", &LISTEN.to_string(), parse)?);
     }
     if arguments.certificate.is_none() {
@@ -65,7 +65,7 @@ pub(super) fn ask(arguments: &mut Arguments, layout: &Layout) -> Result<(), Fail
 }
 
 /// Asks until the folder is on another disk than the data, or the operator has no such folder.
-fn backup_folder(layout: &Layout) -> Result<PathBuf, Failed> {
+fn backup_folder(layout: &Layout) -> Result<PathBuf, BoxError> {
     let default = layout.default_backups().display().to_string();
     let question = "Folder for daily backups and the journal, on another disk";
     let mut folder = answer(question, &default, path)?;
@@ -84,7 +84,7 @@ fn backup_folder(layout: &Layout) -> Result<PathBuf, Failed> {
     Ok(folder)
 }
 
-fn ask_about_unsealing(arguments: &mut Arguments) -> Result<(), Failed> {
+fn ask_about_unsealing(arguments: &mut Arguments) -> Result<(), BoxError> {
     let question = "Shares to split the unseal secret into, or 1 for a passphrase";
     let count = answer(question, "1", |text| number(text, 1, 16))?;
     if count > 1 {
@@ -110,8 +110,8 @@ fn ask_about_unsealing(arguments: &mut Arguments) -> Result<(), Failed> {
 fn answer<T>(
     question: &str,
     default: &str,
-    parse: impl Fn(&str) -> Result<T, Failed>,
-) -> Result<T, Failed> {
+    parse: impl Fn(&str) -> Result<T, BoxError>,
+) -> Result<T, BoxError> {
     loop {
         write!(io::stderr(), "{question} [{default}]: ")?;
         let mut line = String::new();
@@ -127,11 +127,11 @@ fn answer<T>(
     }
 }
 
-fn path(text: &str) -> Result<PathBuf, Failed> {
+fn path(text: &str) -> Result<PathBuf, BoxError> {
     absolute(Path::new(text))
 }
 
-fn file(text: &str) -> Result<PathBuf, Failed> {
+fn file(text: &str) -> Result<PathBuf, BoxError> {
     let file = path(text)?;
     match file.is_file() {
         true => Ok(file),
@@ -139,18 +139,18 @@ fn file(text: &str) -> Result<PathBuf, Failed> {
     }
 }
 
-fn optional_file(text: &str) -> Result<Option<PathBuf>, Failed> {
+fn optional_file(text: &str) -> Result<Option<PathBuf>, BoxError> {
     (text != "none").then(|| file(text)).transpose()
 }
 
-fn number(text: &str, least: u8, most: u8) -> Result<u8, Failed> {
+fn number(text: &str, least: u8, most: u8) -> Result<u8, BoxError> {
     match text.parse::<u8>() {
         Ok(number) if (least..=most).contains(&number) => Ok(number),
         _ => Err(format!("enter a number from {least} to {most}").into()),
     }
 }
 
-fn yes_or_no(text: &str) -> Result<bool, Failed> {
+fn yes_or_no(text: &str) -> Result<bool, BoxError> {
     match text.to_ascii_lowercase().as_str() {
         "y" | "yes" => Ok(true),
         "n" | "no" => Ok(false),

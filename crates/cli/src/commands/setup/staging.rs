@@ -20,7 +20,7 @@ use super::plan::{self, Layout, ORIGINAL_FILE, exists};
 use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
 use crate::operator::quoted;
 use crate::owner::Owner;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 const DRAFT: &str = ".setup-draft";
 const READY: &str = ".setup-ready";
@@ -55,7 +55,7 @@ pub(super) struct Staging {
 
 impl Staging {
     /// Creates `folder` if necessary, and keeps other runs out of it.
-    pub(super) fn lock(folder: &Path) -> Result<Self, Failed> {
+    pub(super) fn lock(folder: &Path) -> Result<Self, BoxError> {
         let is_new = !exists(folder);
         // Whatever the umask, others must not be able to replace files that people load or trust.
         let created = DirBuilder::new().recursive(true).mode(0o755).create(folder);
@@ -76,7 +76,7 @@ impl Staging {
     }
 
     /// Finishes a setup that was interrupted after its commit. Returns whether there was one.
-    pub(super) fn finish_interrupted(&self) -> Result<bool, Failed> {
+    pub(super) fn finish_interrupted(&self) -> Result<bool, BoxError> {
         let ready = self.folder.join(READY);
         let file = ready.join(RECORD_FILE);
         let record: Record = match fs::read(&file) {
@@ -102,7 +102,7 @@ impl Staging {
     }
 
     /// Starts a draft, in place of that of an interrupted run.
-    pub(super) fn begin(&mut self, layout: &Layout) -> Result<(), Failed> {
+    pub(super) fn begin(&mut self, layout: &Layout) -> Result<(), BoxError> {
         let draft = self.folder.join(DRAFT);
         if exists(&draft) {
             self.discard(&layout.data, layout.owner)?;
@@ -119,7 +119,7 @@ impl Staging {
     }
 
     /// Drafts the file `name`, unless that name is taken.
-    pub(super) fn write(&self, name: &str, text: &str, access: Access) -> Result<(), Failed> {
+    pub(super) fn write(&self, name: &str, text: &str, access: Access) -> Result<(), BoxError> {
         // `Layout::find` has checked the configuration, which may be the package's.
         if name != CONFIG_FILE {
             self.require_free(name)?;
@@ -129,7 +129,7 @@ impl Staging {
     }
 
     /// Creates the folder for backups if necessary, and checks that the server can write to it.
-    pub(super) fn make_backup_folder(&mut self, path: &Path, owner: Owner) -> Result<(), Failed> {
+    pub(super) fn make_backup_folder(&mut self, path: &Path, owner: Owner) -> Result<(), BoxError> {
         if !exists(path) {
             self.created.push(path.to_owned());
             // A folder that the server's user creates has the right owner at every moment.
@@ -151,7 +151,7 @@ impl Staging {
     }
 
     /// Commits the draft, gives everything its name, and prints `summary`.
-    pub(super) fn finish(mut self, layout: &Layout, summary: String) -> Result<(), Failed> {
+    pub(super) fn finish(mut self, layout: &Layout, summary: String) -> Result<(), BoxError> {
         let record = Record {
             command: command(),
             data: layout.data.clone(),
@@ -178,7 +178,7 @@ impl Staging {
     }
 
     /// Can be repeated from any point.
-    fn publish(&self, record: &Record) -> Result<(), Failed> {
+    fn publish(&self, record: &Record) -> Result<(), BoxError> {
         let ready = self.folder.join(READY);
         self.move_into_place(&ready, &record.data)
             .map_err(|error| format!("{error}\n  then repeat this command to finish the setup"))?;
@@ -187,7 +187,7 @@ impl Staging {
         fs::remove_dir(&ready).map_err(fault(&ready))
     }
 
-    fn move_into_place(&self, ready: &Path, data: &Path) -> Result<(), Failed> {
+    fn move_into_place(&self, ready: &Path, data: &Path) -> Result<(), BoxError> {
         sync(&self.folder)?;
         if exists(&draft_of(data)) {
             rename(&draft_of(data), data)?;
@@ -210,12 +210,12 @@ impl Staging {
         sync(&self.folder)
     }
 
-    fn require_free(&self, name: &str) -> Result<(), Failed> {
+    fn require_free(&self, name: &str) -> Result<(), BoxError> {
         require_free(&self.folder.join(name))
     }
 
     /// Removes the data first, because only the drafted files show that they are setup's own.
-    fn discard(&self, data: &Path, owner: Owner) -> Result<(), Failed> {
+    fn discard(&self, data: &Path, owner: Owner) -> Result<(), BoxError> {
         let (data, files) = (draft_of(data), self.folder.join(DRAFT));
         if exists(&data) {
             owner.run(|| fs::remove_dir_all(&data).map_err(fault(&data)))?;
@@ -270,7 +270,7 @@ fn create(path: &Path, text: &str, access: Access) -> io::Result<()> {
     file.sync_all()
 }
 
-fn rename(from: &Path, to: &Path) -> Result<(), Failed> {
+fn rename(from: &Path, to: &Path) -> Result<(), BoxError> {
     match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
         // rename(2): NFS and ZFS before 2.2 lack the flag. The lock still keeps other setups out.
         Err(Errno::INVAL) if !exists(to) => fs::rename(from, to).map_err(fault(to)),
@@ -278,12 +278,12 @@ fn rename(from: &Path, to: &Path) -> Result<(), Failed> {
     }
 }
 
-fn sync(folder: &Path) -> Result<(), Failed> {
+fn sync(folder: &Path) -> Result<(), BoxError> {
     let synced = File::open(folder).and_then(|folder| folder.sync_all());
     synced.map_err(fault(folder))
 }
 
-fn require_free(path: &Path) -> Result<(), Failed> {
+fn require_free(path: &Path) -> Result<(), BoxError> {
     match exists(path) {
         true => Err(format!(
             "{} already exists, and setup overwrites nothing; move it away, or choose another \
@@ -295,7 +295,7 @@ fn require_free(path: &Path) -> Result<(), Failed> {
     }
 }
 
-fn fault(path: &Path) -> impl Fn(io::Error) -> Failed + '_ {
+fn fault(path: &Path) -> impl Fn(io::Error) -> BoxError + '_ {
     move |error| {
         let remedy = match error.kind() {
             ErrorKind::PermissionDenied => "run this command as root, or choose another folder",

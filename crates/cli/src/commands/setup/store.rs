@@ -20,7 +20,7 @@ use strongroom_tpm::{Pcrs, Policy};
 
 use crate::secret_source::hardware::{SlotSecret, seal_and_warn};
 use crate::share_texts::{hide_shares, shares_text};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 pub(super) const ADMINISTRATOR: &str = "admin";
 const TPM_SLOT: &str = "tpm";
@@ -46,7 +46,7 @@ pub(super) struct Account {
 
 impl TpmSlot {
     /// Stores nothing in the TPM.
-    pub(super) fn seal(device: &Path, pcrs: Pcrs, env: &Env) -> Result<Self, Failed> {
+    pub(super) fn seal(device: &Path, pcrs: Pcrs, env: &Env) -> Result<Self, BoxError> {
         let mut secret = SlotSecret::zeroed();
         env.random.fill(secret.expose_mut());
         let sealed = seal_and_warn(device, env, &secret, &Policy { pcrs, pin: None });
@@ -86,7 +86,7 @@ pub(super) async fn create(
     tpm: Option<&TpmSlot>,
     id: AccountId,
     masking: &Masking,
-) -> Result<Account, Failed> {
+) -> Result<Account, BoxError> {
     let env = Env::system();
     let folder = Folder::create(path, Kind::Server);
     let folder = folder.map_err(|error| format!("{}: {error}", path.display()))?;

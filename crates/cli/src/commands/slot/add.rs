@@ -25,7 +25,7 @@ use crate::secret_source::hardware::{Hardware, SlotSecret};
 use crate::secret_source::slot_key::SlotKey;
 use crate::share_texts::{hide_shares, shares_text};
 use crate::unseal_secret::{is_fragile, shares};
-use crate::{Failed, terminal};
+use crate::{BoxError, terminal};
 
 #[derive(clap::Args)]
 #[command(group(ArgGroup::new("kind").required(true).args(["passphrase", "shares", "tpm", "pkcs11"])))]
@@ -66,7 +66,7 @@ pub(super) struct Arguments {
     masking: Masking,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     arguments.check()?;
     let Arguments { server, name, .. } = arguments;
     let (status, slots) = open_server(server)?;
@@ -85,7 +85,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let key = key_owner
         .map(|owner| owner.run(|| SlotKey::create(&data)))
         .transpose()?;
-    let discard_key = |error: &Failed| {
+    let discard_key = |error: &BoxError| {
         if let Some(key) = key.as_ref().filter(|_| !error.is::<Uncertain>()) {
             key.discard(&data);
         }
@@ -152,7 +152,7 @@ impl Arguments {
         }
     }
 
-    fn check(&self) -> Result<(), Failed> {
+    fn check(&self) -> Result<(), BoxError> {
         if self.threshold > self.shares {
             return Err("--threshold must not exceed --shares".into());
         }
@@ -183,7 +183,7 @@ impl Arguments {
     }
 
     /// Returns the owner of the new slot's key file, if a tamper alarm is to destroy the slot.
-    fn key_file_owner(&self, status: &StatusAnswer) -> Result<Option<Owner>, Failed> {
+    fn key_file_owner(&self, status: &StatusAnswer) -> Result<Option<Owner>, BoxError> {
         let is_unattended = self.kind().is_hardware() && !self.ask_pin;
         let Some(path) = self.server.config().filter(|_| is_unattended) else {
             return Ok(None);
@@ -214,7 +214,7 @@ impl Arguments {
         hardware: &Hardware,
         key: Option<&SlotKey>,
         prover: &mut Prover,
-    ) -> Result<Vec<u8>, Failed> {
+    ) -> Result<Vec<u8>, BoxError> {
         let file = self.new_secret_file.as_deref();
         if self.passphrase {
             let passphrase = terminal::new_passphrase("New passphrase", file)?;
@@ -246,7 +246,7 @@ impl Arguments {
     }
 }
 
-fn new_pin(file: Option<&Path>) -> Result<Secret<String>, Failed> {
+fn new_pin(file: Option<&Path>) -> Result<Secret<String>, BoxError> {
     let file = terminal::unless_terminal(file);
     loop {
         let pin = terminal::secret("New PIN", file)?;
@@ -263,7 +263,7 @@ fn new_pin(file: Option<&Path>) -> Result<Secret<String>, Failed> {
     }
 }
 
-fn show_shares(recipient: &Recipient, boxes: &[String], masking: &Masking) -> Result<(), Failed> {
+fn show_shares(recipient: &Recipient, boxes: &[String], masking: &Masking) -> Result<(), BoxError> {
     if boxes.is_empty() {
         return Ok(());
     }

@@ -9,7 +9,7 @@ use strongroom_key_protocol::status::SealKind;
 use crate::operator::Server;
 use crate::secret_source::hardware::Stored;
 use crate::table::table;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -32,7 +32,7 @@ struct Row {
     details: String,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let data = arguments.server.data()?;
     let rows: Vec<_> = arguments
         .server

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use strongroom_health::Condition;
 use strongroom_server::server::health::ListedFinding;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::output::Standard;
 use crate::table::printable;
 
@@ -79,7 +79,7 @@ fn show_group(first: &ListedFinding, group: &[&ListedFinding]) -> io::Result<()>
 }
 
 /// Fails if any condition holds.
-pub(super) fn check(conditions: &[ListedFinding]) -> Result<(), Failed> {
+pub(super) fn check(conditions: &[ListedFinding]) -> Result<(), BoxError> {
     let mut names: Vec<_> = conditions.iter().map(|it| it.name.as_str()).collect();
     names.sort_unstable();
     names.dedup();

@@ -6,11 +6,11 @@ use serde::Serialize;
 use strongroom_admin::socket::StatusAnswer;
 use strongroom_core::nodes::{ClusterStatus, NodeStatus};
 
-use crate::Failed;
+use crate::BoxError;
 use crate::output::Standard;
 
 /// Prints the server's status and that of all nodes as one object.
-pub(super) fn print_json(server: &StatusAnswer, cluster: &ClusterStatus) -> Result<(), Failed> {
+pub(super) fn print_json(server: &StatusAnswer, cluster: &ClusterStatus) -> Result<(), BoxError> {
     #[derive(Serialize)]
     struct Both<'b> {
         #[serde(flatten)]

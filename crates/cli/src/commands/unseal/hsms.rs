@@ -11,7 +11,7 @@ use strongroom_base::{Secret, hex};
 use super::{LOOK_PAUSE, LOOKS_MAX, boxed};
 use crate::operator::{Server, unexpected};
 use crate::output::Standard;
-use crate::{Failed, server};
+use crate::{BoxError, server};
 
 /// How far a secret got an HSM.
 enum Progress {
@@ -20,14 +20,14 @@ enum Progress {
 }
 
 /// Returns the HSMs that wait for a secret, as soon as none is starting.
-pub(super) fn waiting(server: &Server) -> Result<Vec<HsmAnswer>, Failed> {
+pub(super) fn waiting(server: &Server) -> Result<Vec<HsmAnswer>, BoxError> {
     let mut hsms = poll(server, |_| {})?;
     hsms.retain(|hsm| hsm.exchange_key.is_some());
     Ok(hsms)
 }
 
 /// Names the HSMs of a newly opened server that still need a secret.
-pub(crate) fn report_sealed(server: &Server) -> Result<(), Failed> {
+pub(crate) fn report_sealed(server: &Server) -> Result<(), BoxError> {
     let unseal = server.command("unseal");
     for hsm in waiting(server)? {
         writeln!(Standard, "{} is still sealed: run `{unseal}`.", hsm.id)?;
@@ -41,7 +41,7 @@ pub(crate) fn unseal(
     out: &mut dyn Write,
     server: &Server,
     parts: &[Secret<Vec<u8>>],
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let mut results = BTreeMap::new();
     poll(server, |hsm| {
         if let Some(key) = &hsm.exchange_key {
@@ -78,7 +78,7 @@ pub(crate) fn unseal(
 
 /// Lists and visits the HSMs until none is starting. They start one after another, so the timeout
 /// restarts whenever one has finished.
-fn poll(server: &Server, mut visit: impl FnMut(&HsmAnswer)) -> Result<Vec<HsmAnswer>, Failed> {
+fn poll(server: &Server, mut visit: impl FnMut(&HsmAnswer)) -> Result<Vec<HsmAnswer>, BoxError> {
     server::block_on(async {
         let (mut looks, mut fewest) = (0, usize::MAX);
         loop {
@@ -100,7 +100,7 @@ fn offer(
     id: &str,
     key: &str,
     parts: &[Secret<Vec<u8>>],
-) -> Result<Progress, Failed> {
+) -> Result<Progress, BoxError> {
     let key = hex::decode(key).and_then(|key| key.try_into().ok());
     let key = key.ok_or_else(unexpected)?;
     let mut progress = None;

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use strongroom_admin::usage_report::{CallRow, Class, KeyRow, MANAGED_BY_AWS, MANAGED_BY_CUSTOMER};
 use strongroom_base::FileFault;
 
-use crate::{Failed, documents};
+use crate::{BoxError, documents};
 
 const PRICES_BYTES_MAX: u64 = 64 * 1024;
 const MILLIS_PER_HOUR: f64 = 3_600_000.0;
@@ -50,7 +50,7 @@ struct Requests {
 }
 
 /// Reads a price file of at most 64 KiB.
-pub(crate) fn read(path: &Path) -> Result<Prices, Failed> {
+pub(crate) fn read(path: &Path) -> Result<Prices, BoxError> {
     let text = documents::read_text(path, PRICES_BYTES_MAX)?;
     Ok(parse(path, &text)?)
 }

@@ -9,7 +9,7 @@ use strongroom_base::UnixMillis;
 use strongroom_base::csv;
 
 use super::prices::{Prices, number};
-use crate::Failed;
+use crate::BoxError;
 
 const MILLIS_PER_DAY: f64 = 86_400_000.0;
 /// What a terminal shows at least.
@@ -62,7 +62,7 @@ type Cells = Vec<(&'static str, Value)>;
 
 impl Printed {
     /// Two tables, and the total if there are prices.
-    pub(crate) fn table(&self) -> Result<String, Failed> {
+    pub(crate) fn table(&self) -> Result<String, BoxError> {
         let mut out = String::new();
         let (from, to) = (time(self.scope.from), time(self.scope.to));
         writeln!(out, "Usage from {from} until {to}.")?;
@@ -102,7 +102,7 @@ impl Printed {
     }
 
     /// One object.
-    pub(crate) fn json(&self) -> Result<String, Failed> {
+    pub(crate) fn json(&self) -> Result<String, BoxError> {
         let mut object = json!({
             "from": time(self.scope.from),
             "to": time(self.scope.to),

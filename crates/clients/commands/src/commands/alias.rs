@@ -4,8 +4,8 @@ use std::io::Write;
 
 use serde_json::{Value, json};
 
-use crate::Failed;
-use crate::customer::{Api, Asked, Customer};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::input::identifier;
 use crate::json::{member, text};
 use crate::output::{self, Standard};
@@ -65,7 +65,7 @@ enum Action {
     },
 }
 
-pub fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::List { api, json } => {
             let aliases = list(&mut api.open()?)?;
@@ -76,9 +76,9 @@ pub fn run(arguments: &Arguments) -> Result<(), Failed> {
             Ok(())
         }
         Action::Create { name, key, api } => {
-            let mut customer = api.open_for(key)?;
-            let key = customer.resolve(key)?;
-            create(&mut customer, name, &key)
+            let mut api_client = api.open_for(key)?;
+            let key = api_client.resolve(key)?;
+            create(&mut api_client, name, &key)
         }
         Action::Move { name, key, api } => move_to(&mut api.open_for(key)?, &full_name(name), key),
         Action::Delete { name, api } => {
@@ -91,19 +91,19 @@ pub fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 /// Every alias of the Region.
-pub fn list(customer: &mut Customer) -> Result<Vec<Value>, Failed> {
-    customer.list(&Asked::of("ListAliases"), "Aliases")
+pub fn list(api_client: &mut ApiClient) -> Result<Vec<Value>, BoxError> {
+    api_client.list(&Asked::of("ListAliases"), "Aliases")
 }
 
 /// Returns the aliases of the Region, or none if the caller may not list them.
-pub fn list_if_allowed(customer: &mut Customer) -> Result<Vec<Value>, Failed> {
-    customer.list_if_allowed(&Asked::of("ListAliases"), "Aliases")
+pub fn list_if_allowed(api_client: &mut ApiClient) -> Result<Vec<Value>, BoxError> {
+    api_client.list_if_allowed(&Asked::of("ListAliases"), "Aliases")
 }
 
 /// Names `key`.
-pub fn create(customer: &mut Customer, name: &str, key: &str) -> Result<(), Failed> {
+pub fn create(api_client: &mut ApiClient, name: &str, key: &str) -> Result<(), BoxError> {
     let input = json!({ "AliasName": full_name(name), "TargetKeyId": key });
-    let created = customer.call(&Asked::about("CreateAlias", key), &input);
+    let created = api_client.call(&Asked::about("CreateAlias", key), &input);
     created.map(drop)
 }
 
@@ -129,11 +129,11 @@ pub(super) fn full_name(name: &str) -> String {
 }
 
 /// Names the former key, which the alias no longer leads to, unless the caller may not describe it.
-fn move_to(customer: &mut Customer, name: &str, key: &str) -> Result<(), Failed> {
-    let key = customer.resolve(key)?;
-    let described = customer.try_call("DescribeKey", &json!({ "KeyId": name }));
+fn move_to(api_client: &mut ApiClient, name: &str, key: &str) -> Result<(), BoxError> {
+    let key = api_client.resolve(key)?;
+    let described = api_client.try_call("DescribeKey", &json!({ "KeyId": name }));
     let input = json!({ "AliasName": name, "TargetKeyId": key });
-    customer.call(&Asked::of("UpdateAlias"), &input)?;
+    api_client.call(&Asked::of("UpdateAlias"), &input)?;
     let former = described.as_ref().map_or("the former key", |output| {
         text(member(output, "KeyMetadata"), "Arn")
     });

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use strongroom_aws::acm_pca;
 use strongroom_http_client::Service;
 
-use crate::Failed;
-use crate::customer::{Api, Asked, Customer};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::input::identifier;
 use crate::output::{self, Standard};
 use crate::table::table;
@@ -62,15 +62,15 @@ enum Action {
     },
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::Create(arguments) => create::run(arguments),
         Action::Acme(arguments) => acme::run(arguments),
         Action::AcmeMove(arguments) => acme_move::run(arguments),
         Action::List { api, json } => {
-            let mut customer = open(api, None)?;
+            let mut api_client = open(api, None)?;
             let authorities = list(
-                &mut customer,
+                &mut api_client,
                 "ListCertificateAuthorities",
                 "CertificateAuthorities",
                 json!({}),
@@ -98,37 +98,37 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 /// Connects to Private CA, in the Region of `authority` if there is one.
-fn open(api: &Api, authority: Option<&str>) -> Result<Customer, Failed> {
-    let mut customer = api.open_for(authority.unwrap_or_default())?;
-    customer.switch_to(PRIVATE_CA)?;
-    Ok(customer)
+fn open(api: &Api, authority: Option<&str>) -> Result<ApiClient, BoxError> {
+    let mut api_client = api.open_for(authority.unwrap_or_default())?;
+    api_client.switch_to(PRIVATE_CA)?;
+    Ok(api_client)
 }
 
-fn call(customer: &mut Customer, operation: &str, input: &Value) -> Result<Value, Failed> {
-    customer.call(&Asked::of(operation), input)
+fn call(api_client: &mut ApiClient, operation: &str, input: &Value) -> Result<Value, BoxError> {
+    api_client.call(&Asked::of(operation), input)
 }
 
 /// Returns the items under `member` of all pages.
 fn list(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     operation: &str,
     member: &str,
     input: Value,
-) -> Result<Vec<Value>, Failed> {
-    customer.list_pages(&Asked::of(operation), member, input, ["NextToken"; 2])
+) -> Result<Vec<Value>, BoxError> {
+    api_client.list_pages(&Asked::of(operation), member, input, ["NextToken"; 2])
 }
 
 /// Returns the string at a JSON pointer of a response.
-fn text(response: &Value, pointer: &str) -> Result<String, Failed> {
+fn text(response: &Value, pointer: &str) -> Result<String, BoxError> {
     let text = response.pointer(pointer).and_then(Value::as_str);
     Ok(text
         .ok_or_else(|| format!("the response has no {pointer}"))?
         .to_owned())
 }
 
-fn root_certificate(customer: &mut Customer, authority: &str) -> Result<String, Failed> {
+fn root_certificate(api_client: &mut ApiClient, authority: &str) -> Result<String, BoxError> {
     let input = json!({ "CertificateAuthorityArn": authority });
-    let path = call(customer, "GetCertificateAuthorityCertificate", &input)?;
+    let path = call(api_client, "GetCertificateAuthorityCertificate", &input)?;
     let pem = text(&path, "/CertificateChain").or_else(|_| text(&path, "/Certificate"))?;
     let last = pem.rfind("-----BEGIN").and_then(|start| pem.get(start..));
     Ok(last.ok_or("the response has no certificate")?.to_owned())

@@ -6,7 +6,7 @@ use std::io::Write;
 
 use clap_complete::Shell;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::output::Standard;
 
 /// The first line of the generated function in Bash and Zsh, after which their hooks go.
@@ -46,7 +46,7 @@ pub struct Arguments {
     names: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments, mut program: clap::Command) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments, mut program: clap::Command) -> Result<(), BoxError> {
     if arguments.names {
         return names::print(program);
     }

@@ -9,13 +9,13 @@ use strongroom_base::{Env, Secret};
 use strongroom_envelope::{Context, Message, OpenError, Suite};
 
 use super::encrypt::ENDING;
-use crate::customer::Api;
+use crate::api_client::Api;
 use crate::envelope::{Done, Pair, context, key_arns, listed, of_people, pair};
 use crate::files::{Files, Output, Readers};
 use crate::progress::Progress;
 use crate::secrets::masks::Masking;
 use crate::table::printable;
-use crate::{Failed, input, output, platform};
+use crate::{BoxError, input, output, platform};
 
 /// The longest plaintext that is held back until its signature is checked, in bytes.
 const HELD_BYTES_MAX: usize = 64 << 20;
@@ -44,7 +44,7 @@ pub struct Arguments {
     api: Api,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     let (files, env) = (&arguments.files, Env::system());
     let input = files.open()?;
@@ -64,13 +64,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         .iter()
         .chain(&named)
         .find(|key| key.starts_with("arn:"));
-    let mut customer = arguments.api.open_for(arn.map_or("", String::as_str))?;
+    let mut api_client = arguments.api.open_for(arn.map_or("", String::as_str))?;
     let is_masked = target.is_none() && arguments.masking.is_needed();
     let mut output = Masked {
         waiting: is_masked.then(|| Secret::new(Vec::with_capacity(MASKED_BYTES_MAX))),
-        output: files.make(target.as_deref(), Readers::Owner, customer.runtime())?,
+        output: files.make(target.as_deref(), Readers::Owner, api_client.runtime())?,
     };
-    let opened = customer.decrypt_data_key(message.data_keys(), &arguments.key, &bound_to)?;
+    let opened = api_client.decrypt_data_key(message.data_keys(), &arguments.key, &bound_to)?;
     let bytes = if is_held {
         let mut held = Held::with_room(length);
         let bytes = message.open(&opened.data_key, &mut held).map_err(fault)?;
@@ -91,7 +91,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 /// Names the encrypted file, unless it is the plaintext that cannot be written.
-fn fault_in(name: &Path, error: OpenError) -> Failed {
+fn fault_in(name: &Path, error: OpenError) -> BoxError {
     match error {
         OpenError::Write(_) => error.into(),
         error => format!("{}: {error}", name.display()).into(),
@@ -99,7 +99,7 @@ fn fault_in(name: &Path, error: OpenError) -> Failed {
 }
 
 /// Every pair that is asked for must be there; others may be, and are told.
-pub(super) fn check_context(wanted: &Context, found: &Context) -> Result<(), Failed> {
+pub(super) fn check_context(wanted: &Context, found: &Context) -> Result<(), BoxError> {
     let is_there = |(key, value): (&String, &String)| found.get(key) == Some(value);
     if wanted.iter().all(is_there) {
         return Ok(());
@@ -148,7 +148,7 @@ struct Masked {
 }
 
 impl Masked {
-    fn finish(mut self, masking: &Masking) -> Result<(), Failed> {
+    fn finish(mut self, masking: &Masking) -> Result<(), BoxError> {
         if let Some(waiting) = &self.waiting {
             match str::from_utf8(waiting.expose()) {
                 Ok(text) => masking.hide([text].into_iter())?,

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use strongroom_base::Env;
 use strongroom_envelope::{Draft, Suite};
 
-use crate::Failed;
-use crate::customer::Api;
+use crate::BoxError;
+use crate::api_client::Api;
 use crate::envelope::{Done, Pair, context, key_arns, pair};
 use crate::files::{self, Files, Output, Readers};
 use crate::input;
@@ -42,7 +42,7 @@ pub struct Arguments {
     api: Api,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     let key = arguments.key.first().ok_or(
         "no key was given; pass --key\n  \
@@ -65,9 +65,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             "cannot write encrypted data to a terminal\n  name a file: --output FILE".into(),
         );
     }
-    let mut customer = arguments.api.open_for(key)?;
-    let mut output = files.make(target.as_deref(), Readers::Usual, customer.runtime())?;
-    let (data_key, encrypted) = customer.generate_data_keys(&arguments.key, &bound_to)?;
+    let mut api_client = arguments.api.open_for(key)?;
+    let mut output = files.make(target.as_deref(), Readers::Usual, api_client.runtime())?;
+    let (data_key, encrypted) = api_client.generate_data_keys(&arguments.key, &bound_to)?;
     let key_arns = key_arns(&encrypted);
     let mut input = Progress::of(input, &env);
     let bytes = draft.seal(&*env.random, &data_key, encrypted, &mut input, &mut output)?;
@@ -90,7 +90,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 /// A stream that breaks off looks like one that ends, so the file that it replaces is kept.
-fn finish_with_backup(output: Output, target: &Path) -> Result<(), Failed> {
+fn finish_with_backup(output: Output, target: &Path) -> Result<(), BoxError> {
     if platform::is_terminating() {
         return output.finish();
     }
@@ -106,7 +106,7 @@ fn finish_with_backup(output: Output, target: &Path) -> Result<(), Failed> {
 }
 
 /// Replaces no earlier backup, because a second attempt may break off too.
-fn back_up(target: &Path) -> Result<PathBuf, Failed> {
+fn back_up(target: &Path) -> Result<PathBuf, BoxError> {
     let mut number = 1_u64;
     loop {
         let backup = files::with_ending(target, &format!(".~{number}~"));

@@ -10,7 +10,7 @@ use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use crate::secrets::masks::Masking;
 use crate::settings_file::reading::{Script, find_ca};
 use crate::settings_file::{CA_VARIABLES, NODE_CA, ca_file_name};
-use crate::{Failed, documents, files, output, platform};
+use crate::{BoxError, documents, files, output, platform};
 
 const FILE_BYTES_MAX: u64 = 8 << 20;
 const SECRET_VARIABLES: [&str; 2] = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
@@ -23,7 +23,7 @@ pub struct Arguments {
     masking: Masking,
 }
 
-pub(crate) fn run(Arguments { file, masking }: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(Arguments { file, masking }: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     if files::is_output_seen() {
         return Err(
@@ -62,7 +62,7 @@ pub(crate) fn run(Arguments { file, masking }: &Arguments) -> Result<(), Failed>
 }
 
 /// Node.js reads one file of CAs, so ours is combined with one that the user has set.
-fn with_earlier_node_ca(ca: PathBuf) -> Result<PathBuf, Failed> {
+fn with_earlier_node_ca(ca: PathBuf) -> Result<PathBuf, BoxError> {
     let earlier = std::env::var_os(NODE_CA).map(PathBuf::from);
     let Some(earlier) = earlier.filter(|file| file.is_file()) else {
         return Ok(ca);
@@ -75,7 +75,7 @@ fn with_earlier_node_ca(ca: PathBuf) -> Result<PathBuf, Failed> {
     }
 }
 
-fn save_ca(pem: &str) -> Result<PathBuf, Failed> {
+fn save_ca(pem: &str) -> Result<PathBuf, BoxError> {
     let folder = platform::cache_folder()?;
     let path = folder.join(ca_file_name(pem));
     let write = || {

@@ -12,10 +12,10 @@ use strongroom_base::input;
 use self::past_call::DeniedCall;
 use super::audit::source;
 use super::team::principals;
-use crate::customer::{Api, region_of};
+use crate::api_client::{Api, region_of};
 use crate::export::printable_lines;
 use crate::input::identifier;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 #[derive(clap::Args)]
 #[group(skip)]
@@ -66,24 +66,24 @@ fn pair(text: &str) -> Result<(String, String), String> {
 }
 
 /// Explains through the API.
-pub fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let mut customer = source::open(&arguments.api, arguments.resource.as_deref())?;
+pub fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    let mut api_client = source::open(&arguments.api, arguments.resource.as_deref())?;
     match &arguments.request {
-        Some(id) => arguments.print_call(&remote::past_call(&mut customer, id)?),
+        Some(id) => arguments.print_call(&remote::past_call(&mut api_client, id)?),
         None => {
             let mut question = arguments.question()?;
             if is_name(&question.principal) {
-                let found = principals::find(&mut customer, None, &question.principal)?;
+                let found = principals::find(&mut api_client, None, &question.principal)?;
                 question.principal = found.arn.into_string();
             }
-            arguments.print(&remote::access(&mut customer, &question)?)
+            arguments.print(&remote::access(&mut api_client, &question)?)
         }
     }
 }
 
 impl Arguments {
     /// Returns the request that the options describe.
-    pub fn question(&self) -> Result<ExplainQuestion, Failed> {
+    pub fn question(&self) -> Result<ExplainQuestion, BoxError> {
         let action = self.action.clone().ok_or("pass --action")?;
         let resource = match self.resource.as_deref() {
             Some(key) if key != "*" && action.to_ascii_lowercase().starts_with("kms:") => {
@@ -105,7 +105,7 @@ impl Arguments {
         })
     }
 
-    pub fn print(&self, explanation: &Explanation) -> Result<(), Failed> {
+    pub fn print(&self, explanation: &Explanation) -> Result<(), BoxError> {
         let text = match self.json {
             true => without_controls(serde_json::to_string_pretty(explanation)?) + "\n",
             false => told(explanation)?,
@@ -113,7 +113,7 @@ impl Arguments {
         Ok(output::print(&text)?)
     }
 
-    pub fn print_call(&self, call: &DeniedCall) -> Result<(), Failed> {
+    pub fn print_call(&self, call: &DeniedCall) -> Result<(), BoxError> {
         let text = match self.json {
             true => without_controls(serde_json::to_string_pretty(call)?) + "\n",
             false => call.to_text()?,

@@ -22,8 +22,8 @@ use strongroom_aws::pem;
 use strongroom_aws::transit::versions::Version;
 
 use super::alias;
-use crate::Failed;
-use crate::customer::{Api, Asked, Customer};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::export::Destination;
 use crate::input;
 use crate::json::{blob, text};
@@ -123,7 +123,7 @@ struct Public {
     target: Target,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::List(arguments) => list::run(arguments),
         Action::Create(arguments) => create::run(arguments),
@@ -150,7 +150,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 impl Target {
-    fn open(&self) -> Result<Customer, Failed> {
+    fn open(&self) -> Result<ApiClient, BoxError> {
         self.api.open_for(&self.key)
     }
 }
@@ -160,7 +160,7 @@ fn print_public_key(
         destination,
         target,
     }: &Public,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let mut out = destination.open()?;
     let input = json!({ "KeyId": target.key, "KeyVersion": Version::CURRENT.0 });
     let public = target
@@ -175,10 +175,10 @@ fn print_public_key(
     out.finish()
 }
 
-fn describe(customer: &mut Customer, key: &str) -> Result<Value, Failed> {
-    let key = customer.describe_key(key)?;
+fn describe(api_client: &mut ApiClient, key: &str) -> Result<Value, BoxError> {
+    let key = api_client.describe_key(key)?;
     // Whoever may describe a key need not be allowed to list aliases.
-    let aliases = alias::list_if_allowed(customer)?;
+    let aliases = alias::list_if_allowed(api_client)?;
     let names = names_by_key(&aliases).remove(text(&key, "KeyId"));
     Ok(with_names(key, names.unwrap_or_default()))
 }

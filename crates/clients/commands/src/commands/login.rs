@@ -10,13 +10,13 @@ use strongroom_credentials::login::Login;
 use strongroom_credentials::profile::Profile;
 use strongroom_http_client::exchange::encode;
 
-use crate::customer::{
+use crate::api_client::{
     Api, Destination, credentials_of_environment, element, redirecting_variable, variable,
 };
 use crate::sign_in::exchange::Peer;
 use crate::sign_in::flow;
 use crate::table::printable;
-use crate::{Failed, output, platform};
+use crate::{BoxError, output, platform};
 
 const PROFILE_NAME: &str = "strongroom";
 
@@ -55,7 +55,7 @@ pub struct ProcessArguments {
     endpoint_url: String,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let destination = Destination::find(&arguments.api.options)?;
     let runtime = tokio::runtime::Runtime::new()?;
     let login = runtime.block_on(sign_in(arguments, destination))?;
@@ -110,10 +110,10 @@ fn suggest_profile(login: &Login) {
     ));
 }
 
-pub(crate) fn logout(arguments: &LogoutArguments) -> Result<(), Failed> {
+pub(crate) fn logout(arguments: &LogoutArguments) -> Result<(), BoxError> {
     let of_profile = arguments.profile.as_deref().map(|name| {
         let endpoint = Profile::load(name)?.endpoint("kms");
-        endpoint.ok_or_else(|| Failed::from(format!("the profile {name} names no server")))
+        endpoint.ok_or_else(|| BoxError::from(format!("the profile {name} names no server")))
     });
     let endpoint = of_profile
         .transpose()?
@@ -128,7 +128,7 @@ pub(crate) fn logout(arguments: &LogoutArguments) -> Result<(), Failed> {
     Ok(output::print(text)?)
 }
 
-pub(crate) fn print_credentials(arguments: &ProcessArguments) -> Result<(), Failed> {
+pub(crate) fn print_credentials(arguments: &ProcessArguments) -> Result<(), BoxError> {
     let login = Login::load(Some(&arguments.endpoint_url))?
         .ok_or("you are not signed in; run `strongroom login`")?;
     let endpoint = &login.endpoint;
@@ -149,7 +149,7 @@ pub(crate) fn print_credentials(arguments: &ProcessArguments) -> Result<(), Fail
     Ok(output::print(line.expose())?)
 }
 
-async fn sign_in(arguments: &Arguments, destination: Destination) -> Result<Login, Failed> {
+async fn sign_in(arguments: &Arguments, destination: Destination) -> Result<Login, BoxError> {
     let url = format!("{}{PATH}", destination.endpoint);
     let response = peer(&destination).send(&url, None).await?;
     let settings: Settings = serde_json::from_slice(response.body()).map_err(
@@ -199,7 +199,7 @@ fn open_browser(url: &str) {
     }
 }
 
-fn find_role<'s>(settings: &'s Settings, name: &str) -> Result<&'s str, Failed> {
+fn find_role<'s>(settings: &'s Settings, name: &str) -> Result<&'s str, BoxError> {
     let all: Vec<&str> = settings
         .roles
         .iter()
@@ -219,7 +219,7 @@ fn find_role<'s>(settings: &'s Settings, name: &str) -> Result<&'s str, Failed> 
     }
 }
 
-fn choose_role(offer: &Offer) -> Result<&str, Failed> {
+fn choose_role(offer: &Offer) -> Result<&str, BoxError> {
     if let Some(refusal) = &offer.refusal {
         return Err(printable(refusal).into());
     }
@@ -254,7 +254,7 @@ async fn assume_role(
     role: &str,
     seconds: i64,
     offer: &Offer,
-) -> Result<Login, Failed> {
+) -> Result<Login, BoxError> {
     let seconds = seconds.to_string();
     let form = [
         ("Action", "AssumeRoleWithWebIdentity"),
@@ -284,7 +284,7 @@ async fn assume_role(
     })
 }
 
-fn absolute(file: &Path) -> Result<String, Failed> {
+fn absolute(file: &Path) -> Result<String, BoxError> {
     let text = path::absolute(file)?.into_os_string().into_string();
     text.map_err(|_| "the path of the CA certificate is not UTF-8".into())
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap_mangen::Man;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::output::Standard;
 
 #[derive(clap::Args)]
@@ -16,7 +16,7 @@ pub struct Arguments {
     folder: Option<PathBuf>,
 }
 
-pub(crate) fn run(arguments: &Arguments, program: clap::Command) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments, program: clap::Command) -> Result<(), BoxError> {
     // It says what the pages say, and has none.
     let program = program.disable_help_subcommand(true);
     match &arguments.folder {

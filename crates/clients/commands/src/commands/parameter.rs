@@ -6,19 +6,19 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use strongroom_audit::cloudtrail::without_controls;
 use strongroom_aws::strongroom::{AssetType, ReEncryptParameterRequest, ReEncryptResponse};
-use strongroom_http_client::{NotDone, Service};
+use strongroom_http_client::{RequestError, Service};
 
 use super::key::shown;
 use super::team;
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::confirmation::Confirmation;
-use crate::customer::{Api, Asked, Customer};
 use crate::export::Destination;
 use crate::files::Existing;
 use crate::json::{self, member, text};
 use crate::secrets::masks::Masking;
 use crate::secrets::{Content, TOKENS, transfer};
 use crate::table::{printable, table};
-use crate::{Failed, input, output, platform};
+use crate::{BoxError, input, output, platform};
 
 const SECURE: &str = "SecureString";
 const TYPES: [&str; 3] = [SECURE, "String", "StringList"];
@@ -119,7 +119,7 @@ struct Delete {
     target: Target,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     match &arguments.action {
         Action::Get(arguments) => get(arguments),
@@ -132,13 +132,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 impl Target {
-    fn open(&self) -> Result<Customer, Failed> {
+    fn open(&self) -> Result<ApiClient, BoxError> {
         let mut client = self.api.open_parameters()?;
         client.go_to(&self.name)?;
         Ok(client)
     }
 
-    fn report(&self, response: &Value, outcome: &str) -> Result<(), Failed> {
+    fn report(&self, response: &Value, outcome: &str) -> Result<(), BoxError> {
         match self.json {
             true => json::print(response)?,
             false => output::note(&printable(&format!("{}: {outcome}", self.name))),
@@ -153,7 +153,7 @@ fn get(
         destination,
         target,
     }: &Get,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let mut out = destination.open_for_secrets()?;
     let input = json!({ "Name": target.name, "WithDecryption": true });
     let response = target.open()?.call(&Asked::of("GetParameter"), &input)?;
@@ -178,7 +178,7 @@ fn put(
         target,
     }: &Put,
     existing: Existing,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let mut client = target.open()?;
     let content = transfer::read_value(file.as_deref())?;
     let value = content
@@ -194,7 +194,7 @@ fn put(
     let asked = Asked::of("PutParameter");
     // Only a new parameter gets the default type: the readers of a String do not ask to decrypt it.
     let response = match client.try_call("PutParameter", &input(kind.or(Some(SECURE)), false)) {
-        Err(NotDone::Refused { code, .. }) if code == "ParameterAlreadyExists" => {
+        Err(RequestError::Refused { code, .. }) if code == "ParameterAlreadyExists" => {
             if existing == Existing::Stays {
                 return Err(
                     "the parameter exists, and was not changed; to replace it, use `put`".into(),
@@ -211,7 +211,7 @@ fn put(
     target.report(&response, &format!("stored version {version} with {size}"))
 }
 
-fn list(List { path, api, json }: &List) -> Result<(), Failed> {
+fn list(List { path, api, json }: &List) -> Result<(), BoxError> {
     let filters = path
         .as_ref()
         .map(|path| json!([{ "Key": "Path", "Option": "Recursive", "Values": [path] }]));
@@ -250,7 +250,7 @@ fn list(List { path, api, json }: &List) -> Result<(), Failed> {
     ))?)
 }
 
-fn change_key(ChangeKey { key, target }: &ChangeKey) -> Result<(), Failed> {
+fn change_key(ChangeKey { key, target }: &ChangeKey) -> Result<(), BoxError> {
     let mut client = target.open()?;
     client.switch_to(Service::STRONGROOM)?;
     let request = ReEncryptParameterRequest {
@@ -275,7 +275,7 @@ fn change_key(ChangeKey { key, target }: &ChangeKey) -> Result<(), Failed> {
     target.report(&response, &outcome)
 }
 
-fn delete(Delete { yes, target }: &Delete) -> Result<(), Failed> {
+fn delete(Delete { yes, target }: &Delete) -> Result<(), BoxError> {
     let mut client = target.open()?;
     if !yes {
         output::note(&printable(&format!(

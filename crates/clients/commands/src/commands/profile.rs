@@ -14,12 +14,12 @@ use strongroom_base::durable::Draft;
 use strongroom_credentials::profile::{self, CONFIG_FILE, Profile};
 use strongroom_http_client::roots;
 
+use crate::api_client::{variable, without_login};
 use crate::confirmation::{self, Confirmation};
-use crate::customer::{variable, without_login};
 use crate::settings_file::ca_file_name;
 use crate::settings_file::reading::{Script, find_ca};
 use crate::table::table;
-use crate::{Failed, files, input, json, output, platform};
+use crate::{BoxError, files, input, json, output, platform};
 use shared_file::{SharedFile, lock};
 
 const NAME_LENGTH_MAX: usize = 64;
@@ -84,7 +84,7 @@ struct Ca {
     pem: Option<String>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     match &arguments.action {
         Action::Add { name, file, force } => add(name, file, (*force).into()),
@@ -93,7 +93,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
 }
 
-fn add(name: &str, file: &Path, existing: files::Existing) -> Result<(), Failed> {
+fn add(name: &str, file: &Path, existing: files::Existing) -> Result<(), BoxError> {
     let script = Script::read(file)?;
     let setting = |variable: &str| {
         let is_word =
@@ -171,7 +171,7 @@ fn add(name: &str, file: &Path, existing: files::Existing) -> Result<(), Failed>
     Ok(())
 }
 
-fn list(is_json: bool) -> Result<(), Failed> {
+fn list(is_json: bool) -> Result<(), BoxError> {
     let mut listed = Vec::new();
     for section in profile::read(CONFIG_FILE)?.keys() {
         let name = section.strip_prefix("profile ");
@@ -199,13 +199,13 @@ fn list(is_json: bool) -> Result<(), Failed> {
     ))?)
 }
 
-fn remove(name: &str, is_confirmed: bool) -> Result<(), Failed> {
+fn remove(name: &str, is_confirmed: bool) -> Result<(), BoxError> {
     let server = || {
         let endpoint = Profile::load(name)?
             .endpoint("kms")
             .map(|url| without_login(&url));
         let unnamed = format!("the profile {name} names no server, and was not removed");
-        endpoint.ok_or(Failed::from(unnamed))
+        endpoint.ok_or(BoxError::from(unnamed))
     };
     if !is_confirmed {
         confirmation::name_server(&server()?);
@@ -246,7 +246,7 @@ fn sections_of(name: &str) -> [String; 2] {
 
 impl Ca {
     /// A copy in `folder` outlasts the settings file.
-    fn find(script: &Script, file: &Path, folder: &Path) -> Result<Option<Self>, Failed> {
+    fn find(script: &Script, file: &Path, folder: &Path) -> Result<Option<Self>, BoxError> {
         let pem = match (
             &script.embedded_ca,
             script.get("AWS_CA_BUNDLE").map(Path::new),
@@ -273,7 +273,7 @@ impl Ca {
         }))
     }
 
-    fn setting(&self) -> Result<String, Failed> {
+    fn setting(&self) -> Result<String, BoxError> {
         let path = self
             .path
             .to_str()
@@ -284,7 +284,7 @@ impl Ca {
         ))
     }
 
-    fn save(&self) -> Result<(), Failed> {
+    fn save(&self) -> Result<(), BoxError> {
         let Some(pem) = &self.pem else { return Ok(()) };
         let fault = |error| files::not_created(&self.path, &error);
         let mut draft = Draft::beside(&self.path, 0o644).map_err(fault)?;

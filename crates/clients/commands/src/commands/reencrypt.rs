@@ -12,11 +12,11 @@ use strongroom_envelope::{Draft, Message};
 use strongroom_http_client::Service;
 
 use super::decrypt::check_context;
-use crate::customer::{Api, Customer};
+use crate::api_client::{Api, ApiClient};
 use crate::envelope::{Done, Pair, context, key_arns, of_people, pair};
 use crate::progress::Progress;
 use crate::table::printable;
-use crate::{Failed, files, input, json, output, platform};
+use crate::{BoxError, files, input, json, output, platform};
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -39,7 +39,7 @@ pub struct Arguments {
     api: Api,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     let mut target = arguments
         .api
@@ -73,10 +73,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 
 fn replace(
     arguments: &Arguments,
-    source: Option<&mut Customer>,
-    target: &mut Customer,
+    source: Option<&mut ApiClient>,
+    target: &mut ApiClient,
     file: &Path,
-) -> Result<Value, Failed> {
+) -> Result<Value, BoxError> {
     let env = Env::system();
     // Replacing a symbolic link would leave its file under the old key.
     let path = file.canonicalize()?;
@@ -111,7 +111,7 @@ fn replace(
         format!("cannot keep its owner and permissions: {error}; run this as its owner")
     })?;
     let (mut reader, mut writer) = io::pipe()?;
-    let bytes = thread::scope(|scope| -> Result<u64, Failed> {
+    let bytes = thread::scope(|scope| -> Result<u64, BoxError> {
         let opening = thread::Builder::new()
             .spawn_scoped(scope, move || message.open(&old.data_key, &mut writer))?;
         let sealed = draft.seal(&*env.random, &data_key, encrypted, &mut reader, &mut copy);

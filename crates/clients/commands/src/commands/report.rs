@@ -9,10 +9,10 @@ use strongroom_aws::strongroom::ReportFormat;
 use strongroom_base::Env;
 use strongroom_http_client::Service;
 
-use crate::customer::{Api, Asked};
+use crate::api_client::{Api, Asked};
 use crate::export::Destination;
 use crate::progress::Meter;
-use crate::{Failed, files};
+use crate::{BoxError, files};
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -44,24 +44,24 @@ struct Page {
     next_marker: Option<String>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let path = arguments.destination.path();
     let format = arguments
         .format
         .as_deref()
         .or(arguments.json.then_some("json"))
         .unwrap_or_else(|| format_of(path).as_str());
-    let mut customer = arguments.api.open()?;
-    customer.switch_to(Service::STRONGROOM)?;
+    let mut api_client = arguments.api.open()?;
+    api_client.switch_to(Service::STRONGROOM)?;
     let mut export = arguments.destination.open()?;
-    let mut fetch = |marker: Option<String>| -> Result<Page, Failed> {
+    let mut fetch = |marker: Option<String>| -> Result<Page, BoxError> {
         let input = json!({
             "Format": format,
             "UnusedDays": arguments.unused_days,
             "RotationDays": arguments.rotation_days,
             "Marker": marker,
         });
-        let page = customer.call(&Asked::of("GetKeyReport"), &input)?;
+        let page = api_client.call(&Asked::of("GetKeyReport"), &input)?;
         serde_json::from_value(page).map_err(|error| {
             format!("the endpoint did not return a report ({error}); check its URL").into()
         })

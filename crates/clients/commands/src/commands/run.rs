@@ -15,12 +15,12 @@ use strongroom_aws::time::typed;
 use strongroom_base::{Env, Secret};
 use strongroom_credentials::github;
 
-use crate::customer::{Api, Customer};
+use crate::api_client::{Api, ApiClient};
 use crate::private_folder::PrivateFolder;
 use crate::secrets::environment::{Environment, Naming, Variables, is_variable};
 use crate::secrets::masks::Masking;
 use crate::secrets::{self, Content, Partial, Secrets, parameters};
-use crate::{Failed, input, output, platform};
+use crate::{BoxError, input, output, platform};
 
 // The exit statuses of env(1).
 const NOT_STARTED: u8 = 125;
@@ -115,14 +115,14 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-fn prepare(arguments: &Arguments) -> Result<(Command, Option<PrivateFolder>), Failed> {
+fn prepare(arguments: &Arguments) -> Result<(Command, Option<PrivateFolder>), BoxError> {
     platform::hide_memory()?;
     let mut environment = Environment::new(&arguments.naming);
     let start = Env::system().clock.monotonic();
     let patience = arguments
         .wait
         .map(|seconds| (start, Duration::from_secs(seconds.into())));
-    let (mut customer, mut overrides, mut files) = (None, Variables::new(), Vec::new());
+    let (mut api_client, mut overrides, mut files) = (None, Variables::new(), Vec::new());
     let of_files = arguments.file.iter().map(|(_, reference)| reference);
     let first = arguments
         .secret
@@ -150,22 +150,22 @@ fn prepare(arguments: &Arguments) -> Result<(Command, Option<PrivateFolder>), Fa
             environment.set(&reference.name, variable, &Content::of_text(""));
             files.push((variable.clone(), reader.value(reference)?));
         }
-        customer = Some(reader.secrets.0);
+        api_client = Some(reader.secrets.0);
     }
     if !arguments.parameter_path.is_empty() {
-        let opened = match customer {
-            Some(customer) => arguments.api.open_parameters_after(customer)?,
+        let opened = match api_client {
+            Some(api_client) => arguments.api.open_parameters_after(api_client)?,
             None => arguments.api.open_parameters()?,
         };
         let mut opened = opened.waiting(patience);
         add_parameters(arguments, &mut opened, &mut environment)?;
-        customer = Some(opened);
+        api_client = Some(opened);
     }
-    let is_job = customer
+    let is_job = api_client
         .as_ref()
-        .is_some_and(|customer| customer.source() == github::SOURCE);
+        .is_some_and(|api_client| api_client.source() == github::SOURCE);
     // Its runtime ends here, so that no other thread takes the signals of a program.
-    drop(customer);
+    drop(api_client);
     let mut variables = environment.finish()?;
     variables.extend(overrides);
     let texts = variables.values().map(|value| value.expose().as_str());
@@ -177,7 +177,11 @@ fn prepare(arguments: &Arguments) -> Result<(Command, Option<PrivateFolder>), Fa
 }
 
 /// `is_job` says that the token of a job of GitHub Actions has read the secrets.
-fn command(arguments: &Arguments, variables: &Variables, is_job: bool) -> Result<Command, Failed> {
+fn command(
+    arguments: &Arguments,
+    variables: &Variables,
+    is_job: bool,
+) -> Result<Command, BoxError> {
     let (program, words) = arguments.program.split_first().ok_or("name a program")?;
     let mut command = platform::command(program);
     command.args(words);
@@ -207,7 +211,7 @@ impl Reader {
         &mut self,
         arguments: &Arguments,
         environment: &mut Environment<'_>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         for prefix in &arguments.prefix {
             let values = self.secrets.get_all(prefix, &arguments.partial, |name| {
                 Err(format!("{name} has no value; store one, or delete the secret").into())
@@ -222,7 +226,7 @@ impl Reader {
         &mut self,
         reference: &Reference,
         environment: &mut Environment<'_>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         let value = self.value(reference)?;
         let (name, _) = self.get(&reference.name)?;
         match (&reference.variable, &reference.field) {
@@ -234,7 +238,7 @@ impl Reader {
     }
 
     /// Returns the field that `reference` selects, or else the whole value.
-    fn value(&mut self, reference: &Reference) -> Result<Content, Failed> {
+    fn value(&mut self, reference: &Reference) -> Result<Content, BoxError> {
         let (name, content) = self.get(&reference.name)?;
         match (&reference.field, content) {
             (Some(field), _) => content.field(name, field),
@@ -245,7 +249,7 @@ impl Reader {
         }
     }
 
-    fn get(&mut self, id: &str) -> Result<&(String, Content), Failed> {
+    fn get(&mut self, id: &str) -> Result<&(String, Content), BoxError> {
         Ok(match self.known.entry(id.to_owned()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(free) => free.insert(self.secrets.get(id)?),
@@ -255,11 +259,11 @@ impl Reader {
 
 fn add_parameters(
     arguments: &Arguments,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     environment: &mut Environment<'_>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     for path in &arguments.parameter_path {
-        let found = parameters::get_all(customer, path)?;
+        let found = parameters::get_all(api_client, path)?;
         if found.is_partial && !arguments.partial.is_allowed {
             return Err(format!(
                 "a policy denies you some parameters below {path}\n  \

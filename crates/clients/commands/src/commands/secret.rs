@@ -15,14 +15,14 @@ use strongroom_audit::cloudtrail::without_controls;
 use strongroom_aws::strongroom::AssetType;
 
 use super::key::shown;
+use crate::api_client::Api;
 use crate::confirmation::Confirmation;
-use crate::customer::Api;
 use crate::export::Destination;
 use crate::json::{self, member, text};
 use crate::secrets::masks::Masking;
 use crate::secrets::{Content, Secrets, transfer};
 use crate::table::{printable, table};
-use crate::{Failed, help, input, output, platform};
+use crate::{BoxError, help, input, output, platform};
 
 const DELETION: Confirmation = Confirmation {
     warning: "No program can read a deleted secret. After the recovery window, all its versions are lost.",
@@ -139,7 +139,7 @@ struct Delete {
     target: Target,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     match &arguments.action {
         Action::Get(arguments) => get(arguments),
@@ -178,11 +178,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 impl Target {
-    fn open(&self) -> Result<Secrets, Failed> {
+    fn open(&self) -> Result<Secrets, BoxError> {
         self.api.open_secrets(&self.name).map(Secrets)
     }
 
-    fn report(&self, response: &Value, outcome: &str) -> Result<(), Failed> {
+    fn report(&self, response: &Value, outcome: &str) -> Result<(), BoxError> {
         match self.json {
             true => json::print(response)?,
             false => output::note(&printable(&format!("{}: {outcome}", self.name))),
@@ -191,7 +191,7 @@ impl Target {
     }
 }
 
-fn get(arguments: &Get) -> Result<(), Failed> {
+fn get(arguments: &Get) -> Result<(), BoxError> {
     let Get {
         destination,
         target,
@@ -215,7 +215,7 @@ fn get(arguments: &Get) -> Result<(), Failed> {
     out.finish()
 }
 
-fn delete(Delete { days, yes, target }: &Delete) -> Result<(), Failed> {
+fn delete(Delete { days, yes, target }: &Delete) -> Result<(), BoxError> {
     let mut secrets = target.open()?;
     if !yes {
         let secret = secrets.call("DescribeSecret", &target.name, json!({}))?;

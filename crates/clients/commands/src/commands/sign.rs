@@ -12,14 +12,14 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::transit::versions::{VERSION_IGNORED, Version};
 use strongroom_base::{Env, FileFault};
-use strongroom_http_client::NotDone;
+use strongroom_http_client::RequestError;
 
-use crate::customer::{Api, Asked, Customer};
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::files::{self, Files, Input, Readers};
 use crate::json::{self, blob, items, member, text};
 use crate::progress::Progress;
 use crate::table::{printable, size};
-use crate::{Failed, input, output};
+use crate::{BoxError, input, output};
 use message::Message;
 use public_key::PublicKey;
 
@@ -84,7 +84,7 @@ struct Prepared {
     bytes: u64,
 }
 
-pub(crate) fn sign(Sign { files, key, signer }: &Sign) -> Result<(), Failed> {
+pub(crate) fn sign(Sign { files, key, signer }: &Sign) -> Result<(), BoxError> {
     let input = files.open()?;
     let target = files.target(|file| files::with_ending(file, ENDING))?;
     match &target {
@@ -100,11 +100,11 @@ pub(crate) fn sign(Sign { files, key, signer }: &Sign) -> Result<(), Failed> {
         }
         _ => {}
     }
-    let mut customer = signer.api.open_for(key)?;
-    let mut out = files.make(target.as_deref(), Readers::Usual, customer.runtime())?;
-    let prepared = signer.prepare(&mut customer, key, input)?;
+    let mut api_client = signer.api.open_for(key)?;
+    let mut out = files.make(target.as_deref(), Readers::Usual, api_client.runtime())?;
+    let prepared = signer.prepare(&mut api_client, key, input)?;
     files.check_not_emptied(prepared.bytes, target.as_deref())?;
-    let signed = customer.call(&Asked::about("Sign", key), &prepared.request(None))?;
+    let signed = api_client.call(&Asked::about("Sign", key), &prepared.request(None))?;
     prepared.confirm_version(&signed)?;
     out.write_all(&blob(&signed, "Signature")?)?;
     out.finish()?;
@@ -118,7 +118,7 @@ pub(crate) fn sign(Sign { files, key, signer }: &Sign) -> Result<(), Failed> {
     Ok(())
 }
 
-pub(crate) fn verify(arguments: &Verify) -> Result<(), Failed> {
+pub(crate) fn verify(arguments: &Verify) -> Result<(), BoxError> {
     let (signer, input) = (&arguments.signer, files::open(&arguments.file)?);
     let signature = read_signature(arguments)?;
     let (prepared, is_valid) = match (&arguments.key, &arguments.public_key) {
@@ -155,7 +155,7 @@ fn read_signature(
     Verify {
         file, signature, ..
     }: &Verify,
-) -> Result<Vec<u8>, Failed> {
+) -> Result<Vec<u8>, BoxError> {
     if files::is_standard(file) && signature.as_deref().is_none_or(files::is_standard) {
         return Err("name the file with the signature: --signature FILE".into());
     }
@@ -184,21 +184,24 @@ impl Signer {
         key: &str,
         input: Input,
         signature: &[u8],
-    ) -> Result<(Prepared, bool), Failed> {
-        let mut customer = self.api.open_for(key)?;
-        let mut prepared = self.prepare(&mut customer, key, input)?;
+    ) -> Result<(Prepared, bool), BoxError> {
+        let mut api_client = self.api.open_for(key)?;
+        let mut prepared = self.prepare(&mut api_client, key, input)?;
         // A signature does not name its version.
         let current = prepared.version;
         let others = std::mem::take(&mut prepared.other_versions).into_iter();
         for version in iter::once(current).chain(others.map(Some)) {
             prepared.version = version;
-            match customer.try_call("Verify", &prepared.request(Some(signature))) {
+            match api_client.try_call("Verify", &prepared.request(Some(signature))) {
                 Ok(response) => {
                     prepared.confirm_version(&response)?;
                     return Ok((prepared, member(&response, "SignatureValid") == true));
                 }
-                Err(NotDone::Refused { code, .. }) if code == "KMSInvalidSignatureException" => {}
-                Err(error) => return Err(customer.explained(&error, &Asked::about("Verify", key))),
+                Err(RequestError::Refused { code, .. })
+                    if code == "KMSInvalidSignatureException" => {}
+                Err(error) => {
+                    return Err(api_client.explained(&error, &Asked::about("Verify", key)));
+                }
             }
         }
         prepared.version = current;
@@ -210,7 +213,7 @@ impl Signer {
         file: &Path,
         input: Input,
         signature: &[u8],
-    ) -> Result<(Prepared, bool), Failed> {
+    ) -> Result<(Prepared, bool), BoxError> {
         let key = PublicKey::read(file)?;
         let algorithm = self.algorithm.as_deref().map(input::constant);
         let mut input = Progress::of(input, &Env::system());
@@ -228,12 +231,12 @@ impl Signer {
 
     fn prepare(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         key: &str,
         input: Input,
-    ) -> Result<Prepared, Failed> {
+    ) -> Result<Prepared, BoxError> {
         let request = json!({ "KeyId": key, "KeyVersion": Version::CURRENT.0 });
-        let key = customer.call(&Asked::about("GetPublicKey", key), &request)?;
+        let key = api_client.call(&Asked::about("GetPublicKey", key), &request)?;
         let others = items(&key, "OtherKeyVersions").iter();
         let offered: Vec<_> = items(&key, "SigningAlgorithms")
             .iter()
@@ -271,7 +274,7 @@ impl Prepared {
     }
 
     /// Fails unless the server has used the version of the request.
-    fn confirm_version(&self, response: &Value) -> Result<(), Failed> {
+    fn confirm_version(&self, response: &Value) -> Result<(), BoxError> {
         match member(response, "KeyVersion").as_u64() == self.version {
             true => Ok(()),
             false => Err(VERSION_IGNORED.into()),

@@ -13,24 +13,24 @@ mod uses;
 use serde_json::Value;
 use strongroom_aws::shape::{self, Shape};
 use strongroom_aws::strongroom::{Text, TextList};
-use strongroom_http_client::NotDone;
+use strongroom_http_client::RequestError;
 
-use crate::customer::{Asked, Customer, unexpected};
+use crate::api_client::{ApiClient, Asked, unexpected};
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 const SECONDS_PER_DAY: u32 = 24 * 60 * 60;
 
 /// Calls Strongroom's own API.
 pub(super) fn call<Response: Shape>(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     operation: &str,
     request: &impl Shape,
-) -> Result<Response, Failed> {
-    match customer.try_call(operation, &to_json(request)?) {
+) -> Result<Response, BoxError> {
+    match api_client.try_call(operation, &to_json(request)?) {
         Ok(output) => shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected()),
         // These messages include their remedy.
-        Err(NotDone::Refused { code, message })
+        Err(RequestError::Refused { code, message })
             if message.ends_with("Nothing was changed.")
                 && !message.contains(" is not authorized ")
                 || matches!(
@@ -40,11 +40,11 @@ pub(super) fn call<Response: Shape>(
         {
             Err(printable(&message).into())
         }
-        Err(error) => Err(customer.explained(&error, &Asked::of(operation))),
+        Err(error) => Err(api_client.explained(&error, &Asked::of(operation))),
     }
 }
 
-fn to_json(shape: &impl Shape) -> Result<Value, Failed> {
+fn to_json(shape: &impl Shape) -> Result<Value, BoxError> {
     Ok(serde_json::from_slice(&shape::encode(shape))?)
 }
 
@@ -66,7 +66,7 @@ fn texts(list: &TextList) -> impl Iterator<Item = &str> + Clone {
     list.0.iter().map(Text::as_str)
 }
 
-fn say(line: &str) -> Result<(), Failed> {
+fn say(line: &str) -> Result<(), BoxError> {
     Ok(output::print(&(printable(line) + "\n"))?)
 }
 

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use crate::table::printable;
 use crate::vault::Client;
-use crate::{Failed, json, output};
+use crate::{BoxError, json, output};
 use policies::Policies;
 
 const HEAD: &str = "\
@@ -55,7 +55,7 @@ struct Step {
     commands: Vec<String>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let (mut client, mut plan) = (Client::from_environment()?, Plan::default());
     let engines = engines::read(&mut client, &mut plan)?;
     let mut policies = Policies::read(&mut client)?;

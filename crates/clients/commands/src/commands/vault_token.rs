@@ -5,9 +5,9 @@ use strongroom_aws::sigv4::{BearerScope, BearerToken};
 use strongroom_base::id::Region;
 use strongroom_base::{Secret, input};
 
-use crate::customer::Api;
+use crate::api_client::Api;
 use crate::secrets::masks::Masking;
-use crate::{Failed, json, output};
+use crate::{BoxError, json, output};
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -27,7 +27,7 @@ pub struct Arguments {
     json: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let region = arguments.region.as_ref().map(Region::to_string);
     let (credentials, region) = Api::credentials(arguments.profile.clone(), region)?;
     if credentials.session_token.is_some() {

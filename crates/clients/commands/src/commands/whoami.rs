@@ -2,9 +2,9 @@
 
 use serde_json::{Map, Value};
 
-use crate::customer::{Api, element};
+use crate::api_client::{Api, element};
 use crate::table::printable;
-use crate::{Failed, json, output};
+use crate::{BoxError, json, output};
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -15,20 +15,20 @@ pub struct Arguments {
     json: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let mut customer = arguments.api.open()?;
-    let endpoint = customer.url()?;
-    let identity = customer.caller_identity()?;
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    let mut api_client = arguments.api.open()?;
+    let endpoint = api_client.url()?;
+    let identity = api_client.caller_identity()?;
     let rows = [
         ("ARN", "Arn", element(&identity, "Arn")?),
         ("account", "Account", element(&identity, "Account")?),
         ("user id", "UserId", element(&identity, "UserId")?),
         ("endpoint", "Endpoint", endpoint),
-        ("Region", "Region", customer.current_region().to_string()),
+        ("Region", "Region", api_client.current_region().to_string()),
         (
             "credentials",
             "CredentialSource",
-            customer.source().to_owned(),
+            api_client.source().to_owned(),
         ),
     ];
     if arguments.json {

@@ -7,7 +7,7 @@ use strongroom_base::Secret;
 
 use super::Content;
 use super::protected::is_protected;
-use crate::Failed;
+use crate::BoxError;
 use crate::table::printable;
 
 pub(crate) type Variables = BTreeMap<String, Secret<String>>;
@@ -89,7 +89,7 @@ impl<'a> Environment<'a> {
     }
 
     /// Returns the variables, or an error that names all problems.
-    pub(crate) fn finish(mut self) -> Result<Variables, Failed> {
+    pub(crate) fn finish(mut self) -> Result<Variables, BoxError> {
         if !self.unapproved.is_empty() {
             self.problems.push(format!(
                 "if you trust everyone who can write these values, pass --allow {}",

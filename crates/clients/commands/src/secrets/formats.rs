@@ -3,7 +3,7 @@
 
 use super::BYTE_ORDER_MARK;
 use super::environment::Variables;
-use crate::Failed;
+use crate::BoxError;
 
 /// Docker reads lines with Go's default buffer.
 const DOCKER_LINE_BYTES_MAX: usize = 65_535;
@@ -27,7 +27,7 @@ pub(crate) enum Format {
 
 impl Format {
     /// Returns the file, or an error that names each variable that it cannot hold.
-    pub(crate) fn write(self, variables: &Variables) -> Result<String, Failed> {
+    pub(crate) fn write(self, variables: &Variables) -> Result<String, BoxError> {
         let (mut file, mut problems) = (String::new(), String::new());
         for (name, value) in variables {
             match self.line(name, value.expose()) {

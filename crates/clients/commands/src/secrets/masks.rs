@@ -8,8 +8,8 @@ use serde_json::Value;
 use strongroom_base::Secret;
 
 use super::Content;
-use crate::customer::variable;
-use crate::{Failed, output, platform};
+use crate::api_client::variable;
+use crate::{BoxError, output, platform};
 
 /// The processes of a step have this variable, but the runner does not.
 const STEP_VARIABLE: &str = "GITHUB_ENV";
@@ -27,7 +27,7 @@ pub struct Masking {
 
 impl Masking {
     /// Hides `content`, also in the form that it has in JSON.
-    pub(crate) fn hide_content(&self, content: &Content) -> Result<(), Failed> {
+    pub(crate) fn hide_content(&self, content: &Content) -> Result<(), BoxError> {
         let text = content
             .text()
             .map(str::to_owned)
@@ -49,7 +49,7 @@ impl Masking {
 
     /// Hides `values` from now on, if this process is a step of a job. Standard output may be data,
     /// and the runner reads standard error too.
-    pub fn hide<'v>(&self, values: impl Iterator<Item = &'v str>) -> Result<(), Failed> {
+    pub fn hide<'v>(&self, values: impl Iterator<Item = &'v str>) -> Result<(), BoxError> {
         if !self.is_needed() {
             return Ok(());
         }

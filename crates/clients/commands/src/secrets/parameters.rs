@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::Content;
-use crate::Failed;
-use crate::customer::{Asked, Customer};
+use crate::BoxError;
+use crate::api_client::{ApiClient, Asked};
 use crate::json::{items, member, text};
 use crate::table::printable;
 
@@ -19,7 +19,7 @@ pub(crate) struct Found {
     pub(crate) is_partial: bool,
 }
 
-pub(crate) fn get_all(client: &mut Customer, path: &str) -> Result<Found, Failed> {
+pub(crate) fn get_all(client: &mut ApiClient, path: &str) -> Result<Found, BoxError> {
     let (mut values, mut token) = (Vec::new(), None);
     for _ in 0..PAGES_MAX {
         let input =

@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 
 use super::{CURRENT, Content, Secrets, with_version};
-use crate::Failed;
+use crate::BoxError;
 use crate::json::{items, text};
 
 /// A version that is written without a label would become the current one.
@@ -26,7 +26,7 @@ impl Secrets {
         name: &str,
         expected: Option<&str>,
         content: &Content,
-    ) -> Result<Option<Stored>, Failed> {
+    ) -> Result<Option<Stored>, BoxError> {
         let input = with_version(json!({ "VersionStages": [TEMPORARY_LABEL] }), None, content);
         let Some(response) = self.find("PutSecretValue", name, input)? else {
             return Ok(None);
@@ -54,7 +54,7 @@ impl Secrets {
         name: &str,
         key: Option<&str>,
         content: &Content,
-    ) -> Result<Option<Value>, Failed> {
+    ) -> Result<Option<Value>, BoxError> {
         if name.starts_with("arn:") {
             return Err("no secret has this ARN; to create one, pass a name".into());
         }
@@ -69,7 +69,7 @@ impl Secrets {
         label: &str,
         from: &str,
         to: Option<&str>,
-    ) -> Result<bool, Failed> {
+    ) -> Result<bool, BoxError> {
         let input =
             json!({ "VersionStage": label, "RemoveFromVersionId": from, "MoveToVersionId": to });
         let moved = self.call_unless(

@@ -7,10 +7,10 @@ use std::path::Path;
 use super::{Content, VALUE_BYTES_MAX};
 use crate::export::{Destination, Export};
 use crate::table::size;
-use crate::{Failed, files, terminal};
+use crate::{BoxError, files, terminal};
 
 /// Reads a value from a file, a prompt or standard input.
-pub(crate) fn read_value(file: Option<&Path>) -> Result<Content, Failed> {
+pub(crate) fn read_value(file: Option<&Path>) -> Result<Content, BoxError> {
     let content = match file.filter(|file| !files::is_standard(file)) {
         Some(file) => Content::of_bytes(files::read_secret(file, "--file", VALUE_BYTES_MAX)?),
         None if io::stdin().is_terminal() => Content::Text(terminal::whole_line("Value")?),
@@ -32,7 +32,7 @@ pub(crate) fn write_value(
     out: &mut Export,
     destination: &Destination,
     content: &Content,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     if destination.path().is_some() || !files::is_output_seen() {
         return Ok(out.write_all(content.bytes())?);
     }

@@ -6,7 +6,7 @@ use std::path::{self, Path, PathBuf};
 use strongroom_base::{FileFault, Secret, saved};
 
 use super::{CA_END, CA_START, CA_VARIABLES, KEEP_NODE_CA};
-use crate::{Failed, files};
+use crate::{BoxError, files};
 
 const FILE_BYTES_MAX: u64 = 8 << 20;
 const PEM_BOUNDARIES: [&str; 2] = ["-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----"];
@@ -22,7 +22,7 @@ pub(crate) struct Script {
 
 impl Script {
     /// Reads `file`, or standard input for `-`.
-    pub(crate) fn read(file: &Path) -> Result<Self, Failed> {
+    pub(crate) fn read(file: &Path) -> Result<Self, BoxError> {
         let text: Secret<String> = saved::read_text(files::open(file)?.content, FILE_BYTES_MAX)
             .map_err(|error| FileFault::unreadable(file, &error))?;
         let script = parse(text.expose()).map_err(|line| {
@@ -122,7 +122,7 @@ fn assignments(line: &str) -> Option<Vec<(String, Option<String>)>> {
 }
 
 /// The path of a Linux machine is not absolute on Windows, where any user could create it.
-pub(crate) fn find_ca(named: &Path, settings: &Path) -> Result<PathBuf, Failed> {
+pub(crate) fn find_ca(named: &Path, settings: &Path) -> Result<PathBuf, BoxError> {
     let beside = path::absolute(settings)?.with_file_name(named.file_name().unwrap_or_default());
     let found = [named, &beside]
         .into_iter()

@@ -7,7 +7,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::Failed;
+use crate::BoxError;
 
 pub(super) const PATH: &str = "/callback";
 
@@ -20,14 +20,14 @@ const RECEIVED: &str = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nCache-Con
 const NOT_FOUND: &str = "HTTP/1.1 404 Not Found\r\nConnection: close\r\n\r\n";
 
 /// Returns the query of the first request for [`PATH`].
-pub(super) async fn receive(listener: &TcpListener) -> Result<String, Failed> {
+pub(super) async fn receive(listener: &TcpListener) -> Result<String, BoxError> {
     timeout(WAIT_MAX, first_query(listener))
         .await
         .map_err(|_| "the sign-in was not completed in time; run `strongroom login` again")?
 }
 
 /// Serves connections concurrently, because browsers open some that they never use.
-async fn first_query(listener: &TcpListener) -> Result<String, Failed> {
+async fn first_query(listener: &TcpListener) -> Result<String, BoxError> {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {

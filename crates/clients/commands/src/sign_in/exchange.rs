@@ -8,7 +8,7 @@ use http::Response;
 use strongroom_http_client::exchange::{Exchange, secure_origin};
 use strongroom_http_client::{roots, roots_with_system};
 
-use crate::Failed;
+use crate::BoxError;
 
 /// Longer than the server waits for the provider in one step.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(45);
@@ -27,7 +27,7 @@ impl Peer<'_> {
         &self,
         url: &str,
         form: Option<&str>,
-    ) -> Result<Response<Bytes>, Failed> {
+    ) -> Result<Response<Bytes>, BoxError> {
         let (name, trusted) = match self {
             Self::Server(ca) => ("the server", ca.map(roots).transpose()?),
             Self::Provider(ca) => (

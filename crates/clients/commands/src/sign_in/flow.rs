@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 
 use super::callback;
 use super::exchange::Peer;
-use crate::Failed;
+use crate::BoxError;
 use crate::table::printable;
 
 /// A step needs at most the metadata and the token.
@@ -23,7 +23,7 @@ pub(crate) async fn authenticate(
     endpoint: &str,
     port: u16,
     show: impl FnOnce(&str),
-) -> Result<Offer, Failed> {
+) -> Result<Offer, BoxError> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
         .await
         .map_err(|error| format!("cannot listen on 127.0.0.1:{port}: {error}"))?;
@@ -44,7 +44,7 @@ pub(crate) async fn authenticate(
     }
 }
 
-async fn run(ca: Option<&Path>, endpoint: &str, step: &mut Step) -> Result<Reply, Failed> {
+async fn run(ca: Option<&Path>, endpoint: &str, step: &mut Step) -> Result<Reply, BoxError> {
     loop {
         let form = encode(&[("step", serde_json::to_string(&*step)?.as_str())]);
         let response = Peer::Server(ca).send(endpoint, Some(&form)).await?;
@@ -65,7 +65,7 @@ async fn relay(
     ca: Option<&Path>,
     url: &str,
     form: Option<&str>,
-) -> Result<ProviderResponse, Failed> {
+) -> Result<ProviderResponse, BoxError> {
     let response = Peer::Provider(ca).send(url, form).await?;
     serde_json::from_slice(response.body()).map_err(|_| {
         let (url, status) = (printable(url), response.status());

@@ -7,11 +7,11 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// Returns the folder of the saved login.
 /// The XDG Base Directory Specification ignores relative paths.
-pub fn cache_folder() -> Result<PathBuf, Failed> {
+pub fn cache_folder() -> Result<PathBuf, BoxError> {
     let absolute = |name: &str| {
         let path = std::env::var_os(name).map(PathBuf::from);
         path.filter(|path| path.is_absolute())

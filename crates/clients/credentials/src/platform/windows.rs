@@ -10,13 +10,13 @@ use strongroom_base::durable::folder_of;
 use strongroom_base::windows::private;
 pub use strongroom_base::windows::private::is_private;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// The extensions that [`Command`] can start, in the default order of PATHEXT.
 const EXTENSIONS: [&str; 4] = ["com", "exe", "bat", "cmd"];
 
 /// Returns the folder of the saved login, which does not roam to other machines.
-pub fn cache_folder() -> Result<PathBuf, Failed> {
+pub fn cache_folder() -> Result<PathBuf, BoxError> {
     let local = std::env::var_os("LOCALAPPDATA")
         .map(PathBuf::from)
         .filter(|path| path.is_absolute())

@@ -24,11 +24,11 @@ impl Clock for Server {
 }
 
 impl Issuer for Arc<Server> {
-    async fn issue(&self) -> Result<Session, NotDone> {
+    async fn issue(&self) -> Result<Session, RequestError> {
         let attempt = self.attempts.fetch_add(1, SeqCst) + 1;
         tokio::task::yield_now().await;
         if self.refuses.load(SeqCst) {
-            return Err(NotDone::Credentials);
+            return Err(RequestError::Credentials);
         }
         let credentials = Credentials {
             access_key_id: attempt.to_string(),

@@ -2,7 +2,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
 use super::{Context, Options, Settings, left_by_development};
-use crate::Failed;
+use crate::BoxError;
 
 const KEYS: [(&str, &str); 2] = [
     ("AWS_ACCESS_KEY_ID", "id"),
@@ -17,7 +17,7 @@ fn api(endpoint_url: Option<&str>, region: Option<&str>) -> Options {
     }
 }
 
-fn find(api: &Options, variable: &dyn Fn(&str) -> Option<String>) -> Result<Settings, Failed> {
+fn find(api: &Options, variable: &dyn Fn(&str) -> Option<String>) -> Result<Settings, BoxError> {
     let context = Context {
         service_id: "kms",
         variable,

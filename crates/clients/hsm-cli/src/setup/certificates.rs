@@ -12,7 +12,7 @@ use strongroom_crypto::der;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::application::ACTIVATION_MARK;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// The attribute `description` (X.520 §6.5.1).
 const DESCRIPTION: [u64; 4] = [2, 5, 4, 13];
@@ -30,7 +30,7 @@ struct ClusterKey<'k> {
 }
 
 /// Certifies the key of `hsm_certificate`, and reserves the cluster's activation for `password`.
-pub(super) fn issue(id: &str, hsm_certificate: &str, password: &[u8]) -> Result<Chain, Failed> {
+pub(super) fn issue(id: &str, hsm_certificate: &str, password: &[u8]) -> Result<Chain, BoxError> {
     let hsm_certificate = decode(hsm_certificate).ok_or(INVALID)?;
     let hsm_certificate = Certificate::read(&hsm_certificate).map_err(|_| INVALID)?;
     let key = ClusterKey::of(hsm_certificate.key()).ok_or(INVALID)?;

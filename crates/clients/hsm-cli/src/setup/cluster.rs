@@ -13,13 +13,13 @@ use strongroom_aws::shape::{self, Shape};
 use strongroom_base::Clock as _;
 use strongroom_base::env::SystemClock;
 use strongroom_cli_common::table::printable;
-use strongroom_commands::customer::{Api, Asked, Customer, unexpected};
+use strongroom_commands::api_client::{Api, ApiClient, Asked, unexpected};
 use strongroom_http_client::Service;
 
 use super::certificates;
 use super::pending::Pending;
 use crate::response::CommandError;
-use crate::{Failed, files, input, output};
+use crate::{BoxError, files, input, output};
 
 const CLOUDHSM: Service = Service {
     signing_name: "cloudhsm",
@@ -43,7 +43,7 @@ pub(super) enum Mode {
 }
 
 /// The CloudHSM API of the selected server.
-pub(super) struct Server(Customer);
+pub(super) struct Server(ApiClient);
 
 impl From<Mode> for ClusterMode {
     fn from(mode: Mode) -> Self {
@@ -56,9 +56,9 @@ impl From<Mode> for ClusterMode {
 
 impl Server {
     pub(super) fn open(api: &Api) -> Result<Self, CommandError> {
-        let mut customer = api.open().map_err(failed)?;
-        customer.switch_to(CLOUDHSM).map_err(failed)?;
-        Ok(Self(customer))
+        let mut api_client = api.open().map_err(failed)?;
+        api_client.switch_to(CLOUDHSM).map_err(failed)?;
+        Ok(Self(api_client))
     }
 
     /// Returns the host of the endpoint.
@@ -238,6 +238,6 @@ fn id_of(cluster: &Cluster) -> Result<String, CommandError> {
     id.ok_or_else(|| failed(unexpected()))
 }
 
-fn failed(error: Failed) -> CommandError {
+fn failed(error: BoxError) -> CommandError {
     CommandError::new(error.to_string().replace("\n  ", "; "))
 }

@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
-use super::{Credentials, KmsClient, NotDone};
+use super::{Credentials, KmsClient, RequestError};
 use crate::Endpoint;
 
 /// Gives these answers in turn, each to one request of the same connection, and returns the requests.
@@ -135,7 +135,7 @@ async fn nobody_there_and_a_connection_that_ends_are_told() {
     for _ in 0..2 {
         let refused = client(&endpoint).call("ListKeys", b"{}").await;
         assert!(
-            matches!(refused, Err(NotDone::Unreachable(_))),
+            matches!(refused, Err(RequestError::Unreachable(_))),
             "{refused:?}"
         );
     }

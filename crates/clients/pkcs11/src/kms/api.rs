@@ -19,7 +19,7 @@ use strongroom_credentials::selection::{Context, Selection, Source};
 use strongroom_credentials::settings::{PROCESS, Settings};
 use strongroom_credentials::variables::without_login;
 use strongroom_credentials::{Options, apply_proxy_variables, endpoint_at};
-use strongroom_http_client::{Endpoint, KmsClient, NotDone, Service, TlsFault, Unreachable};
+use strongroom_http_client::{Endpoint, KmsClient, RequestError, Service, TlsFault, Unreachable};
 use tokio::runtime::{Builder, Runtime};
 use zeroize::Zeroize as _;
 
@@ -196,9 +196,9 @@ impl Api {
         })
     }
 
-    fn explain(&self, error: &NotDone, client: &KmsClient) -> Failure {
+    fn explain(&self, error: &RequestError, client: &KmsClient) -> Failure {
         match error {
-            NotDone::Unreachable(cause) => {
+            RequestError::Unreachable(cause) => {
                 let is_untrusted = matches!(cause, Unreachable::Tls(error)
                     if matches!(TlsFault::of(error), Some(TlsFault::Untrusted)));
                 let remedy = match is_untrusted {
@@ -211,8 +211,8 @@ impl Api {
                     ..Failure::new(format!("cannot reach {url}: {cause}; {remedy}"))
                 }
             }
-            NotDone::Credentials => Failure::new(error),
-            NotDone::Refused { code, message } => {
+            RequestError::Credentials => Failure::new(error),
+            RequestError::Refused { code, message } => {
                 let are_invalid = INVALID_CREDENTIALS.contains(&code.as_str());
                 let remedy = match code.as_str() {
                     "AccessDeniedException" => client.request_id().map(explain_request),
@@ -252,13 +252,16 @@ impl Caller {
 }
 
 impl Driver {
-    fn run<T>(&self, call: impl Future<Output = Result<T, NotDone>>) -> Result<T, NotDone> {
+    fn run<T>(
+        &self,
+        call: impl Future<Output = Result<T, RequestError>>,
+    ) -> Result<T, RequestError> {
         let limited = async { tokio::time::timeout(CALL_TIME_MAX, call).await.ok() };
         let output = self
             .0
             .as_ref()
             .and_then(|runtime| runtime.block_on(limited));
-        output.unwrap_or(Err(NotDone::Unreachable(Unreachable::Timeout)))
+        output.unwrap_or(Err(RequestError::Unreachable(Unreachable::Timeout)))
     }
 }
 

@@ -114,7 +114,7 @@ fn remedy(arn: &Arn) -> &'static str {
 /// Returns a stored policy as the API shows it. The ARNs of its principals can be many times longer
 /// than their unique IDs, so a policy that would not fit in the audit record keeps the IDs.
 fn readable(core: &Core, stored: &str, region: &Region) -> Result<String, Failure> {
-    let policy = Policy::parse_kept(stored, Grammar::Key).map_err(|_| Unreadable)?;
+    let policy = Policy::parse_stored(stored, Grammar::Key).map_err(|_| Unreadable)?;
     let shown = show(&core.records, &policy, region.partition())?.to_pretty();
     Ok(match shown.len() <= RECORDED_POLICY_BYTES_MAX {
         true => shown,

@@ -9,11 +9,11 @@ use strongroom_core::nodes::Message;
 
 use super::handlers::accounts::not_created;
 use super::request::Place;
-use super::{Answer, Question};
+use super::{AdminRequest, Answer};
 use strongroom_server::accounts::{self, Drafted};
 use strongroom_server::server::{Server, StartError};
 
-/// A [`Question`] as JSON, and its operator, whom version 0.7.0 omits and ignores. The reply is an [`Answer`] as JSON.
+/// A [`AdminRequest`] as JSON, and its operator, whom version 0.7.0 omits and ignores. The reply is an [`Answer`] as JSON.
 #[derive(Encode, Decode)]
 struct Ask(#[n(0)] String, #[n(1)] Option<Operator>);
 
@@ -49,9 +49,9 @@ pub(super) fn register(server: &Server) {
 }
 
 /// Answers `question` where it must be answered.
-pub(super) async fn answer(server: &Arc<Server>, question: Question) -> Answer {
+pub(super) async fn answer(server: &Arc<Server>, question: AdminRequest) -> Answer {
     let needs_store =
-        !matches!(question.place(), Place::Here) || matches!(question, Question::ShowAnchor(_));
+        !matches!(question.place(), Place::Here) || matches!(question, AdminRequest::ShowAnchor(_));
     if needs_store && server.is_standby() {
         return refused(StartError::Standby.to_string());
     }

@@ -24,7 +24,7 @@ use crate::read_only;
 use crate::upgrade::UpgradeStatus;
 
 /// A request of the admin socket.
-pub trait Request: Into<Question> {
+pub trait Request: Into<AdminRequest> {
     /// What the server returns if it succeeds.
     type Reply: Reply;
 }
@@ -47,7 +47,7 @@ macro_rules! requests {
                 type Reply = $reply;
             }
 
-            impl From<$name> for Question {
+            impl From<$name> for AdminRequest {
                 fn from(request: $name) -> Self {
                     Self::$name(request)
                 }
@@ -57,11 +57,11 @@ macro_rules! requests {
         /// Any request, as the socket carries it.
         #[derive(Serialize, Deserialize)]
         #[serde(tag = "command", rename_all = "kebab-case")]
-        pub enum Question {
+        pub enum AdminRequest {
             $($(#[$meta])* $name($name),)*
         }
 
-        impl Question {
+        impl AdminRequest {
             pub(super) fn place(&self) -> Place {
                 match self {
                     $(Self::$name(_) => Place::$place,)*

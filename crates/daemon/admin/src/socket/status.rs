@@ -7,7 +7,7 @@ use strongroom_backup::journal::JournalStatus;
 use strongroom_backup::schedule::BackupStatus;
 use strongroom_core::nodes::NodeStatus;
 use strongroom_server::server::health::ListedFinding;
-use strongroom_server::server::notices::ForClients;
+use strongroom_server::server::notices::ClientSettings;
 use strongroom_server::server::tamper::TamperStatus;
 
 use crate::clock::ClockStatus;
@@ -46,7 +46,7 @@ pub struct StatusAnswer {
     /// The sensors and the seal hold.
     pub tamper: TamperStatus,
     /// The connection settings for clients; absent while the server starts.
-    pub clients: Option<ForClients>,
+    pub clients: Option<ClientSettings>,
     /// The errors of files that could not be reloaded: certificates, and keys of identity
     /// providers.
     pub not_renewed: Vec<String>,

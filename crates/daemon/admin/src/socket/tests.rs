@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 
 use super::Refusal;
 use super::reply::{Answer, Missing, UnsealProgress};
-use super::request::Question;
+use super::request::AdminRequest;
 
 fn check<T: Serialize + DeserializeOwned>(line: &str) {
     let parsed: T = serde_json::from_str(line).unwrap();
@@ -18,11 +18,11 @@ fn answer(line: &str) -> Answer {
 
 #[test]
 fn each_form_of_request_keeps_its_bytes() {
-    check::<Question>(r#"{"command":"status"}"#);
-    check::<Question>(r#"{"command":"seal-and-hold-all"}"#);
-    check::<Question>(r#"{"command":"list-keys","after":null}"#);
-    check::<Question>(r#"{"command":"draft-account","id":"111122223333"}"#);
-    check::<Question>(r#"{"command":"open-slot","name":"a","secrets":["00"]}"#);
+    check::<AdminRequest>(r#"{"command":"status"}"#);
+    check::<AdminRequest>(r#"{"command":"seal-and-hold-all"}"#);
+    check::<AdminRequest>(r#"{"command":"list-keys","after":null}"#);
+    check::<AdminRequest>(r#"{"command":"draft-account","id":"111122223333"}"#);
+    check::<AdminRequest>(r#"{"command":"open-slot","name":"a","secrets":["00"]}"#);
 }
 
 #[test]
@@ -39,7 +39,10 @@ fn a_request_with_an_unknown_field_is_refused() {
         r#"{"command":"seal-and-hold","all":true}"#,
         r#"{"command":"promote","force":false,"dry_run":true}"#,
     ] {
-        assert!(serde_json::from_str::<Question>(line).is_err(), "{line}");
+        assert!(
+            serde_json::from_str::<AdminRequest>(line).is_err(),
+            "{line}"
+        );
     }
 }
 

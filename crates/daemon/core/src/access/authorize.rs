@@ -40,7 +40,7 @@ use crate::unsealed::{Core, SeenAlias};
 
 pub use buckets::denied_in_bucket;
 pub use conditions::{KeyTraits, Keys, RequestContext};
-pub use decision::{Denied, Requester, Thing, Verdict};
+pub use decision::{Denied, Requester, ResourceRef, Verdict};
 pub use entities::{Entity, NamedResource, ResourceKeys};
 pub use secrets::{require_on_arn, require_on_secret};
 
@@ -330,7 +330,7 @@ fn authorize_targets<'r>(
                 keys.replica_of(primary);
             }
         };
-        let asking = Asking {
+        let asking = TargetCheck {
             call,
             requester: &requester,
             action: action.ok_or_else(no_such_resource)?,
@@ -345,14 +345,14 @@ fn authorize_targets<'r>(
 }
 
 /// The authorization of one target of a call.
-struct Asking<'r, 'a> {
+struct TargetCheck<'r, 'a> {
     call: &'r Call<'r>,
     requester: &'a Requester<'r>,
     action: &'static str,
     fill: &'a dyn Fn(&mut Keys<'r>),
 }
 
-impl<'r> Asking<'r, '_> {
+impl<'r> TargetCheck<'r, '_> {
     fn target(&self, target: &Target<'_>) -> Result<Resource, Failure> {
         let records = &self.call.core.records;
         match *target {
@@ -403,9 +403,9 @@ impl<'r> Asking<'r, '_> {
             } => self.source(ciphertext, reference),
             Target::Alias { name } => self.alias(name),
             Target::Bucket { name, owner } => self.bucket(name, owner).map(Resource::Bucket),
-            Target::NewBucket { name, action } => Asking { action, ..*self }.new_bucket(name),
+            Target::NewBucket { name, action } => TargetCheck { action, ..*self }.new_bucket(name),
             Target::Secret(reference) => self.secret(reference),
-            Target::NewSecret { name, action } => Asking { action, ..*self }.new_secret(name),
+            Target::NewSecret { name, action } => TargetCheck { action, ..*self }.new_secret(name),
             Target::Grant { key_arn, id } => {
                 let key = self.key_of_grant(key_arn)?;
                 let grant = match grants::parse_id(id) {
@@ -437,30 +437,34 @@ impl<'r> Asking<'r, '_> {
 
     /// Authorizes a resource in the caller's account to which only identity policies apply.
     fn own(&self, resource: &str, place: Where<'_>) -> Result<Resource, Failure> {
-        self.decide_own(&Thing::Own(resource, &[]), place)
+        self.decide_own(&ResourceRef::Own(resource, &[]), place)
     }
 
     /// Authorizes the creation of a resource in another Region. For an invalid Region it uses the
     /// current one, which is harmless because nothing can be created there.
     fn own_in(&self, region: &str, place: Where<'_>) -> Result<Resource, Failure> {
         match region.parse() {
-            Ok(region) => self.decide_own(&Thing::OwnIn(&region), place),
+            Ok(region) => self.decide_own(&ResourceRef::OwnIn(&region), place),
             Err(_) => self.own("*", place),
         }
     }
 
-    fn decide_own(&self, thing: &Thing<'_>, place: Where<'_>) -> Result<Resource, Failure> {
-        self.account(thing, place, self.fill)
+    fn decide_own(
+        &self,
+        resource_ref: &ResourceRef<'_>,
+        place: Where<'_>,
+    ) -> Result<Resource, Failure> {
+        self.account(resource_ref, place, self.fill)
     }
 
     fn account(
         &self,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         place: Where<'_>,
         fill: &dyn Fn(&mut Keys<'r>),
     ) -> Result<Resource, Failure> {
         self.requester
-            .require(self.call, self.action, (thing, place), fill)?;
+            .require(self.call, self.action, (resource_ref, place), fill)?;
         Ok(Resource::Account)
     }
 
@@ -482,11 +486,11 @@ impl<'r> Asking<'r, '_> {
                 keys.many(key, values.iter().cloned().map(Cow::Owned).collect());
             }
         };
-        let thing = match &known.shared {
-            Some((owner, policy)) => Thing::Shared(&known.arn, *owner, policy, &known.tags),
-            None => Thing::Own(&known.arn, &known.tags),
+        let resource_ref = match &known.shared {
+            Some((owner, policy)) => ResourceRef::Shared(&known.arn, *owner, policy, &known.tags),
+            None => ResourceRef::Own(&known.arn, &known.tags),
         };
-        self.account(&thing, known.place(), &fill)
+        self.account(&resource_ref, known.place(), &fill)
     }
 
     fn own_alias(&self, arn: String) -> Result<Resource, Failure> {
@@ -547,7 +551,7 @@ impl<'r> Asking<'r, '_> {
         }
         let denial = match self
             .requester
-            .decide(self.action, &Thing::Key(key), self.fill)?
+            .decide(self.action, &ResourceRef::Key(key), self.fill)?
         {
             Verdict::Allowed => {
                 self.call.note_key(key);
@@ -555,7 +559,7 @@ impl<'r> Asking<'r, '_> {
             }
             Verdict::Denied(denial) => denial,
         };
-        if is_own && Thing::Key(key).is_reserved(self.action) {
+        if is_own && ResourceRef::Key(key).is_reserved(self.action) {
             let text = format!(
                 "{} is the key of a certificate authority, so no policy or grant allows kms:Sign \
                  on it. Use acm-pca:IssueCertificate.",
@@ -564,14 +568,14 @@ impl<'r> Asking<'r, '_> {
             return Err(refuse_with(KmsException::AccessDenied, text));
         }
         // A denial reveals nothing about another account's key except its name.
-        let (thing, place) = if is_own {
-            (Thing::Key(key), Where::Resource(&key.arn))
+        let (resource_ref, place) = if is_own {
+            (ResourceRef::Key(key), Where::Resource(&key.arn))
         } else if denial.is_of_callers_side() {
-            (Thing::Own(&key.arn, &[]), Where::ThisResource)
+            (ResourceRef::Own(&key.arn, &[]), Where::ThisResource)
         } else {
             return Err(unseen());
         };
-        self.note_denial(self.action, &thing, &denial.0, self.fill);
+        self.note_denial(self.action, &resource_ref, &denial.0, self.fill);
         Err(self.requester.refusal(self.action, place, &denial))
     }
 

@@ -52,7 +52,7 @@ pub fn unknown_actions(catalog: &Catalog, document: &str) -> Vec<String> {
     let grammars = [Grammar::Identity, Grammar::Key, Grammar::Trust];
     let policy = grammars
         .into_iter()
-        .find_map(|grammar| Policy::parse_kept(document, grammar).ok());
+        .find_map(|grammar| Policy::parse_stored(document, grammar).ok());
     policy.map_or_else(Vec::new, |policy| unknown_actions_in(catalog, &policy))
 }
 

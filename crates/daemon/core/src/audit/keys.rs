@@ -20,7 +20,7 @@ use crate::storage::records::{AuditKeyRecord, AuditKeyUse};
 use crate::storage::repository::Repository;
 
 pub use checkpoints::Checkpoints;
-pub use upkeep::{look_after_checkpoint_keys, look_after_digest_keys};
+pub use upkeep::{maintain_checkpoint_keys, maintain_digest_keys};
 
 /// The subfolder of the audit folder that holds the public checkpoint keys.
 pub const PUBLIC_KEYS_FOLDER: &str = "keys";

@@ -76,7 +76,7 @@ pub async fn install(core: &Core, nodes: &Nodes, folder: &Folder) -> Result<(), 
     core.signers.forget_keys();
     // The anchor must know the new seal, so that a return to the old one is noticed.
     core.records
-        .restate()
+        .renew_statement()
         .await
         .map_err(DomainError::NotStated)?;
     for staged in staged_seals(folder.path())? {

@@ -70,7 +70,7 @@ pub(super) fn shown(subject: &Subject<'_>, text: &str) -> Option<Policy> {
         "iam" => Grammar::Trust,
         _ => Grammar::Key,
     };
-    let policy = Policy::parse_kept(text, grammar).ok()?;
+    let policy = Policy::parse_stored(text, grammar).ok()?;
     let partition = subject.record.region.partition();
     let shown = subject
         .core

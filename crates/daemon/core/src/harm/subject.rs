@@ -113,7 +113,7 @@ impl Subject<'_> {
 
     /// Returns a stored resource or trust policy for an undo, with ARNs in place of unique IDs.
     pub fn shown_policy(&self, stored: &str, grammar: Grammar) -> Option<String> {
-        let policy = Policy::parse_kept(stored, grammar).ok()?;
+        let policy = Policy::parse_stored(stored, grammar).ok()?;
         let shown = show(&self.core?.records, &policy, self.record.region.partition()).ok()?;
         inline_policy(&shown.to_pretty())
     }

@@ -34,7 +34,7 @@ const ATTEMPTS_MAX: usize = 16;
 
 /// The codes that a caller submits for a device.
 #[derive(Clone, Copy)]
-pub enum Shown<'c> {
+pub enum SubmittedCodes<'c> {
     /// A code.
     Code(&'c str),
     /// Two consecutive codes, which determine the device's clock drift.
@@ -42,7 +42,7 @@ pub enum Shown<'c> {
 }
 
 /// The result of checking codes. Store the updated device record before revealing the result.
-pub enum Judged {
+pub enum CodeCheck {
     /// The codes are valid.
     Right(MfaDeviceRecord),
     /// The codes are invalid.
@@ -79,25 +79,25 @@ pub async fn new_seed(state: &State, identity: &[u8]) -> Result<NewSecret, Failu
 pub async fn judge(
     state: &State,
     device: &MfaDeviceRecord,
-    shown: Shown<'_>,
-) -> Result<Judged, Failure> {
+    shown: SubmittedCodes<'_>,
+) -> Result<CodeCheck, Failure> {
     // A standby can neither consume a right code nor count a wrong one, so it would allow guessing.
     if state.records.is(Restriction::ReadOnly) {
         return Err(Restriction::ReadOnly.into());
     }
     let now = state.env.clock.now();
     if device.paused_until.is_some_and(|until| now < until.into()) {
-        return Ok(Judged::Paused);
+        return Ok(CodeCheck::Paused);
     }
     Ok(match counted(state, device, shown).await? {
-        Some((last_step, steps_ahead)) => Judged::Right(MfaDeviceRecord {
+        Some((last_step, steps_ahead)) => CodeCheck::Right(MfaDeviceRecord {
             last_step,
             steps_ahead,
             wrong_codes: 0,
             paused_until: None,
             ..device.clone()
         }),
-        None => Judged::Wrong(after_wrong_code(device, now)),
+        None => CodeCheck::Wrong(after_wrong_code(device, now)),
     })
 }
 
@@ -105,11 +105,11 @@ pub async fn judge(
 async fn counted(
     state: &State,
     device: &MfaDeviceRecord,
-    shown: Shown<'_>,
+    shown: SubmittedCodes<'_>,
 ) -> Result<Option<(u64, i64)>, Failure> {
     let (token, last, ahead) = (&device.token, device.last_step, device.steps_ahead);
     let answer = match shown {
-        Shown::Code(code) => {
+        SubmittedCodes::Code(code) => {
             let code = code.as_bytes();
             let command = VerifyCode {
                 token,
@@ -120,7 +120,7 @@ async fn counted(
             let answer = state.key_process.call(&command).await;
             answer.map(|CountedCode { step }| (step, ahead))
         }
-        Shown::Codes(first, second) => {
+        SubmittedCodes::Codes(first, second) => {
             let (first, second) = (first.as_bytes(), second.as_bytes());
             let command = SynchronizeCodes {
                 token,
@@ -188,10 +188,10 @@ async fn verify_once(
     code: &str,
 ) -> Result<UnixMillis, Failure> {
     let now = state.env.clock.now();
-    let (record, end) = match judge(state, &device.record, Shown::Code(code)).await? {
-        Judged::Right(record) => (record, Ok(now)),
-        Judged::Wrong(record) => (record, Err(denied(text::INVALID_CODE))),
-        Judged::Paused => return Err(denied(text::INVALID_CODE)),
+    let (record, end) = match judge(state, &device.record, SubmittedCodes::Code(code)).await? {
+        CodeCheck::Right(record) => (record, Ok(now)),
+        CodeCheck::Wrong(record) => (record, Err(denied(text::INVALID_CODE))),
+        CodeCheck::Paused => return Err(denied(text::INVALID_CODE)),
     };
     store(state, device.version, &record).await?;
     end

@@ -257,7 +257,7 @@ impl StoreAnchor {
         let found = findings.found();
         let checked = client.call(&CheckAnchor { found }).await?;
         match checked.fit {
-            Fit::Fits => self.fasten(checked.statement).await,
+            Fit::Fits => self.attach_anchor(checked.statement).await,
             fit => Err(AnchorError::Mismatch(findings.mismatch(fit).into())),
         }
     }
@@ -335,7 +335,7 @@ impl StoreAnchor {
     }
 
     /// Durably writes `statement` to the store and to the anchor file, as their latest one.
-    pub async fn fasten(&self, statement: Vec<u8>) -> Result<(), AnchorError> {
+    pub async fn attach_anchor(&self, statement: Vec<u8>) -> Result<(), AnchorError> {
         let statement = read_statement(statement)?;
         let file = AnchorFile::open(&self.file).map_err(AnchorError::File)?;
         let link = Link {
@@ -343,7 +343,7 @@ impl StoreAnchor {
             clock: Arc::clone(&self.clock),
             file,
         };
-        self.engine.fasten(Arc::new(link), statement).await?;
+        self.engine.attach_anchor(Arc::new(link), statement).await?;
         Ok(())
     }
 

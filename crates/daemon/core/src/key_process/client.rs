@@ -160,7 +160,7 @@ impl Client {
     }
 
     /// As [`Client::connect`], but without a time limit for replies.
-    pub fn connect_patiently(
+    pub fn connect_without_timeout(
         socket: OwnedFd,
         metrics: Arc<Metrics>,
     ) -> io::Result<(Self, impl Future<Output = ()> + Send + use<>)> {

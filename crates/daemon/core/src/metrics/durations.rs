@@ -33,12 +33,12 @@ impl Durations {
 
 /// A snapshot of a latency histogram, for reporting.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Spread {
+pub struct Histogram {
     buckets: [u64; BOUNDS + 1],
     nanos: u64,
 }
 
-impl Spread {
+impl Histogram {
     /// Adds the counts of `more`.
     pub(super) fn with(mut self, more: &Durations) -> Self {
         for (sum, bucket) in self.buckets.iter_mut().zip(&more.buckets) {

@@ -5,7 +5,7 @@ use strongroom_aws::error::{KmsException, QueryException};
 use strongroom_key_protocol::Code;
 use strongroom_store::StoreError;
 
-use super::durations::{Durations, Spread};
+use super::durations::{Durations, Histogram};
 use super::{CacheName, CallResult, Metrics, Rejection, SHARDS};
 use crate::failure::{Cause, Failure, refuse};
 use crate::key_process::CallError;
@@ -66,12 +66,12 @@ fn a_duration_is_counted_in_the_first_bucket_that_holds_it() {
     for (nanos, bound) in cases {
         let durations = Durations::default();
         durations.note(Duration::from_nanos(nanos));
-        let spread = Spread::default().with(&durations);
+        let spread = Histogram::default().with(&durations);
         let counted = spread.buckets().into_iter().filter(|(_, count)| *count > 0);
         assert_eq!(counted.collect::<Vec<_>>(), [(bound, 1)], "{nanos}");
         assert_eq!(spread.count(), 1);
     }
-    let bounds = Spread::default().buckets().map(|(bound, _)| bound);
+    let bounds = Histogram::default().buckets().map(|(bound, _)| bound);
     assert!(bounds.is_sorted());
 }
 

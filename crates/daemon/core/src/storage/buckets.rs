@@ -23,7 +23,7 @@ impl Bucket {
     /// Builds a bucket from its record, and compiles its policy.
     pub(super) fn load(stored: Stored<BucketRecord>) -> Result<Self, Failure> {
         let document = stored.record.policy.as_deref();
-        let policy = document.map(|document| Policy::parse_kept(document, Grammar::Key));
+        let policy = document.map(|document| Policy::parse_stored(document, Grammar::Key));
         let policy = policy.transpose().map_err(|_| Unreadable)?;
         Ok(Self {
             is_public: policy.as_ref().is_some_and(is_public),

@@ -103,7 +103,7 @@ impl Guardrail {
 
 /// Compiles a stored policy document. It was valid when it was stored, so an error means damage.
 pub fn compile(document: &str, grammar: Grammar) -> Result<CompiledPolicy, Unreadable> {
-    let policy = Policy::parse_kept(document, grammar).map_err(|_| Unreadable)?;
+    let policy = Policy::parse_stored(document, grammar).map_err(|_| Unreadable)?;
     Ok(CompiledPolicy::new(&policy))
 }
 

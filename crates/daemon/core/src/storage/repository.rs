@@ -155,7 +155,7 @@ pub struct Repository {
 #[derive(Default)]
 pub struct Changes {
     transaction: Transaction,
-    touched: Vec<Touched>,
+    touched: Vec<Invalidation>,
     recounted: Vec<(Counted, Change)>,
     relied_on: Vec<KeyName>,
     /// Audit records by event id, which [`Changes::with_outbox`] adds to the transaction.
@@ -171,7 +171,7 @@ pub struct Changes {
 
 /// A cached record that a commit replaces. Other nodes receive it, so never reuse a number.
 #[derive(Encode, Decode)]
-enum Touched {
+enum Invalidation {
     #[n(0)]
     Key(#[n(0)] KeyName),
     #[n(1)]
@@ -246,8 +246,8 @@ impl Repository {
     }
 
     /// Has the anchor issue a new statement for the current state of the store.
-    pub(crate) async fn restate(&self) -> Result<(), Failure> {
-        self.store.restate().await?;
+    pub(crate) async fn renew_statement(&self) -> Result<(), Failure> {
+        self.store.renew_statement().await?;
         Ok(())
     }
 
@@ -682,7 +682,7 @@ impl Repository {
     fn begin_commit(
         &self,
         transaction: Transaction,
-        touched: &[Touched],
+        touched: &[Invalidation],
         uses_reserve: bool,
     ) -> Pending {
         // Hold the lock until the commit is queued, so that no commit can be queued after `clear`
@@ -714,46 +714,48 @@ impl Repository {
         Ok(self.store.clear(&own).await?)
     }
 
-    fn forget(&self, touched: &Touched) {
+    fn forget(&self, touched: &Invalidation) {
         match touched {
-            Touched::Key(name) => self.forget_key(name),
-            Touched::Policy(name) => self.policies.invalidate(name),
-            Touched::Alias(name) => {
+            Invalidation::Key(name) => self.forget_key(name),
+            Invalidation::Policy(name) => self.policies.invalidate(name),
+            Invalidation::Alias(name) => {
                 self.aliases.invalidate(name);
                 let group = views::regional_group(views::ALIASES, &name.account, &name.region);
                 self.views
                     .note_change(Changed::Member(&group, name.name.as_bytes()));
             }
-            Touched::Material(region, id) => self.materials.invalidate(&(region.clone(), *id)),
-            Touched::AccessKey(id) => self.access_keys.invalidate(id),
-            Touched::Timer(name) => self.timers.note_change(name),
-            Touched::Entity(touched) => {
+            Invalidation::Material(region, id) => self.materials.invalidate(&(region.clone(), *id)),
+            Invalidation::AccessKey(id) => self.access_keys.invalidate(id),
+            Invalidation::Timer(name) => self.timers.note_change(name),
+            Invalidation::Entity(touched) => {
                 self.entities.forget(touched);
                 if let TouchedEntity::Entity(EntityKind::Role, name) = touched {
                     self.views.note_change(Changed::Role(name));
                 }
             }
-            Touched::Grantee(name) => {
+            Invalidation::Grantee(name) => {
                 self.grantees.invalidate(name);
                 self.views.note_change(Changed::Key(&name.key));
             }
-            Touched::Bucket(name) => self.buckets.invalidate(name),
-            Touched::KeyStore(name) => self.key_stores.invalidate(name),
-            Touched::Secret(name) => {
+            Invalidation::Bucket(name) => self.buckets.invalidate(name),
+            Invalidation::KeyStore(name) => self.key_stores.invalidate(name),
+            Invalidation::Secret(name) => {
                 self.secrets.invalidate(name);
                 self.views.note_change(Changed::Secret(name));
             }
-            Touched::Revision(group, member) => self.revisions.increment(group, member.as_deref()),
-            Touched::Member(group, id) => {
+            Invalidation::Revision(group, member) => {
+                self.revisions.increment(group, member.as_deref())
+            }
+            Invalidation::Member(group, id) => {
                 self.members.invalidate(&members::cache_key(group, id));
                 self.views.note_change(Changed::Member(group, id));
             }
-            Touched::Trails(account) => self.data_trails.invalidate(account),
+            Invalidation::Trails(account) => self.data_trails.invalidate(account),
         }
     }
 
     fn forget_key(&self, name: &KeyName) {
-        for forget in FORGOTTEN_OF_KEY {
+        for forget in KEY_INVALIDATIONS {
             forget(self, name);
         }
         self.views.note_change(Changed::Key(name));
@@ -843,7 +845,7 @@ impl Repository {
 
 /// A key's cache invalidations, in order. The policy is first, so no new key has its old policy
 /// beside it.
-pub const FORGOTTEN_OF_KEY: [fn(&Repository, &KeyName); 2] = [
+pub const KEY_INVALIDATIONS: [fn(&Repository, &KeyName); 2] = [
     |records, name| records.policies.invalidate(name),
     |records, name| records.keys.invalidate(name),
 ];
@@ -909,7 +911,7 @@ impl Changes {
         let name = KeyName::of(record);
         let store_name = key_store_name(Table::Keys, &name);
         self.put(store_name, expect, record)
-            .touching(Touched::Key(name))
+            .touching(Invalidation::Key(name))
     }
 
     /// Makes the commit conflict if the key has changed since it was read.
@@ -924,7 +926,7 @@ impl Changes {
     pub fn delete_key(self, key: &Key) -> Self {
         let store_name = key_store_name(Table::Keys, &key.name);
         self.delete(store_name, key.version)
-            .touching(Touched::Key(key.name.clone()))
+            .touching(Invalidation::Key(key.name.clone()))
     }
 
     /// Adds a material to the index from material ids to keys.
@@ -935,37 +937,37 @@ impl Changes {
         owner: &MaterialOwnerRecord,
     ) -> Self {
         self.put(material_store_name(region, id), Expect::Absent, owner)
-            .touching(Touched::Material(region.clone(), *id))
+            .touching(Invalidation::Material(region.clone(), *id))
     }
 
     /// Removes a material from the index from material ids to keys.
     pub fn delete_material_owner(self, region: &Region, id: &MaterialId) -> Self {
         self.delete(material_store_name(region, id), 1)
-            .touching(Touched::Material(region.clone(), *id))
+            .touching(Invalidation::Material(region.clone(), *id))
     }
 
     /// Writes a key's policy.
     pub fn put_policy(self, key: &KeyName, expect: Expect, policy: &PolicyRecord) -> Self {
         self.put(key_store_name(Table::Policies, key), expect, policy)
-            .touching(Touched::Policy(key.clone()))
+            .touching(Invalidation::Policy(key.clone()))
     }
 
     /// Deletes a key's policy.
     pub fn delete_policy(self, key: &KeyName, version: u64) -> Self {
         self.delete(key_store_name(Table::Policies, key), version)
-            .touching(Touched::Policy(key.clone()))
+            .touching(Invalidation::Policy(key.clone()))
     }
 
     /// Writes an alias.
     pub fn put_alias(self, name: &AliasName, expect: Expect, record: &AliasRecord) -> Self {
         self.put(alias_store_name(name), expect, record)
-            .touching(Touched::Alias(name.clone()))
+            .touching(Invalidation::Alias(name.clone()))
     }
 
     /// Deletes an alias.
     pub fn delete_alias(self, name: &AliasName, version: u64) -> Self {
         self.delete(alias_store_name(name), version)
-            .touching(Touched::Alias(name.clone()))
+            .touching(Invalidation::Alias(name.clone()))
     }
 
     /// Adds an alias to the index of a key's aliases.
@@ -1010,13 +1012,13 @@ impl Changes {
             kind,
         };
         self.put(key_store_name(Table::Timers, key), expect, &timer)
-            .touching(Touched::Timer(key.clone()))
+            .touching(Invalidation::Timer(key.clone()))
     }
 
     /// Removes a key's timer.
     pub fn delete_timer(self, key: &KeyName, version: u64) -> Self {
         self.delete(key_store_name(Table::Timers, key), version)
-            .touching(Touched::Timer(key.clone()))
+            .touching(Invalidation::Timer(key.clone()))
     }
 
     /// Writes the last use of a key.
@@ -1045,13 +1047,13 @@ impl Changes {
     /// Writes an access key.
     pub fn put_access_key(self, expect: Expect, record: &AccessKeyRecord) -> Self {
         self.put(access_key_store_name(&record.id), expect, record)
-            .touching(Touched::AccessKey(record.id.clone()))
+            .touching(Invalidation::AccessKey(record.id.clone()))
     }
 
     /// Deletes an access key.
     pub fn delete_access_key(self, id: &str, version: u64) -> Self {
         self.delete(access_key_store_name(id), version)
-            .touching(Touched::AccessKey(id.to_owned()))
+            .touching(Invalidation::AccessKey(id.to_owned()))
     }
 
     /// Puts an audit record into the outbox, where it stays until the audit log holds it.
@@ -1098,12 +1100,15 @@ impl Changes {
 
     /// Increments the [`Repository::revision`] of `group` on every node, for a change of `member`.
     pub fn revising(self, group: &str, member: &[u8]) -> Self {
-        self.touching(Touched::Revision(group.to_owned(), Some(member.to_vec())))
+        self.touching(Invalidation::Revision(
+            group.to_owned(),
+            Some(member.to_vec()),
+        ))
     }
 
     /// Notifies the views on every node that `member` of `group` has changed.
     pub fn indexing(self, group: &str, member: &[u8]) -> Self {
-        self.touching(Touched::Member(group.to_owned(), member.to_vec()))
+        self.touching(Invalidation::Member(group.to_owned(), member.to_vec()))
     }
 
     /// Lets the commit succeed on a full disk, using the space that is reserved for revoking
@@ -1113,7 +1118,7 @@ impl Changes {
         self
     }
 
-    fn touching(mut self, touched: Touched) -> Self {
+    fn touching(mut self, touched: Invalidation) -> Self {
         self.touched.push(touched);
         self
     }

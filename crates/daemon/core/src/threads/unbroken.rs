@@ -18,7 +18,7 @@ pub(crate) use super::abandonment::is_abandoned;
 /// A future that polls its work inline, unless the work moves to another thread with
 /// [`aside`](super::aside::aside). If the future is dropped early, the work continues in its own
 /// task. Only a shutdown of the runtime cancels it.
-pub struct Unbroken<F>
+pub struct RunToCompletion<F>
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -39,7 +39,7 @@ enum Work<F: Future> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Panicked;
 
-impl<F> Unbroken<F>
+impl<F> RunToCompletion<F>
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -60,7 +60,7 @@ where
     }
 }
 
-impl<F> Future for Unbroken<F>
+impl<F> Future for RunToCompletion<F>
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -96,7 +96,7 @@ where
     }
 }
 
-impl<F> Drop for Unbroken<F>
+impl<F> Drop for RunToCompletion<F>
 where
     F: Future<Output: Send> + Send + 'static,
 {

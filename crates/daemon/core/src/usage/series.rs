@@ -134,7 +134,7 @@ impl Measurements {
 
     /// Returns the buffered samples of `series`.
     pub fn noted(&self, series: &Series) -> BTreeMap<Minute, Sample> {
-        self.settle_all();
+        self.merge_counters();
         self.noted
             .shard(series)
             .get(series)
@@ -151,7 +151,7 @@ impl Measurements {
         from: &Place,
         limit: usize,
     ) -> (Vec<Series>, Option<Place>) {
-        self.settle_all();
+        self.merge_counters();
         let home = Some((account, region));
         self.noted.page(from, limit, home, |one, _| one.clone())
     }
@@ -195,7 +195,7 @@ impl Measurements {
 
     /// Merges the separate counters into the buffered series. Each shard stays locked until its
     /// counts are merged, or a concurrent reader would miss them.
-    pub fn settle_all(&self) {
+    pub fn merge_counters(&self) {
         for mut shard in self.requests.shards() {
             for (request, count) in shard.drain() {
                 self.settle(&request, &count);

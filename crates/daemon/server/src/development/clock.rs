@@ -95,7 +95,7 @@ async fn travel(core: &Arc<Core>, to: UnixMillis) -> Result<(), Failure> {
         }
         at = Some(due);
         core.move_domain_time(due);
-        timers::look_at_due_keys(core).await;
+        timers::run_due_key_timers(core).await;
     }
     core.move_domain_time(to);
     secretsmanager::timers::run_due(core).await?;

@@ -17,7 +17,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 
 use strongroom_base::id::{AccountId, uuid};
 use strongroom_core::call::Source;
-use strongroom_core::threads::unbroken::Unbroken;
+use strongroom_core::threads::unbroken::RunToCompletion;
 use strongroom_service_disks::{BODY_BYTES_MAX, Document, Route};
 use strongroom_workers::connections::Slot;
 use tokio::net::{TcpListener, TcpStream};
@@ -127,7 +127,7 @@ pub(super) async fn respond(
     request: Request<Incoming>,
     held: impl Send + 'static,
 ) -> Response<Full<Bytes>> {
-    let answering = Unbroken::new(async move {
+    let answering = RunToCompletion::new(async move {
         let _held = held;
         answer(&server, address, request).await
     });

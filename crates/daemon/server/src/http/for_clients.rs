@@ -8,19 +8,19 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use webpki::EndEntityCert;
 
 use crate::http::tls::Certificate;
-use crate::server::notices::ForClients;
+use crate::server::notices::ClientSettings;
 use crate::server::tls_review::{CA_FILE, Review};
 
 /// Returns the connection settings for the endpoint at `address`, which uses TLS if there is a
 /// `certificate`.
-pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> ForClients {
+pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> ClientSettings {
     let port = address.port();
     let place = match address.ip() {
         ip if ip.is_unspecified() => format!("{}:{port}", host_name()),
         _ => address.to_string(),
     };
     let Some(certificate) = certificate else {
-        return ForClients {
+        return ClientSettings {
             endpoint: format!("http://{place}"),
             ca: None,
         };
@@ -33,7 +33,7 @@ pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> Fo
         true => Some(absolute(&file.with_file_name(CA_FILE))),
         false => chain.last().is_some_and(is_root).then(|| absolute(file)),
     };
-    ForClients {
+    ClientSettings {
         endpoint: format!("https://{place}"),
         ca,
     }

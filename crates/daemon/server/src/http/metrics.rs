@@ -13,7 +13,9 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Registry, Unit};
 use strongroom_backup::contents::Restorable;
 use strongroom_backup::journal::JournalStatus;
-use strongroom_core::metrics::{CacheName, CallResult, CommitResult, Metrics, Rejection, Spread};
+use strongroom_core::metrics::{
+    CacheName, CallResult, CommitResult, Histogram, Metrics, Rejection,
+};
 use strongroom_core::operation::Op;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_health::Finding;
@@ -223,7 +225,7 @@ fn count(mut counter: MetricEncoder<'_>, value: u64) -> fmt::Result {
     counter.encode_counter::<NoLabelSet, u64, u64>(&value, None)
 }
 
-fn encode_spread(mut histogram: MetricEncoder<'_>, spread: &Spread) -> fmt::Result {
+fn encode_spread(mut histogram: MetricEncoder<'_>, spread: &Histogram) -> fmt::Result {
     let buckets = spread.buckets();
     histogram.encode_histogram::<NoLabelSet>(spread.seconds(), spread.count(), &buckets, None)
 }

@@ -22,7 +22,7 @@ use strongroom_audit::Tls;
 use strongroom_base::id::uuid;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::threads::log_limit::LogLimit;
-use strongroom_core::threads::unbroken::{Panicked, Unbroken};
+use strongroom_core::threads::unbroken::{Panicked, RunToCompletion};
 use strongroom_workers::connections::SlotHandle;
 use strongroom_xks::{self as xks, ErrorName, ErrorResponse, Invalid};
 use tokio::net::{TcpListener, TcpStream};
@@ -198,7 +198,7 @@ impl Connection {
         self.slot.establish();
         let server = Arc::clone(server);
         // A request that has started is finished and audited, even if the client disconnects.
-        let answered = Unbroken::new(async move {
+        let answered = RunToCompletion::new(async move {
             let request_id = uuid(&*server.env.random);
             let mut answer = response(request.answer(&server, &request_id).await);
             if let Ok(request_id) = HeaderValue::from_str(&request_id) {

@@ -108,7 +108,7 @@ impl Server {
             return Ok(());
         }
         let (_, statement) = self.store_anchor.accept(client, 0).await?;
-        self.store_anchor.fasten(statement).await
+        self.store_anchor.attach_anchor(statement).await
     }
 
     /// Opens the anchored store as a replica, and returns its records.
@@ -222,8 +222,7 @@ impl Server {
     async fn follow_audit_keys(&self, core: &Core) {
         let log = audit_folder(self.folder.path());
         if let Err(failure) =
-            audit::keys::look_after_checkpoint_keys(core, &core.audit_keys, &log, &core.health)
-                .await
+            audit::keys::maintain_checkpoint_keys(core, &core.audit_keys, &log, &core.health).await
         {
             tracing::warn!(%failure, "the keys that sign the audit log cannot be read");
         }

@@ -12,7 +12,7 @@ use crate::server::expiry::Expiry;
 
 /// The connection settings that clients need in addition to their credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ForClients {
+pub struct ClientSettings {
     /// The URL of the endpoint.
     pub endpoint: String,
     /// The PEM file with the CA certificate, if it is known.
@@ -49,7 +49,7 @@ pub struct Noted {
     /// The files that the server has loaded.
     pub files: LoadedFiles,
     /// The connection settings for clients, or `None` before the server listens.
-    pub clients: Option<ForClients>,
+    pub clients: Option<ClientSettings>,
     /// The unexpected exits and failed starts of the key process.
     pub key_process_failures: Failures,
 }

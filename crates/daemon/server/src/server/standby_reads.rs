@@ -116,7 +116,7 @@ impl Server {
     async fn load_audit_keys(&self, core: &Core) {
         let log = audit_folder(self.folder.path());
         let loading =
-            audit::keys::look_after_checkpoint_keys(core, &core.audit_keys, &log, &core.health);
+            audit::keys::maintain_checkpoint_keys(core, &core.audit_keys, &log, &core.health);
         core.record_job("the audit signing keys", loading.await.as_ref().err());
     }
 }

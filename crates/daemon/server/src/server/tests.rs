@@ -69,16 +69,16 @@ impl Engine for Halting {
         self.memory.measure(key)
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
         // In memory it is done at once.
-        drop(self.memory.fasten(anchor, statement));
+        drop(self.memory.attach_anchor(anchor, statement));
         let (sender, receiver) = oneshot::channel();
         *self.going_on.lock().unwrap() = Some(sender);
         self.halted.notify_one();
         Pending::waiting(receiver)
     }
 
-    fn restate(&self) -> Pending {
+    fn renew_statement(&self) -> Pending {
         Pending::ready(Err(StoreError::Full))
     }
 }

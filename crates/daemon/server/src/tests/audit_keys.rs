@@ -4,8 +4,8 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_base::{UnixMillis, hex};
-use strongroom_core::audit::keys::upkeep::look_after_digest_keys;
-use strongroom_core::audit::keys::{Unsigned, look_after_checkpoint_keys};
+use strongroom_core::audit::keys::upkeep::maintain_digest_keys;
+use strongroom_core::audit::keys::{Unsigned, maintain_checkpoint_keys};
 use strongroom_core::audit::log::Signature;
 use strongroom_core::key_process::CallError;
 use strongroom_core::storage::records::{AuditKeyRecord, AuditKeyUse, Millis, Stored};
@@ -30,12 +30,10 @@ async fn sign(bench: &Bench, sequence: u64) -> Result<Signature, Unsigned> {
 
 async fn look_after_both(bench: &Bench) {
     let core = &bench.core;
-    look_after_checkpoint_keys(core, &core.audit_keys, &bench.log(), &core.health)
+    maintain_checkpoint_keys(core, &core.audit_keys, &bench.log(), &core.health)
         .await
         .unwrap();
-    look_after_digest_keys(core, &core.audit_keys)
-        .await
-        .unwrap();
+    maintain_digest_keys(core, &core.audit_keys).await.unwrap();
 }
 
 fn stored(bench: &Bench, signs: AuditKeyUse) -> Vec<Stored<AuditKeyRecord>> {
@@ -201,13 +199,8 @@ async fn no_key_is_made_while_those_that_exist_cannot_be_read() {
     put_all(&bench, &[damaged]).await;
     let core = &bench.core;
     let checkpoint =
-        look_after_checkpoint_keys(core, &core.audit_keys, &bench.log(), &core.health).await;
-    assert!(
-        checkpoint.is_err()
-            && look_after_digest_keys(core, &core.audit_keys)
-                .await
-                .is_err()
-    );
+        maintain_checkpoint_keys(core, &core.audit_keys, &bench.log(), &core.health).await;
+    assert!(checkpoint.is_err() && maintain_digest_keys(core, &core.audit_keys).await.is_err());
     assert_eq!(core.records.list_audit_keys().unwrap().len(), 1);
 }
 
@@ -246,7 +239,7 @@ async fn the_oldest_digest_key_makes_room_for_a_new_one() {
         .collect();
     put_all(&bench, &old).await;
     bench.clock.run(29 * DAY);
-    look_after_digest_keys(&bench.core, &bench.core.audit_keys)
+    maintain_digest_keys(&bench.core, &bench.core.audit_keys)
         .await
         .unwrap();
     let left = stored(&bench, AuditKeyUse::Digests);

@@ -93,7 +93,7 @@ impl Scene {
                 answer.await.map(|_| Value::Null)
             }
             Act::Timers => {
-                timers::look_at_due_keys(&bench.core).await;
+                timers::run_due_key_timers(&bench.core).await;
                 Ok(Value::Null)
             }
             Act::All(_) => unreachable!("one act at a time"),
@@ -133,7 +133,7 @@ trait Stage {
 
 /// What there is in the end: whatever the timers were kept from, they do at their next tick.
 async fn end_of<S: Stage>(scene: &Scene) -> String {
-    timers::look_at_due_keys(&scene.bench.core).await;
+    timers::run_due_key_timers(&scene.bench.core).await;
     S::look(scene)
 }
 

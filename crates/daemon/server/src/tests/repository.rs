@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{PolicyKind, PolicyRecord};
-use strongroom_core::storage::repository::{Changes, FORGOTTEN_OF_KEY};
+use strongroom_core::storage::repository::{Changes, KEY_INVALIDATIONS};
 use strongroom_store::Expect;
 
 use crate::workbench::Bench;
@@ -105,7 +105,7 @@ async fn whoever_reads_a_key_while_it_is_forgotten_finds_no_older_policy() {
     let changes = write(Expect::At(1), "new");
     records.commit_behind_the_caches(changes).await.unwrap();
     assert_eq!(read(), ["old", "old"]);
-    for forget in FORGOTTEN_OF_KEY {
+    for forget in KEY_INVALIDATIONS {
         forget(records, &name);
         assert_ne!(read(), ["new", "old"]);
     }

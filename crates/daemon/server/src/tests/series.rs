@@ -68,7 +68,7 @@ fn note(bench: &Bench, key: &KeyName, minute: i64, times: usize) {
 
 /// The series that the store does not have all of.
 fn unstored(measurements: &Measurements) -> Vec<Series> {
-    measurements.settle_all();
+    measurements.merge_counters();
     let copy = |series: &Series, _: &Buffered| series.clone();
     let (all, next) = (measurements.noted).page(&Place::default(), usize::MAX, None, copy);
     assert_eq!(next, None);
@@ -338,12 +338,12 @@ fn a_full_memory_drops_new_series_and_keeps_counting_others() {
     let is_kept = |key: &KeyName| !measurements.noted(&encrypts(key)).is_empty();
     let known = (0..SERIES_MAX).map(own).find(is_kept).unwrap();
     noted(&known, 0);
-    measurements.settle_all();
+    measurements.merge_counters();
     assert_eq!(measurements.dropped(), dropped);
     for minute in 0..i64::try_from(MINUTES_MAX).unwrap() + 2 {
         noted(&known, minute);
     }
-    measurements.settle_all();
+    measurements.merge_counters();
     assert_eq!(measurements.dropped(), dropped + 2);
 }
 
@@ -358,7 +358,7 @@ fn a_list_in_parts_looks_at_each_series_once() {
             note_request(&measurements, Operation::Encrypt, keys, at(0));
         }
     }
-    measurements.settle_all();
+    measurements.merge_counters();
     let home = key("111111111111", 0);
     let looks = Cell::new(0);
     let show = |series: &Series, _: &Buffered| {

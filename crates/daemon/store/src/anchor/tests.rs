@@ -1,11 +1,11 @@
 use strongroom_base::{Secret, hex};
 
-use super::{Identity, Root, Rooted};
+use super::{Identity, KeyedRoot, Root};
 
 const KEY: [u8; 32] = [7; 32];
 
-fn rooted(identities: &[Identity]) -> Rooted {
-    Rooted::of(&Secret::new(KEY), identities.iter().copied())
+fn rooted(identities: &[Identity]) -> KeyedRoot {
+    KeyedRoot::of(&Secret::new(KEY), identities.iter().copied())
 }
 
 fn some() -> [Identity; 3] {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::head::{Head, Position, digest};
 use super::{Fault, Replica, layout, locked};
-use crate::anchor::{Identity, Root, Rooted};
+use crate::anchor::{Identity, KeyedRoot, Root};
 use crate::engine::{Change, Commit, Entry, Expect, Outcome, Pending, Room, StoreError, Write};
 use crate::sealed::Table;
 use crate::shared::{
@@ -124,7 +124,7 @@ impl Replica {
         }
         // The head of an earlier history was not uploaded.
         let stale = self.identity(layout::COPY_HEAD)?;
-        let rooted = Rooted::at(&self.root_key, self.copy.measure(&self.root_key)?.root);
+        let rooted = KeyedRoot::at(&self.root_key, self.copy.measure(&self.root_key)?.root);
         let root = rooted.moved([(stale, None)].into_iter());
         self.begin_term(None, 0, root, &first.writes).await
     }
@@ -364,7 +364,7 @@ impl Replica {
             identities.push((self.identity(&write.key)?, after));
             rows.push((write.key.clone(), entry));
         }
-        let rooted = Rooted::at(&self.root_key, draft.root);
+        let rooted = KeyedRoot::at(&self.root_key, draft.root);
         Ok((rows, rooted.moved(identities.into_iter())))
     }
 

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use super::head::Head;
 use super::terms::{Relation, Terms};
 use super::{Fault, Replica, layout, locked};
-use crate::anchor::{Identity, Root, Rooted};
+use crate::anchor::{Identity, KeyedRoot, Root};
 use crate::engine::{Engine, Entry, SCAN_ENTRIES_MAX, StoreError};
 use crate::shared::Revision;
 
@@ -97,7 +97,7 @@ impl Replica {
         revision: Revision,
         batches: &mpsc::Sender<Batch>,
     ) -> Result<(), Fault> {
-        let mut rooted = Rooted::at(&self.root_key, Root::default());
+        let mut rooted = KeyedRoot::at(&self.root_key, Root::default());
         let mut own = CopyRows::of(&*self.copy);
         let (mut from, mut until) = (layout::ROWS.to_vec(), layout::ROWS_END.to_vec());
         loop {

@@ -20,7 +20,7 @@ use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf::derive_key;
 
-use crate::anchor::{Identity, Root, Rooted};
+use crate::anchor::{Identity, KeyedRoot, Root};
 use crate::folder::unfinished;
 
 use super::keys::{KeyHash, KeySet, Known};
@@ -77,11 +77,11 @@ impl Manifest {
     }
 
     /// Deletes the file, and returns its rows and their root if it was written with `key`.
-    pub(super) fn take(self, key: &Secret<[u8; 32]>) -> Option<(KeySet, Rooted)> {
+    pub(super) fn take(self, key: &Secret<[u8; 32]>) -> Option<(KeySet, KeyedRoot)> {
         // If the file stayed, every start could rely on it, and the rows might never be verified.
         fs::remove_file(&self.path).ok()?;
         let (_, root) = self.header.split_last_chunk::<ROOT_BYTES>()?;
-        let rooted = Rooted::at(key, Root::from_bytes(root));
+        let rooted = KeyedRoot::at(key, Root::from_bytes(root));
         let cipher = cipher(
             &rooted.key,
             self.header.get(TITLE.len()..)?.get(..SALT_BYTES)?,
@@ -128,7 +128,7 @@ pub(super) fn write(
     folder: &Path,
     totals: &Totals,
     statement: &[u8],
-    rooted: &Rooted,
+    rooted: &KeyedRoot,
     keys: &KeySet,
 ) -> io::Result<()> {
     let mut salt = [0; SALT_BYTES];

@@ -10,7 +10,7 @@ use std::thread::Builder;
 use rusqlite::{Connection, OpenFlags};
 use rustix::process::setpriority_process;
 
-use crate::anchor::{Root, Rooted};
+use crate::anchor::{KeyedRoot, Root};
 
 use super::keys::KeyHash;
 use super::listing::{EVERY_ROW, Order, for_each_key, for_each_row};
@@ -25,7 +25,7 @@ const OPERATIONS: i32 = 100_000;
 pub(super) struct Survey {
     table: Connection,
     index: Connection,
-    expected: Rooted,
+    expected: KeyedRoot,
 }
 
 /// How a survey ended.
@@ -44,7 +44,7 @@ impl Survey {
     /// may run until this returns. Setting `ends` cancels the survey.
     pub(super) fn begin(
         path: &Path,
-        expected: &Rooted,
+        expected: &KeyedRoot,
         ends: &Arc<AtomicBool>,
     ) -> rusqlite::Result<Self> {
         let view = || {
@@ -90,7 +90,7 @@ impl Survey {
 }
 
 /// Returns the root of the table's rows, and the root of their keys.
-fn read_table(table: Connection, expected: &Rooted) -> rusqlite::Result<(Root, Root)> {
+fn read_table(table: Connection, expected: &KeyedRoot) -> rusqlite::Result<(Root, Root)> {
     give_way();
     let (mut root, mut keys) = (Root::default(), Root::default());
     for_each_row(&table, EVERY_ROW, |key, identity| {
@@ -102,7 +102,7 @@ fn read_table(table: Connection, expected: &Rooted) -> rusqlite::Result<(Root, R
 
 /// Returns the root of the index's keys, or `None` if the index is out of order, because lookups
 /// would then miss keys.
-fn read_index(index: Connection, expected: &Rooted) -> rusqlite::Result<Option<Root>> {
+fn read_index(index: Connection, expected: &KeyedRoot) -> rusqlite::Result<Option<Root>> {
     give_way();
     let (mut keys, mut order) = (Root::default(), Order::default());
     for_each_key(&index, |key| {

@@ -29,7 +29,7 @@ use super::mark::Mark;
 use super::open::{Totals, write_statement, write_totals, write_version};
 use super::reserve::Reserve;
 use super::survey::Survey;
-use super::{Anchorage, Fastened, Shared, SqliteOptions, Stated, Unread, free_bytes, store_path};
+use super::{AnchorState, Fastened, Shared, SqliteOptions, Stated, Unread, free_bytes, store_path};
 
 /// The most commits that share one transaction, and so one flush.
 const BATCH_COMMITS_MAX: usize = 256;
@@ -164,9 +164,9 @@ impl Writer {
                     self.serve(batch.commits);
                 }
                 Task::Fasten { anchor, statement } => {
-                    answer(first.reply, self.fasten(anchor, statement));
+                    answer(first.reply, self.attach_anchor(anchor, statement));
                 }
-                Task::Restate => answer(first.reply, self.restate()),
+                Task::Restate => answer(first.reply, self.renew_statement()),
                 Task::Overwrite(rows) => answer(first.reply, self.overwrite(rows)),
                 Task::Replay(replay) => answer(first.reply, self.replay(replay)),
             }
@@ -231,7 +231,7 @@ impl Writer {
     }
 
     /// Attaches the store to `anchor`, with `statement` as its latest statement.
-    fn fasten(
+    fn attach_anchor(
         &mut self,
         anchor: Arc<dyn Anchor>,
         statement: Statement,
@@ -258,13 +258,13 @@ impl Writer {
         if !shared.is_surveyed.load(Ordering::Relaxed) {
             // The manifest that told of its rows fits no more, should somebody have copied it. A store that takes no change now
             // goes without.
-            let _restated = self.restate();
+            let _restated = self.renew_statement();
         }
         Ok(self.committed())
     }
 
     /// Obtains and publishes a new statement for the unchanged rows.
-    fn restate(&mut self) -> Result<Outcome, StoreError> {
+    fn renew_statement(&mut self) -> Result<Outcome, StoreError> {
         let shared = Arc::clone(&self.shared);
         let mut anchorage = shared.anchorage();
         self.check_writable()?;
@@ -345,7 +345,7 @@ impl Writer {
         totals: Totals,
         changed: &BTreeMap<KeyHash, Changed>,
         stated: Option<Stated>,
-        anchorage: &mut Anchorage,
+        anchorage: &mut AnchorState,
     ) -> Result<(), StoreError> {
         let shared = Arc::clone(&self.shared);
         let settling = shared.settling.lock();
@@ -366,7 +366,7 @@ impl Writer {
     }
 
     /// Writes `statement`, which is already durable in the store, to the anchor.
-    fn publish(&self, anchorage: &mut Anchorage, statement: Statement) {
+    fn publish(&self, anchorage: &mut AnchorState, statement: Statement) {
         if let Some(fastened) = &mut anchorage.fastened {
             if fastened.anchor.publish(&statement).is_err() {
                 (self.options.fatal)("cannot write the anchor");
@@ -513,7 +513,7 @@ impl<'a> Transaction<'a> {
     fn apply_all(
         &mut self,
         batch: &[Waiting],
-        anchorage: &Anchorage,
+        anchorage: &AnchorState,
     ) -> Result<(Vec<Outcome>, Option<Stated>), Failure> {
         let before = self.totals.sequence;
         let outcomes = batch
@@ -527,7 +527,7 @@ impl<'a> Transaction<'a> {
     }
 
     /// Writes the totals, and the anchor's statement of the changed store.
-    fn state(&mut self, anchorage: &Anchorage) -> Result<Option<Stated>, Failure> {
+    fn state(&mut self, anchorage: &AnchorState) -> Result<Option<Stated>, Failure> {
         self.follow_markers()?;
         let rows = self.changed.values();
         let rows = rows.map(|row| (row.before, row.after));

@@ -66,7 +66,7 @@ fn stated(engine: &dyn Engine) -> Option<String> {
     Some(String::from_utf8(statement).unwrap())
 }
 
-pub(crate) fn fasten(engine: &dyn Engine) -> Arc<Noting> {
+pub(crate) fn attach_anchor(engine: &dyn Engine) -> Arc<Noting> {
     root(engine);
     try_to_fasten(engine, statement(FIRST)).unwrap()
 }
@@ -80,7 +80,7 @@ pub(crate) fn fasten_as_stated(engine: &dyn Engine) -> Result<Arc<Noting>, Store
 
 fn try_to_fasten(engine: &dyn Engine, statement: Statement) -> Result<Arc<Noting>, StoreError> {
     let anchor = Arc::new(Noting::default());
-    let fastened = engine.fasten(Arc::clone(&anchor) as Arc<dyn Anchor>, statement);
+    let fastened = engine.attach_anchor(Arc::clone(&anchor) as Arc<dyn Anchor>, statement);
     fastened.wait().map(|_| anchor)
 }
 
@@ -103,7 +103,7 @@ fn each(check: impl Fn(&dyn Engine)) {
 fn the_root_is_that_of_the_rows() {
     each(|engine| {
         assert_eq!(root(engine), Root::default());
-        let anchor = fasten(engine);
+        let anchor = attach_anchor(engine);
         must(engine, [put(b"a", Expect::Absent, b"1")]);
         must(
             engine,
@@ -139,14 +139,14 @@ fn rows_of_a() -> [Write; 1] {
 #[test]
 fn every_transaction_follows_the_last() {
     each(|engine| {
-        let anchor = fasten(engine);
+        let anchor = attach_anchor(engine);
         assert_eq!(stated(engine), Some("statement 10".to_owned()));
         must(engine, rows_of_a());
         let conflict = commit(engine, rows_of_a());
         assert!(matches!(conflict, Ok(Outcome::Conflict { .. })));
         must(engine, []);
         must(engine, [put(b"a", Expect::At(1), b"2")]);
-        engine.restate().wait().unwrap();
+        engine.renew_statement().wait().unwrap();
         let notes = anchor.0.lock().unwrap();
         let bases: Vec<_> = notes.asked.iter().map(|(base, _)| *base).collect();
         assert_eq!(bases, [10, 11, 12]);
@@ -168,12 +168,12 @@ fn without_a_statement_nothing_happens() {
             commit(engine, [put(b"a", Expect::At(1), b"2")]),
             Err(StoreError::Unanchored)
         );
-        let anchor = fasten(engine);
+        let anchor = attach_anchor(engine);
         for refusal in [StoreError::Unanchored, StoreError::Busy] {
             anchor.0.lock().unwrap().refusal = Some(refusal);
             let writes = [put(b"b", Expect::Absent, b"1"), delete(b"a", Expect::At(1))];
             assert_eq!(commit(engine, writes), Err(refusal));
-            assert_eq!(engine.restate().wait(), Err(refusal));
+            assert_eq!(engine.renew_statement().wait(), Err(refusal));
             assert_eq!(engine.get(b"b"), Ok(None));
             assert_eq!(engine.get(b"a").unwrap().unwrap().version, 1);
             assert_eq!(engine.scan(b"", None, 9).unwrap().entries.len(), 1);
@@ -189,7 +189,7 @@ fn without_a_statement_nothing_happens() {
 /// An engine that was never measured cannot be anchored.
 fn commit_nothing(_: &dyn Engine) -> Result<Outcome, StoreError> {
     let anchor: Arc<dyn Anchor> = Arc::new(Noting::default());
-    Memory::new().fasten(anchor, statement(1)).wait()
+    Memory::new().attach_anchor(anchor, statement(1)).wait()
 }
 
 fn fail(reason: &str) -> ! {
@@ -204,7 +204,7 @@ fn a_statement_that_cannot_be_published_ends_the_process() {
         ..SqliteOptions::default()
     };
     let check = |engine: &dyn Engine| {
-        let anchor = fasten(engine);
+        let anchor = attach_anchor(engine);
         anchor.0.lock().unwrap().is_broken = true;
         assert_eq!(commit(engine, rows_of_a()), Err(StoreError::Closed));
         assert_eq!(commit(engine, rows_of_a()), Err(StoreError::Closed));
@@ -222,7 +222,7 @@ fn a_statement_that_cannot_be_published_ends_the_process() {
 fn waiting_commits_share_a_statement() {
     let folder = scratch();
     let store = open(folder.path());
-    let anchor = fasten(&store);
+    let anchor = attach_anchor(&store);
     let pending: Vec<_> = (0..500_u64)
         .map(|number| {
             let writes = vec![put(&number.to_be_bytes(), Expect::Absent, b"v")];
@@ -245,7 +245,7 @@ fn waiting_commits_share_a_statement() {
 fn a_store_knows_its_root_and_statement_when_it_opens_again() {
     let folder = scratch();
     let store = open(folder.path());
-    let _anchor = fasten(&store);
+    let _anchor = attach_anchor(&store);
     must(&store, rows_of_a());
     must(&store, [put(b"b", Expect::Absent, b"1")]);
     let before = root(&store);
@@ -279,7 +279,7 @@ fn a_row_that_is_put_back_under_a_running_store_is_damaged() {
     for (change, harmed) in changes {
         let folder = scratch();
         let store = open(folder.path());
-        let anchor = fasten(&store);
+        let anchor = attach_anchor(&store);
         for key in [b"a", b"b", b"c"] {
             must(&store, [put(key, Expect::Absent, &value(1))]);
             must(&store, [put(key, Expect::At(1), &value(2))]);

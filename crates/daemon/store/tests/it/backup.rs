@@ -10,7 +10,7 @@ use strongroom_store::{
     make_store,
 };
 
-use crate::anchor::{fasten, file, root, value};
+use crate::anchor::{attach_anchor, file, root, value};
 use crate::scratch::{delete, must, open, put, scratch};
 
 /// Why a copy failed.
@@ -48,7 +48,7 @@ fn copy(from: &Path, to: &Path, meanwhile: impl FnOnce()) -> Result<Inventory, U
 fn a_store_in_use_is_copied_as_it_was_at_one_moment() {
     let (parent, folder) = (scratch(), scratch());
     let (store, to) = (open(folder.path()), parent.path().join("copy"));
-    fasten(&store);
+    attach_anchor(&store);
     for key in 0..500_u64 {
         must(&store, [put(&key.to_be_bytes(), Expect::Absent, &value(1))]);
     }
@@ -66,7 +66,7 @@ fn a_store_in_use_is_copied_as_it_was_at_one_moment() {
     assert_eq!(root(&copied), before);
     assert!(copied.health().absence_proved && copied.health().writable);
     assert_eq!(copied.get(b"later"), Ok(None));
-    fasten(&copied);
+    attach_anchor(&copied);
     must(&copied, [put(b"new", Expect::Absent, &value(1))]);
     drop(copied);
     assert!(open(&to).get(b"new").unwrap().is_some());

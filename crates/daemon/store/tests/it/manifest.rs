@@ -12,7 +12,7 @@ use strongroom_store::{
 };
 use tempfile::TempDir;
 
-use crate::anchor::{KEY, change_index, fasten, fasten_as_stated, file, root, value};
+use crate::anchor::{KEY, attach_anchor, change_index, fasten_as_stated, file, root, value};
 use crate::scratch::{commit, must, put, scratch, try_open};
 
 /// An alarm that rings rings before.
@@ -39,7 +39,7 @@ fn one_more() -> [Write; 1] {
 fn closed() -> (TempDir, Root) {
     let folder = scratch();
     let store = open(folder.path());
-    fasten(&store);
+    attach_anchor(&store);
     for key in KEYS {
         must(&store, [put(key, Expect::Absent, &value(1))]);
     }
@@ -72,7 +72,7 @@ fn the_rows_are_known_before_they_are_read() {
     assert_eq!(one, Ok(Some(expected)));
     assert_eq!(store.get(b"p 3"), Ok(None));
     assert_eq!(store.scan(b"q", None, 9).unwrap().entries.len(), 2);
-    fasten(&store);
+    attach_anchor(&store);
     must(&store, one_more());
     wait_for_survey(&store);
     assert_eq!(store.health(), Health::SOUND);
@@ -148,7 +148,7 @@ fn a_manifest_of_another_time_is_not_believed() {
     let (folder, _) = closed();
     let old = fs::read(manifest(folder.path())).unwrap();
     let store = open(folder.path());
-    fasten(&store);
+    attach_anchor(&store);
     must(&store, one_more());
     let after = root(&store);
     drop(store);
@@ -216,7 +216,7 @@ fn a_survey_that_is_in_the_way_begins_anew() {
         ..SqliteOptions::default()
     };
     let store = try_open(folder.path(), options).unwrap();
-    fasten(&store);
+    attach_anchor(&store);
     let keys: Vec<_> = (0..ROWS).map(|number| number.to_be_bytes()).collect();
     for keys in keys.chunks(COMMIT_WRITES_MAX) {
         let rows = keys.iter().map(|key| put(key, Expect::Absent, &value(1)));
@@ -224,7 +224,7 @@ fn a_survey_that_is_in_the_way_begins_anew() {
     }
     drop(store);
     let store = try_open(folder.path(), options).unwrap();
-    fasten(&store);
+    attach_anchor(&store);
     assert!(!store.health().surveyed);
     for version in 1.. {
         must(&store, [put(&keys[0], Expect::At(version), &value(2))]);
@@ -239,7 +239,7 @@ fn a_survey_that_is_in_the_way_begins_anew() {
 fn few_rows_have_no_manifest() {
     let (folder, _) = closed();
     let store = try_open(folder.path(), SqliteOptions::default()).unwrap();
-    fasten(&store);
+    attach_anchor(&store);
     wait_for_survey(&store);
     drop(store);
     assert!(!manifest(folder.path()).exists());

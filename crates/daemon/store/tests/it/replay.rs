@@ -11,7 +11,7 @@ use strongroom_store::{
     Snapshot, StoreDraft, StoreError,
 };
 
-use crate::anchor::{fasten, root, value};
+use crate::anchor::{attach_anchor, root, value};
 use crate::scratch::{delete, must, open, put, scratch};
 
 /// Returns the rows of `keys`, or else all, of the store in `folder`.
@@ -45,7 +45,7 @@ fn a_copy_takes_exactly_the_changes_of_its_original() {
     let (here, there, log) = (scratch(), scratch(), Arc::new(ChangeLog::default()));
     let (original, copy) = (open(here.path()), open(there.path()));
     original.log_changes(Arc::clone(&log));
-    fasten(&original);
+    attach_anchor(&original);
     let replay = |keys| {
         copy.replay(rows(here.path(), keys, root(&original)))
             .wait()
@@ -89,7 +89,7 @@ fn a_copy_takes_exactly_the_changes_of_its_original() {
     };
     assert_eq!(statement(there.path()), statement(here.path()));
 
-    fasten(&copy);
+    attach_anchor(&copy);
     assert_eq!(replay(None), Err(StoreError::Closed));
 }
 
@@ -97,7 +97,7 @@ fn a_copy_takes_exactly_the_changes_of_its_original() {
 fn a_draft_becomes_a_store_only_with_all_changes_since_a_full_file() {
     let here = scratch();
     let original = open(here.path());
-    fasten(&original);
+    attach_anchor(&original);
     let file = |keys: &str| {
         let changed = keys.bytes().map(|key| vec![key]).collect();
         rows(

@@ -9,7 +9,7 @@ use rustix::mm::{Advice, MapFlags, ProtFlags};
 
 use super::kernel::{Kernel, kernel_page_bytes};
 use super::lock::Lock;
-use super::{Memory, Shelter};
+use super::{Memory, MemoryProtection};
 
 /// After the kernel refuses a page, this many requests fail without a system call.
 const REQUESTS_SKIPPED: u32 = 256;
@@ -19,7 +19,7 @@ const REQUESTS_SKIPPED: u32 = 256;
 pub(super) struct Mapping {
     kernel: &'static dyn Kernel,
     base: NonNull<u8>,
-    shelter: Shelter,
+    shelter: MemoryProtection,
     /// The length of the accessible prefix, in bytes.
     obtained: AtomicUsize,
     /// Guards changes to `obtained` and `requests_to_skip`.
@@ -75,7 +75,7 @@ impl Mapping {
     }
 
     fn new(kernel: &'static dyn Kernel, base: NonNull<u8>, bytes: usize, memory: Memory) -> Self {
-        let shelter = Shelter {
+        let shelter = MemoryProtection {
             memory,
             dump_excluded: false,
             fork_excluded: false,
@@ -163,7 +163,7 @@ impl Mapping {
             unsafe { rustix::mm::madvise(self.base.as_ptr().cast(), self.shelter.bytes, advice) };
     }
 
-    pub(super) fn shelter(&self) -> Shelter {
+    pub(super) fn shelter(&self) -> MemoryProtection {
         self.shelter
     }
 

@@ -7,7 +7,7 @@ use strongroom_crypto::kdf::Argon2Block;
 
 use super::kernel::{Accounting, Kernel};
 use super::mapping::Mapping;
-use super::{ARENA_BYTES_MIN, Shelter, wipe};
+use super::{ARENA_BYTES_MIN, MemoryProtection, wipe};
 
 /// The most that one computation may use, in bytes.
 pub const SCRATCH_BYTES_MAX: usize = 64 << 20;
@@ -49,7 +49,7 @@ impl Scratch {
     }
 
     /// Returns the protection that every computation is guaranteed.
-    pub fn shelter(&self) -> Shelter {
+    pub fn shelter(&self) -> MemoryProtection {
         self.reserved.shelter()
     }
 

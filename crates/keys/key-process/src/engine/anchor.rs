@@ -45,19 +45,19 @@ pub(super) fn first_of(root: [u8; 32], seal: u64) -> Position {
 
 /// The store's root, and the positions in those statements of the store and the anchor that are
 /// authentic.
-pub(super) struct Genuine {
+pub(super) struct Verified {
     root: [u8; 32],
     store: Option<Position>,
     anchor: Option<Position>,
 }
 
 /// Issues and verifies the statements of one domain.
-pub(super) struct Scribe {
+pub(super) struct StatementSigner {
     domain: [u8; 16],
     key: HmacSha256,
 }
 
-impl Scribe {
+impl StatementSigner {
     pub(super) fn new(domain: &Domain) -> Self {
         let key = domain.derived(b"strongroom anchor-statement v1");
         Self {
@@ -84,10 +84,10 @@ impl Scribe {
         is_ours.then_some(statement.position)
     }
 
-    pub(super) fn sift(&self, found: &Found<'_>) -> Genuine {
+    pub(super) fn sift(&self, found: &Found<'_>) -> Verified {
         let slots = [found.first, found.second];
         let slots = slots.into_iter().filter_map(|slot| self.read(slot));
-        Genuine {
+        Verified {
             root: found.root,
             store: self.read(found.store),
             anchor: slots.max_by_key(Position::age),
@@ -95,7 +95,7 @@ impl Scribe {
     }
 }
 
-impl Genuine {
+impl Verified {
     /// Compares the store with the anchor, and both with the version `seal` of the current seal.
     pub(super) fn fit(&self, seal: u64) -> Fit {
         let fit = match (&self.store, &self.anchor) {
@@ -170,7 +170,7 @@ impl Anchor {
 
     /// Compares the store with its anchor, and with the positions that this process has issued. If
     /// they match, the store continues from its position.
-    pub(super) fn compare(&self, genuine: &Genuine, seal: u64) -> Fit {
+    pub(super) fn compare(&self, genuine: &Verified, seal: u64) -> Fit {
         let mut state = self.state();
         let fit = match genuine.fit(seal) {
             Fit::Fits => state.fit(genuine),
@@ -205,7 +205,7 @@ impl Anchor {
     }
 
     /// Issues a position in a new epoch, later than all known positions.
-    pub(super) fn accept(&self, genuine: &Genuine, seal: u64) -> Outcome<Position> {
+    pub(super) fn accept(&self, genuine: &Verified, seal: u64) -> Outcome<Position> {
         let mut state = self.state();
         if state.is_compared {
             return Err(Code::AnchorRefused);
@@ -240,7 +240,7 @@ impl Anchor {
 impl State {
     /// Within one run, the store's sequence must lie between the confirmed and the highest issued
     /// one.
-    fn fit(&self, genuine: &Genuine) -> Fit {
+    fn fit(&self, genuine: &Verified) -> Fit {
         let (Some(last), Some(store)) = (self.last, genuine.position()) else {
             return Fit::Fits;
         };
@@ -260,7 +260,7 @@ impl State {
         });
     }
 
-    fn newest(&self, genuine: &Genuine) -> Option<(u32, u64)> {
+    fn newest(&self, genuine: &Verified) -> Option<(u32, u64)> {
         let given = self.last.map(|last| (last.epoch, last.given));
         genuine.known().map(Position::age).chain(given).max()
     }

@@ -2,7 +2,7 @@
 
 use strongroom_key_protocol::launch::SECRET_MEMORY;
 
-use crate::arena::{Memory, Shelter};
+use crate::arena::{Memory, MemoryProtection};
 
 /// One protection of the key process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,12 +94,12 @@ impl Protection {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Protections {
     bits: u32,
-    arena: Shelter,
+    arena: MemoryProtection,
 }
 
 impl Protections {
     /// Starts with the protections that the arena itself provides.
-    pub(super) fn of_arena(arena: Shelter) -> Self {
+    pub(super) fn of_arena(arena: MemoryProtection) -> Self {
         let mut held = Self { bits: 0, arena };
         held.set(Protection::SecretMemory, arena.memory == Memory::Secretmem);
         held.set(Protection::NeverSwapped, arena.memory != Memory::Unlocked);
@@ -126,7 +126,7 @@ impl Protections {
     }
 
     /// Returns the size and the protections of the arena.
-    pub fn arena(self) -> Shelter {
+    pub fn arena(self) -> MemoryProtection {
         self.arena
     }
 

@@ -8,7 +8,7 @@ use strongroom_key_protocol::launch::{SECRET_MEMORY, SecretMemory};
 use strongroom_key_protocol::status::Protection;
 
 use super::StartError;
-use crate::arena::{Arena, ArenaError, Heap, Kernel, Memory, Scratch, Shelter};
+use crate::arena::{Arena, ArenaError, Heap, Kernel, Memory, MemoryProtection, Scratch};
 
 /// The requested size of the arena; the kernel may grant less. Most of it caches unwrapped keys:
 /// 65,536 symmetric keys, as many as the service keeps records of, take 64 MiB.
@@ -69,10 +69,10 @@ fn map_arena(
 
 /// The memory that a process received at start.
 pub(super) struct Granted {
-    pub(super) arena: Shelter,
+    pub(super) arena: MemoryProtection,
     /// The part of the arena for which threads and caches are sized.
     pub(super) budget_bytes: usize,
-    pub(super) scratch: Shelter,
+    pub(super) scratch: MemoryProtection,
 }
 
 impl Granted {

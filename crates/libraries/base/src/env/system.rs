@@ -83,16 +83,16 @@ const DRAWN_BYTES: usize = 512;
 
 thread_local! {
     // A forked child only executes another program, so no two processes use the same bytes.
-    static DRAWN: RefCell<Drawn<DRAWN_BYTES>> = const { RefCell::new(Drawn::nothing()) };
+    static DRAWN: RefCell<RandomBuffer<DRAWN_BYTES>> = const { RefCell::new(RandomBuffer::nothing()) };
 }
 
 /// A buffer of up to `N` unused random bytes from the kernel.
-pub struct Drawn<const N: usize> {
+pub struct RandomBuffer<const N: usize> {
     bytes: [u8; N],
     left: usize,
 }
 
-impl<const N: usize> Drawn<N> {
+impl<const N: usize> RandomBuffer<N> {
     /// Creates an empty buffer, which is filled at its first use.
     pub const fn nothing() -> Self {
         Self {

@@ -1,12 +1,12 @@
-use super::{Unaccepted, require_accepted};
+use super::{IamRejection, require_accepted};
 use crate::{Grammar, Policy};
 
-fn check(statement: &str, grammar: Grammar, wanted: Result<(), Unaccepted<'_>>) {
+fn check(statement: &str, grammar: Grammar, wanted: Result<(), IamRejection<'_>>) {
     let text = format!(r#"{{"Statement":{{"Effect":"Allow",{statement}}}}}"#);
     let policy = Policy::parse(&text, grammar).unwrap();
     assert_eq!(require_accepted(&policy), wanted, "{text}");
     // What is stored goes on being read.
-    assert!(Policy::parse_kept(&text, grammar).is_ok(), "{text}");
+    assert!(Policy::parse_stored(&text, grammar).is_ok(), "{text}");
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn a_trust_policy_is_about_assuming_roles() {
         let statement = format!(r#""Principal":{{"AWS":"111122223333"}},"Action":{actions}"#);
         let wanted = match is_accepted {
             true => Ok(()),
-            false => Err(Unaccepted::TrustAction),
+            false => Err(IamRejection::TrustAction),
         };
         check(&statement, Grammar::Trust, wanted);
     }
@@ -38,7 +38,7 @@ fn a_trust_policy_is_about_assuming_roles() {
 
 #[test]
 fn the_parts_of_a_resource_are_those_of_its_service() {
-    use Unaccepted::{Account, KindOfIam, Part, Partition, Region, RegionOfIam, Service};
+    use IamRejection::{Account, KindOfIam, Part, Partition, Region, RegionOfIam, Service};
     for (resource, wanted) in [
         ("*", Ok(())),
         ("arn:aws:s3:::b", Ok(())),
@@ -73,7 +73,7 @@ fn the_parts_of_a_resource_are_those_of_its_service() {
         check_resource(resource, Err(wanted));
     };
     partition("arn:red:s3:::b");
-    let of = |resource, wanted: fn(&'static str) -> Unaccepted<'static>| {
+    let of = |resource, wanted: fn(&'static str) -> IamRejection<'static>| {
         check_resource(resource, Err(wanted(resource)));
     };
     of("arn:aws:iam:us-east-1:111122223333:role/a", RegionOfIam);
@@ -92,7 +92,7 @@ fn the_parts_of_a_resource_are_those_of_its_service() {
     }
 }
 
-fn check_resource(resource: &str, wanted: Result<(), Unaccepted<'_>>) {
+fn check_resource(resource: &str, wanted: Result<(), IamRejection<'_>>) {
     for element in ["Resource", "NotResource"] {
         let statement = format!(r#""Action":"*","{element}":["*","{resource}"]"#);
         check(&statement, Grammar::Identity, wanted);

@@ -1,7 +1,7 @@
 //! Distinguishes a Deny of some members of a collection from a Deny that only lists the permitted
 //! actions. A collection is the set of ARNs that share a prefix ending in a slash.
 
-use super::{CompiledPolicy, CompiledStatement, Question, Resources};
+use super::{CompiledPolicy, CompiledStatement, PolicyRequest, Resources};
 use crate::case::Case;
 use crate::context::{Context, Undetermined};
 use crate::document::{Effect, Listed};
@@ -47,7 +47,7 @@ impl CompiledPolicy {
         member: &Case<'_>,
         listing: &Case<'_>,
     ) -> Result<bool, Undetermined> {
-        let member = Question::of(member);
+        let member = PolicyRequest::of(member);
         for (_, statement) in self.of(Effect::Deny) {
             if statement.matches(&member)?.is_some() && !self.spares(statement, listing)? {
                 return Ok(true);
@@ -87,9 +87,9 @@ impl CompiledPolicy {
         }
         for prefix in prefixes {
             for path in [prefix, prefix.trim_end_matches('/')] {
-                let question = Question {
+                let question = PolicyRequest {
                     resource: cut(path),
-                    ..Question::of(listing)
+                    ..PolicyRequest::of(listing)
                 };
                 if self.first_matching(Effect::Allow, &question)?.is_some() {
                     return Ok(is_covered(prefix));
@@ -112,7 +112,7 @@ impl CompiledStatement {
         prefix: &str,
         undetermined: Coverage,
     ) -> Coverage {
-        let question = Question::of(listing);
+        let question = PolicyRequest::of(listing);
         let (Some(prefix), Some(_), Resources::Listed(listed)) =
             (cut(prefix), self.names(&question), &self.resources)
         else {

@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::{CompiledPolicy, CompiledStatement, Question, Resources};
+use super::{CompiledPolicy, CompiledStatement, PolicyRequest, Resources};
 use crate::answers::Answers;
 use crate::case::{Caller, Word};
 use crate::context::{Context, Undetermined};
@@ -134,7 +134,7 @@ impl<'c> Classifier<'c> {
         context: &dyn Context,
         signature: &mut Signature,
     ) {
-        let question = Question {
+        let question = PolicyRequest {
             action: "",
             resource: cut(arn),
             caller: &self.caller,
@@ -160,7 +160,7 @@ impl<'c> Classifier<'c> {
     }
 }
 
-fn match_any_action<'q>(statement: &'q CompiledStatement, question: &Question<'q>) -> Match {
+fn match_any_action<'q>(statement: &'q CompiledStatement, question: &PolicyRequest<'q>) -> Match {
     let Some(word) = statement.names(question) else {
         return Ok(None);
     };

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CompiledStatement, Question, Resources};
+use super::{CompiledStatement, PolicyRequest, Resources};
 use crate::context::{Undetermined, Values};
 use crate::document::{Effect, Listed};
 use crate::pattern::ActionPattern;
@@ -49,7 +49,11 @@ impl Index {
     }
 
     /// Returns the numbers of the statements with `effect` that can match, in their order.
-    pub(super) fn candidates<'q>(&'q self, effect: Effect, question: &Question<'q>) -> Vec<usize> {
+    pub(super) fn candidates<'q>(
+        &'q self,
+        effect: Effect,
+        question: &PolicyRequest<'q>,
+    ) -> Vec<usize> {
         if effect == Effect::Deny {
             return self.denials.clone();
         }

@@ -3,7 +3,7 @@ use strongroom_base::id::AccountId;
 
 use super::decide;
 use crate::case::{Caller, CallerKind, Case, GrantMatch, Resource, ResourcePolicy, Word};
-use crate::compiled::{CompiledPolicy, Question};
+use crate::compiled::{CompiledPolicy, PolicyRequest};
 use crate::context::{Context, MapContext, Undetermined, Values};
 use crate::decision::{At, Decision, Denial, Matched, Outcome, PolicyType};
 use crate::document::Effect;
@@ -23,7 +23,7 @@ fn id(text: &str) -> AccountId {
 }
 
 fn compile(policy: &Value, grammar: Grammar) -> CompiledPolicy {
-    let parsed = Policy::parse_kept(&policy.to_string(), grammar);
+    let parsed = Policy::parse_stored(&policy.to_string(), grammar);
     CompiledPolicy::new(&parsed.unwrap_or_else(|error| panic!("{error}: {policy}")))
 }
 
@@ -666,7 +666,9 @@ fn principals_name_callers() {
         (json!({"CanonicalUser": canonical}), user(), None),
     ] {
         let policy = allow_to(&principal);
-        let found = policy.word(&Question::of(&case(&caller, HOME))).unwrap();
+        let found = policy
+            .word(&PolicyRequest::of(&case(&caller, HOME)))
+            .unwrap();
         assert_eq!(
             found.map(|(word, _)| word),
             wanted,

@@ -561,7 +561,7 @@ fn a_stored_trust_policy_may_say_what_no_new_one_may() {
     ] {
         let text = policy(&format!(r#"{{"Effect":"Deny",{statement}}}"#));
         assert!(Policy::parse(&text, Grammar::Trust).is_err(), "{text}");
-        let stored = Policy::parse_kept(&text, Grammar::Trust).unwrap();
+        let stored = Policy::parse_stored(&text, Grammar::Trust).unwrap();
         assert!(stored.map_principals(|_, _| None).is_ok(), "{text}");
     }
 }

@@ -8,7 +8,7 @@ use strongroom_aws::text::acm_pca as text;
 use strongroom_aws::{pem, shape};
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{
-    Entity, NamedResource, Requester, Target, Thing, Verdict,
+    Entity, NamedResource, Requester, ResourceRef, Target, Verdict,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable, refuse_with};
@@ -89,13 +89,13 @@ pub(crate) fn read(core: &Core, name: &ResourceName) -> Result<Option<Authority>
 /// Returns whether the caller has `action` on a CA of its account, in any Region.
 pub(super) fn may(call: &Call<'_>, action: &str, other: &AuthorityRecord) -> Result<bool, Failure> {
     let (requester, arn, region) = (Requester::of_call(call)?, other.arn(), &other.name.region);
-    let allows = |thing: Thing<'_>| {
-        let verdict = requester.decide(action, &thing, &|_| {});
+    let allows = |resource_ref: ResourceRef<'_>| {
+        let verdict = requester.decide(action, &resource_ref, &|_| {});
         verdict.map(|verdict| matches!(verdict, Verdict::Allowed))
     };
     // A decision on an ARN sees the Region of this call, so another Region needs its own.
-    Ok(allows(Thing::Own(&arn, &other.tags))?
-        && (*region == call.region || allows(Thing::OwnIn(region))?))
+    Ok(allows(ResourceRef::Own(&arn, &other.tags))?
+        && (*region == call.region || allows(ResourceRef::OwnIn(region))?))
 }
 
 /// Returns ACM's name for a type of key.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use strongroom_aws::kms::SigningAlgorithmSpec;
 use strongroom_aws::text::Where;
-use strongroom_core::access::authorize::{Requester, Thing};
+use strongroom_core::access::authorize::{Requester, ResourceRef};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::keys::life_cycle::end_of_window;
@@ -83,7 +83,7 @@ pub(super) fn require_signer(call: &Call<'_>, key: &Key) -> Result<(), Failure> 
         Requester::of_call(call)?,
         Key::new(unreserved(key), key.version),
     );
-    let target = (&Thing::Key(&released), Where::Resource(&key.arn));
+    let target = (&ResourceRef::Key(&released), Where::Resource(&key.arn));
     requester.require(call, ACTION, target, &|_| {})
 }
 

@@ -77,7 +77,7 @@ impl Process {
         let change_feed = more.into_iter().next();
         let change_feed =
             change_feed.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
-        let (change_feed, serve) = Client::connect_patiently(change_feed, metrics)?;
+        let (change_feed, serve) = Client::connect_without_timeout(change_feed, metrics)?;
         change_feed.watch_process(&exit);
         control.call(&LoadSeal { seal }).await?;
         Ok(Self {

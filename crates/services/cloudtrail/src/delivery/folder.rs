@@ -11,7 +11,7 @@ use strongroom_base::durable::Draft;
 use strongroom_base::mounts::MountGuard;
 use strongroom_store::make_folder;
 
-use super::sink::{Object, Putting, Sink, SinkError};
+use super::sink::{Object, PutFuture, Sink, SinkError};
 
 /// The suffix of the file that holds an object's metadata.
 pub const METADATA_SUFFIX: &str = ".metadata.json";
@@ -75,7 +75,7 @@ impl FolderSink {
 }
 
 impl Sink for FolderSink {
-    fn put<'a>(&'a self, object: &'a Object) -> Putting<'a> {
+    fn put<'a>(&'a self, object: &'a Object) -> PutFuture<'a> {
         let (sink, object) = (self.clone(), object.clone());
         Box::pin(async move {
             let write = strongroom_workers::spawn_blocking(move || {

@@ -17,7 +17,7 @@ use strongroom_crypto::digest::sha256;
 use strongroom_http_client::{S3Client, Unreachable};
 use tokio::time::timeout;
 
-use super::sink::{CONTENT_ENCODING, CONTENT_TYPE, Object, Putting, Sink, SinkError};
+use super::sink::{CONTENT_ENCODING, CONTENT_TYPE, Object, PutFuture, Sink, SinkError};
 use crate::encryption::TRAIL_ARN;
 
 pub use strongroom_http_client::S3Options;
@@ -102,7 +102,7 @@ impl S3Sink {
 }
 
 impl Sink for S3Sink {
-    fn put<'a>(&'a self, object: &'a Object) -> Putting<'a> {
+    fn put<'a>(&'a self, object: &'a Object) -> PutFuture<'a> {
         Box::pin(async move {
             let sending = timeout(PUT_TIME_MAX, self.send(object));
             sending.await.unwrap_or_else(|_| Err(SinkError::timeout()))

@@ -79,7 +79,7 @@ impl SinkError {
 }
 
 /// The future of a put.
-pub type Putting<'a> = Pin<Box<dyn Future<Output = Result<(), SinkError>> + Send + 'a>>;
+pub type PutFuture<'a> = Pin<Box<dyn Future<Output = Result<(), SinkError>> + Send + 'a>>;
 
 /// A destination for objects.
 pub trait Sink: Send + Sync {
@@ -87,7 +87,7 @@ pub trait Sink: Send + Sync {
     ///
     /// # Errors
     /// [`SinkError`]. The object may have been stored nevertheless.
-    fn put<'a>(&'a self, object: &'a Object) -> Putting<'a>;
+    fn put<'a>(&'a self, object: &'a Object) -> PutFuture<'a>;
 
     /// Returns whether the sink applies [`Object::sse_kms`].
     fn supports_sse_kms(&self) -> bool {

@@ -23,7 +23,7 @@ use strongroom_store::Expect;
 use super::progress::{self, DeliveryContext, Next, SETTLING};
 use super::reader;
 use super::rounds::{Delivered, Rounds, deliver};
-use super::sink::{Object, Putting, Sink, SinkError};
+use super::sink::{Object, PutFuture, Sink, SinkError};
 use super::{Delivery, Pause};
 use crate as cloudtrail;
 use crate::queries::{DeliveryQueries, DeliveryWrites};
@@ -40,7 +40,7 @@ struct Bucket {
 }
 
 impl Sink for Bucket {
-    fn put<'a>(&'a self, object: &'a Object) -> Putting<'a> {
+    fn put<'a>(&'a self, object: &'a Object) -> PutFuture<'a> {
         Box::pin(async move {
             if let Some(code) = *self.failing.lock().unwrap() {
                 return Err(SinkError::new(code));
@@ -155,7 +155,7 @@ fn stopped(bench: &Bench, mut record: TrailRecord) -> TrailRecord {
 
 async fn bench() -> Bench {
     let bench = Bench::new().await;
-    audit::keys::look_after_digest_keys(&bench.core, &bench.core.audit_keys)
+    audit::keys::maintain_digest_keys(&bench.core, &bench.core.audit_keys)
         .await
         .unwrap();
     bench
@@ -194,7 +194,7 @@ async fn drain(bench: &Bench, bucket: &Bucket, record: &TrailRecord) -> Delivere
 
 async fn restart(bench: &mut Bench) {
     bench.restart().await;
-    audit::keys::look_after_digest_keys(&bench.core, &bench.core.audit_keys)
+    audit::keys::maintain_digest_keys(&bench.core, &bench.core.audit_keys)
         .await
         .unwrap();
 }

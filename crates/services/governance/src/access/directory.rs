@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use strongroom_aws::strongroom::PrincipalType;
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::{
@@ -68,7 +68,7 @@ impl Directory {
             (PrincipalType::Role, "iam:ListRoles", "role/"),
         ] {
             let arn = iam_arn(call.region.partition(), &account, path);
-            if sight == Sight::All || may(call, action, &Thing::Own(&arn, &[]))? {
+            if sight == Sight::All || may(call, action, &ResourceRef::Own(&arn, &[]))? {
                 ids.extend(scan::all(|after, limit| list_ids(call, kind, after, limit)).await?);
             } else {
                 directory.denied.insert(action);
@@ -251,7 +251,7 @@ pub(crate) fn role_of_session(call: &Call<'_>, session: &str) -> Result<Option<S
 /// Returns the outsiders, providers and sessions that the trust policy of `role` names in an Allow.
 pub(crate) fn trusted_by_name(call: &Call<'_>, role: &RoleRecord) -> Result<Trusted, Failure> {
     let (own, partition) = (&call.caller.account, call.region.partition());
-    let stored = Policy::parse_kept(&role.trust, Grammar::Trust).map_err(|_| Unreadable)?;
+    let stored = Policy::parse_stored(&role.trust, Grammar::Trust).map_err(|_| Unreadable)?;
     let policy = show(&call.core.records, &stored, partition)?;
 
     let mut trusted = Trusted::default();

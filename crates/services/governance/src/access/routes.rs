@@ -154,7 +154,7 @@ impl Routes {
             let Some(document) = document else {
                 continue;
             };
-            let policy = Policy::parse_kept(&document, Grammar::Key).map_err(|_| Unreadable)?;
+            let policy = Policy::parse_stored(&document, Grammar::Key).map_err(|_| Unreadable)?;
             let compiled = CompiledPolicy::new(&policy);
             let leads_to_kms = needs.actions.iter().any(|it| compiled.could_allow(it));
             for principal in admitted(&policy).filter(|_| leads_to_kms) {

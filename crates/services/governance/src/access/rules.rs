@@ -60,7 +60,7 @@ impl Rules {
         let (mut policy, mut grants, mut owner) = (None, Grants::default(), call.caller.account);
         for document in setting
             .requester
-            .documents(&resource.thing(), PolicyType::Resource)?
+            .documents(&resource.resource_ref(), PolicyType::Resource)?
         {
             let analysed = match setting.last_policy.take() {
                 Some((previous, policy)) if previous == document.text => policy,
@@ -138,7 +138,7 @@ impl Rules {
         let fill = |keys: &mut Keys<'_>| self.resource.condition_keys(keys);
         let of_resource = setting
             .requester
-            .context(action, &self.resource.thing(), &fill);
+            .context(action, &self.resource.resource_ref(), &fill);
         let values = |name: &str| match stated(name) {
             // That call is also authorized on the key in the other Region.
             None if name == "aws:requestedregion" && action != "kms:UpdatePrimaryRegion" => {

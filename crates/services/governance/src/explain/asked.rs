@@ -8,7 +8,7 @@ use strongroom_aws::kms::EncryptionContextType;
 use strongroom_aws::text::{self, Where};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::access::authorize::{
-    Denied, Keys, Requester, Thing, Verdict, denied_in_bucket, secrets,
+    Denied, Keys, Requester, ResourceRef, Verdict, denied_in_bucket, secrets,
 };
 use strongroom_core::access::needs::{KeyNeed, Relation, key_with_arn};
 use strongroom_core::access::resolve::{self, Naming, Reference};
@@ -170,7 +170,7 @@ impl Resource {
         action: &str,
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> Result<(Decision, Option<GrantId>), Failure> {
-        let (mut decision, grant) = requester.explain(action, &self.thing(), fill)?;
+        let (mut decision, grant) = requester.explain(action, &self.resource_ref(), fill)?;
         // A replica is also subject to a Deny that names its primary.
         if let Self::Secret(secret) = self
             && let Verdict::Denied(Denied(denial)) =
@@ -182,17 +182,17 @@ impl Resource {
     }
 
     /// It as decisions take it.
-    pub(crate) fn thing(&self) -> Thing<'_> {
+    pub(crate) fn resource_ref(&self) -> ResourceRef<'_> {
         match self {
-            Self::Nothing => Thing::Own("*", &[]),
-            Self::Own(arn, tags) => Thing::Own(arn, tags),
+            Self::Nothing => ResourceRef::Own("*", &[]),
+            Self::Own(arn, tags) => ResourceRef::Own(arn, tags),
             Self::Role(arn, role) => {
                 let account = role.record.entity.account;
-                Thing::Guarded(arn, account, &role.trust, &role.record.tags)
+                ResourceRef::Guarded(arn, account, &role.trust, &role.record.tags)
             }
-            Self::Key(key, _) => Thing::Key(key),
-            Self::Secret(secret) => secrets::thing(secret),
-            Self::InBucket(arn, bucket) => Thing::InBucket(arn, bucket),
+            Self::Key(key, _) => ResourceRef::Key(key),
+            Self::Secret(secret) => secrets::resource_ref(secret),
+            Self::InBucket(arn, bucket) => ResourceRef::InBucket(arn, bucket),
         }
     }
 }
@@ -367,9 +367,9 @@ impl Posed {
             }
             resource => Where::Resource(resource.arn()),
         };
-        let refusal = match self.resource.thing() {
-            thing @ Thing::InBucket(..) => {
-                denied_in_bucket(requester, &self.action, &thing, &denial)
+        let refusal = match self.resource.resource_ref() {
+            resource_ref @ ResourceRef::InBucket(..) => {
+                denied_in_bucket(requester, &self.action, &resource_ref, &denial)
             }
             _ => requester.refusal(&self.action, place, &denial),
         };

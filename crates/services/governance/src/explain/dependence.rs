@@ -43,9 +43,10 @@ impl Dependence {
         (decision, weighed): (&Decision, &Weighed),
         sessions: &mut SessionGrants,
     ) -> Result<Self, Failure> {
-        let (thing, fill) = (posed.resource.thing(), posed.fill());
-        let context = requester.context(&posed.action, &thing, &fill);
-        let statements = requester.statements(&posed.action, &thing, &context, applicable)?;
+        let (resource_ref, fill) = (posed.resource.resource_ref(), posed.fill());
+        let context = requester.context(&posed.action, &resource_ref, &fill);
+        let statements =
+            requester.statements(&posed.action, &resource_ref, &context, applicable)?;
         let is_open = |key: &String| posed.leaves_open(&context, key);
         let open_keys = |is_wanted: &dyn Fn(&Applicable) -> bool| -> BTreeSet<String> {
             let wanted = statements.iter().filter(|it| is_wanted(it));
@@ -139,7 +140,7 @@ fn grants_for(
     };
     for (grantee, word) in grants::names(&requester.caller) {
         if word >= closeness {
-            (requester.core.records).look_at_grants_to(&key.name, &grantee, &mut add)?;
+            (requester.core.records).for_each_grant_to(&key.name, &grantee, &mut add)?;
         }
     }
     if let Some(role) = posed.role_id() {

@@ -21,11 +21,11 @@ pub(super) fn add(
     if !explanation.allowed || posed.action != hiding::BY_PATH {
         return Ok(());
     }
-    let (thing, fill) = (posed.resource.thing(), posed.fill());
-    let context = requester.context(&posed.action, &thing, &fill);
+    let (resource_ref, fill) = (posed.resource.resource_ref(), posed.fill());
+    let context = requester.context(&posed.action, &resource_ref, &fill);
     let denials = requester.evaluate(
         &posed.action,
-        &thing,
+        &resource_ref,
         &context,
         ResourcePolicy::None,
         &[],

@@ -205,10 +205,10 @@ fn unknown_input(
     current: &Decision,
     is_unknown: &dyn Fn(&str) -> bool,
 ) -> Result<Option<String>, Failure> {
-    let (thing, fill) = (posed.resource.thing(), posed.fill());
-    let context = requester.context(&posed.action, &thing, &fill);
+    let (resource_ref, fill) = (posed.resource.resource_ref(), posed.fill());
+    let context = requester.context(&posed.action, &resource_ref, &fill);
     let weighed = Weighed::of(requester, &posed.resource)?;
-    let statements = requester.statements(&posed.action, &thing, &context, applicable)?;
+    let statements = requester.statements(&posed.action, &resource_ref, &context, applicable)?;
     let mut tested = statements
         .iter()
         .flat_map(|it| weighed.condition_keys(it.at));

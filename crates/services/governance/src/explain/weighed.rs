@@ -41,7 +41,7 @@ impl Weighed {
     pub(super) fn of(requester: &Requester<'_>, resource: &Resource) -> Result<Self, Failure> {
         let mut all = Vec::new();
         for policy_type in PolicyType::ALL {
-            for document in requester.documents(&resource.thing(), policy_type)? {
+            for document in requester.documents(&resource.resource_ref(), policy_type)? {
                 all.push(One {
                     policy_type,
                     policy: document.parse()?,

@@ -1,7 +1,7 @@
 //! The entries of a user's access keys and signing certificates.
 
 use strongroom_aws::time::iso8601;
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::UserRecord;
@@ -18,7 +18,7 @@ pub(super) async fn read(
     user: Option<&UserRecord>,
 ) -> Result<Vec<CredentialEntry>, Failure> {
     let credentials = Credentials::read(call, user).await?;
-    let owner = Thing::Own(
+    let owner = ResourceRef::Own(
         &credentials.arn,
         user.map(|user| user.tags.as_slice()).unwrap_or_default(),
     );

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_aws::kmip::SPACE_TAG;
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
@@ -149,7 +149,7 @@ async fn certificate(call: &Call<'_>, subject: &Subject) -> Result<Level, Failur
         && may(
             call,
             "iam:ListSigningCertificates",
-            &Thing::Own(&subject.name, &user.record.tags),
+            &ResourceRef::Own(&subject.name, &user.record.tags),
         )?
     {
         let certificates = Credentials::read(call, Some(&user.record))

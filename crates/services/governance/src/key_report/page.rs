@@ -6,7 +6,7 @@ use strongroom_aws::strongroom::{
     GetKeyReportRequest, ReportFinding, ReportFindingList, ReportFormat, Text,
 };
 use strongroom_base::{Env, Instant};
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 
@@ -132,7 +132,7 @@ impl<'p> Page<'p> {
         action: &str,
         arn: &str,
     ) -> Result<bool, Failure> {
-        let is_allowed = may(call, action, &Thing::Own(arn, &[]))?;
+        let is_allowed = may(call, action, &ResourceRef::Own(arn, &[]))?;
         self.summary
             .omissions
             .extend((!is_allowed).then(|| format!("{what} are not checked without {action}.")));

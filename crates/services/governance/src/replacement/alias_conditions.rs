@@ -135,7 +135,7 @@ fn applies(statement: &Value, key: &KeyName, aliases: &[String]) -> bool {
     }
     reduced.insert("Condition".to_owned(), tests.into());
     let document = json!({"Version": "2012-10-17", "Statement": [reduced]}).to_string();
-    let Ok(policy) = Policy::parse_kept(&document, Grammar::Identity) else {
+    let Ok(policy) = Policy::parse_stored(&document, Grammar::Identity) else {
         return false;
     };
     let (arn, mut context) = (key.arn(), MapContext::default());

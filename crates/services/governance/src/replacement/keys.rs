@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::time::iso8601;
 use strongroom_aws::transit;
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::call::Call;
 use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -55,7 +55,7 @@ pub(super) fn former(
         require(
             call,
             "kms:PutKeyPolicy",
-            &Thing::Key(&predecessor),
+            &ResourceRef::Key(&predecessor),
             &predecessor.arn,
         )?;
         return Ok(predecessor);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use strongroom_aws::kms::{BooleanType, RotationPeriodInDaysType, Tag, TagList};
 use strongroom_aws::strongroom::{InventoryKey, Text, TextList};
 use strongroom_core::access::authorize::key_reads::{KeyRead, KeyReads};
-use strongroom_core::access::authorize::{Requester, Thing, Verdict};
+use strongroom_core::access::authorize::{Requester, ResourceRef, Verdict};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::storage::key::{Key, KeyName, wire_date};
@@ -39,7 +39,7 @@ pub(crate) async fn entry(call: &Call<'_>, key: &Key) -> Result<InventoryKey, Fa
 }
 
 pub(super) fn may_list_aliases(requester: &Requester<'_>) -> Result<bool, Failure> {
-    let verdict = requester.decide(LIST_ALIASES, &Thing::Own("*", &[]), &|_| {})?;
+    let verdict = requester.decide(LIST_ALIASES, &ResourceRef::Own("*", &[]), &|_| {})?;
     Ok(matches!(verdict, Verdict::Allowed))
 }
 

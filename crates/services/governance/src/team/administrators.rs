@@ -2,7 +2,7 @@
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::HolderType;
-use strongroom_core::access::authorize::{Thing, Verdict};
+use strongroom_core::access::authorize::{ResourceRef, Verdict};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{self, Identity, documents_of, iam_arn};
 use strongroom_core::storage::records::UserRecord;
@@ -69,8 +69,9 @@ async fn administrators(iam: &Iam<'_>, change: Change<'_>) -> Result<Administrat
         aside().await;
         let mut has_power = is_administrator(iam, &holder, change)?;
         for role in &roles {
-            let thing = role.thing();
-            has_power = has_power || may_all(iam, &holder, change, &["sts:AssumeRole"], &thing)?;
+            let resource_ref = role.resource_ref();
+            has_power =
+                has_power || may_all(iam, &holder, change, &["sts:AssumeRole"], &resource_ref)?;
         }
         if let (true, Holder::User(user)) = (has_power, &holder)
             && has_active_key(iam, Some(user)).await?
@@ -83,7 +84,13 @@ async fn administrators(iam: &Iam<'_>, change: Change<'_>) -> Result<Administrat
 
 fn is_administrator(iam: &Iam<'_>, holder: &Holder, change: Change<'_>) -> Result<bool, Failure> {
     let any_user = iam_arn(PARTITION, &iam.call.caller.account, "user/*");
-    may_all(iam, holder, change, &POWERS, &Thing::Own(&any_user, &[]))
+    may_all(
+        iam,
+        holder,
+        change,
+        &POWERS,
+        &ResourceRef::Own(&any_user, &[]),
+    )
 }
 
 /// Returns whether `holder` has `actions` after `change`, with a second factor if it needs one.
@@ -92,7 +99,7 @@ fn may_all(
     holder: &Holder,
     change: Change<'_>,
     actions: &[&str],
-    thing: &Thing<'_>,
+    resource_ref: &ResourceRef<'_>,
 ) -> Result<bool, Failure> {
     let (home, id) = (&iam.home, &holder.entity().id);
     let lost_group = match change {
@@ -128,7 +135,7 @@ fn may_all(
         });
     }
     for action in actions {
-        if let Verdict::Denied(_) = requester.decide(action, thing, &|_| {})? {
+        if let Verdict::Denied(_) = requester.decide(action, resource_ref, &|_| {})? {
             return Ok(false);
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use strongroom_aws::strongroom::{AssetType, EventTime, HeldPermission, kind_and_name};
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::secrets::{UNKNOWN_SUFFIX, look_up};
-use strongroom_core::access::authorize::{Requester, Thing, Verdict};
+use strongroom_core::access::authorize::{Requester, ResourceRef, Verdict};
 use strongroom_core::access::needs::Relation;
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::access::spelling::nearest;
@@ -122,15 +122,15 @@ impl Scope {
                     region,
                     ..Requester::of_call(call)?
                 };
-                let thing = match &iam.owned {
+                let resource_ref = match &iam.owned {
                     Some(owned) => owned
                         .iter()
                         .any(|pattern| matches_pattern(pattern, arn))
-                        .then(|| Thing::Own(arn, resource.tags())),
-                    None => Some(Thing::Own("*", &[])),
+                        .then(|| ResourceRef::Own(arn, resource.tags())),
+                    None => Some(ResourceRef::Own("*", &[])),
                 };
-                if let Some(thing) = thing
-                    && let Verdict::Allowed = requester.decide(action, &thing, &|_| {})?
+                if let Some(resource_ref) = resource_ref
+                    && let Verdict::Allowed = requester.decide(action, &resource_ref, &|_| {})?
                 {
                     let name = format!("{} in {region}", asset.name);
                     replicas.push(Asset::new(asset.kind, name, resource));

@@ -3,7 +3,7 @@
 use strongroom_aws::query::Form;
 use strongroom_aws::strongroom::HolderType;
 use strongroom_aws::xml;
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::access::spelling::nearest;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
@@ -221,7 +221,7 @@ impl Holder {
     /// Returns whether the caller has `action` on it, in which `{}` stands for its type.
     pub(super) fn may(&self, iam: &Iam<'_>, action: &str) -> Result<bool, Failure> {
         let action = action.replace("{}", title(self.kind()));
-        iam.may(&action, &Thing::Own(&self.arn(), self.parts().2))
+        iam.may(&action, &ResourceRef::Own(&self.arn(), self.parts().2))
     }
 
     /// Requires `action` on it. `{}` stands for `User`, `Group` or `Role`.
@@ -229,7 +229,7 @@ impl Holder {
         let action = action.replace("{}", title(self.kind()));
         iam.require(
             &action,
-            &Thing::Own(&self.arn(), self.parts().2),
+            &ResourceRef::Own(&self.arn(), self.parts().2),
             &self.label(),
         )
     }
@@ -280,7 +280,7 @@ pub(super) fn may_list(iam: &Iam<'_>, kind: HolderType) -> Result<bool, Failure>
         &iam.call.caller.account,
         &format!("{}/", kind.as_str()),
     );
-    Ok(iam.owned.is_some() || iam.may(&list_action(kind), &Thing::Own(&arn, &[]))?)
+    Ok(iam.owned.is_some() || iam.may(&list_action(kind), &ResourceRef::Own(&arn, &[]))?)
 }
 
 pub(super) fn list_action(kind: HolderType) -> String {

@@ -7,7 +7,7 @@ use strongroom_aws::json::Json;
 use strongroom_aws::query::Form;
 use strongroom_aws::text::Where;
 use strongroom_base::id::{Region, uuid};
-use strongroom_core::access::authorize::{Requester, Thing};
+use strongroom_core::access::authorize::{Requester, ResourceRef};
 use strongroom_core::call::{Call, Precondition};
 use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::identity::{Caller, Identity};
@@ -91,7 +91,7 @@ impl<'i> Iam<'i> {
 
     /// Requires what [`Self::may_call`] asks for.
     pub(super) fn require_call(&self) -> Result<(), Failure> {
-        let target = (&Thing::Own("*", &[]), Where::Nowhere);
+        let target = (&ResourceRef::Own("*", &[]), Where::Nowhere);
         Requester::of_call(self.call)?.require(self.call, self.action(), target, &|_| {})
     }
 
@@ -99,18 +99,22 @@ impl<'i> Iam<'i> {
         self.call.op.actions.first().copied().unwrap_or_default()
     }
 
-    pub(super) fn may(&self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
-        permissions::may(&self.home, action, thing)
+    pub(super) fn may(
+        &self,
+        action: &str,
+        resource_ref: &ResourceRef<'_>,
+    ) -> Result<bool, Failure> {
+        permissions::may(&self.home, action, resource_ref)
     }
 
-    /// Requires `action` on `thing`, which a denial calls `name`.
+    /// Requires `action` on `resource_ref`, which a denial calls `name`.
     pub(super) fn require(
         &self,
         action: &str,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         name: &str,
     ) -> Result<(), Failure> {
-        let result = permissions::require(&self.home, action, thing, name);
+        let result = permissions::require(&self.home, action, resource_ref, name);
         self.call.adopt_denial(&self.home);
         result
     }

@@ -4,7 +4,7 @@ use strongroom_aws::kmip::KEY_TAG;
 use strongroom_aws::query::Form;
 use strongroom_aws::strongroom::HolderType;
 use strongroom_aws::xml;
-use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::call::Call;
 use strongroom_core::dependents::policies::extend_to_successor;
 use strongroom_core::failure::Failure;
@@ -87,7 +87,7 @@ impl Mention {
             Place::Managed(policy) => (
                 iam.may(
                     "iam:GetPolicyVersion",
-                    &Thing::Own(&arn_of(policy), &policy.tags),
+                    &ResourceRef::Own(&arn_of(policy), &policy.tags),
                 )?,
                 format!("the managed policy {}", policy.entity.name),
             ),

@@ -6,7 +6,7 @@ use strongroom_aws::strongroom::{
     PrincipalSummary, PrincipalSummaryList, Switch, TextList, WrittenStatement,
     WrittenStatementList,
 };
-use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::access::authorize::{Authorized, Operation, ResourceRef, Target};
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::{Identity, account_policy};
 use strongroom_core::storage::scan;
@@ -87,7 +87,7 @@ impl Operation for ListPrincipals {
 
 /// Requires the permission to list principals, and returns whether it covers only their names.
 fn authorize(iam: &mut Iam<'_>, input: &ListPrincipalsRequest) -> Result<bool, Failure> {
-    let everything = Thing::Own("*", &[]);
+    let everything = ResourceRef::Own("*", &[]);
     let has_names_only = !(iam.may_call()? && iam.may(DETAILS, &everything)?)
         && (asks_for_own_keys(iam, input)? || Owner::choose(iam, |_| Ok(false))?.is_some());
     if !has_names_only {
@@ -127,7 +127,7 @@ async fn access_keys(
         return Ok(None);
     };
     for action in ["iam:ListAccessKeys", "iam:GetAccessKeyLastUsed"] {
-        if !iam.may(action, &Thing::Own(&holder.arn(), &user.tags))? {
+        if !iam.may(action, &ResourceRef::Own(&holder.arn(), &user.tags))? {
             return Ok(None);
         }
     }
@@ -188,7 +188,7 @@ pub(super) fn written_policies(
 ) -> Result<(Vec<String>, Vec<WrittenStatement>), Failure> {
     let (mut policies, mut statements) = (Vec::new(), Vec::new());
     let mut add = |name: &str, document: &str| -> Result<(), Unreadable> {
-        let policy = Policy::parse_kept(document, Grammar::Identity).map_err(|_| Unreadable)?;
+        let policy = Policy::parse_stored(document, Grammar::Identity).map_err(|_| Unreadable)?;
         for (index, statement) in policy.statements().iter().enumerate() {
             statements.extend(written(
                 format!("statement {} of {name}", index + 1),

@@ -31,7 +31,7 @@ pub(super) async fn notes(
         ));
     }
     for document in
-        Requester::of_call(call)?.documents(&asset.resource.thing(), PolicyType::Resource)?
+        Requester::of_call(call)?.documents(&asset.resource.resource_ref(), PolicyType::Resource)?
     {
         for text in unknown_actions_in(call.core.catalog, &document.parse()?) {
             notes.push(format!("In the policy of {name}: {text}"));

@@ -10,7 +10,7 @@ use strongroom_aws::strongroom::{
     ActionList, AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, HeldPermission,
     HeldPermissionList, HolderType, ListOwnNamesRequest, ListOwnNamesResponse, Marker, Switch,
 };
-use strongroom_core::access::authorize::{Authorized, Operation, Requester, Target, Thing};
+use strongroom_core::access::authorize::{Authorized, Operation, Requester, ResourceRef, Target};
 use strongroom_core::call::Call;
 use strongroom_core::catalog::Row;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -337,7 +337,7 @@ fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {
         "arn:{}:cloudwatch:{region}:{account}:alarm:*",
         region.partition()
     );
-    if !may(call, LIST_ALARMS, &Thing::Own(&alarms, &[]))? {
+    if !may(call, LIST_ALARMS, &ResourceRef::Own(&alarms, &[]))? {
         denied.push(LIST_ALARMS.to_owned());
     }
     let iam = Iam::new(call)?;

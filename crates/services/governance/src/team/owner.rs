@@ -8,7 +8,7 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{AssetReference, AssetType, PermissionLevel};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-use strongroom_core::access::authorize::{Denied, Requester, Thing, Verdict};
+use strongroom_core::access::authorize::{Denied, Requester, ResourceRef, Verdict};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Document, Identity, documents_of};
@@ -73,7 +73,7 @@ impl<'o> Owner<'o> {
         // A Deny of the operation holds for an owner too. It needs no access to the whole audit log.
         if iam.action().starts_with("strongroom:")
             && let Verdict::Denied(Denied(Denial::Explicit(_) | Denial::Undetermined)) =
-                requester.decide(iam.action(), &Thing::Own("*", &[]), &|_| {})?
+                requester.decide(iam.action(), &ResourceRef::Own("*", &[]), &|_| {})?
         {
             return Ok(None);
         }
@@ -284,7 +284,11 @@ pub(super) fn may_share(
         return Ok(false);
     };
     let tags = scope.assets.first().map(|asset| asset.resource.tags());
-    may(call, SHARE, &Thing::Own(arn, tags.unwrap_or_default()))
+    may(
+        call,
+        SHARE,
+        &ResourceRef::Own(arn, tags.unwrap_or_default()),
+    )
 }
 
 fn documents(call: &Call<'_>) -> Result<Vec<Document>, Failure> {

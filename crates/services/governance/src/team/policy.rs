@@ -141,7 +141,7 @@ impl AccessPolicy {
 
     /// Compiles its statements as IAM would.
     pub(super) fn compile(&self) -> Option<CompiledPolicy> {
-        let policy = Policy::parse_kept(&self.document()?.to_string(), Grammar::Identity);
+        let policy = Policy::parse_stored(&self.document()?.to_string(), Grammar::Identity);
         Some(CompiledPolicy::new(&policy.ok()?))
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::authorize::documents::PolicyDocument;
-use strongroom_core::access::authorize::{Requester, Thing};
+use strongroom_core::access::authorize::{Requester, ResourceRef};
 use strongroom_core::access::grants;
 use strongroom_core::access::needs::KeyNeed;
 use strongroom_core::access::spelling::unknown_actions_in;
@@ -241,7 +241,7 @@ impl<'a> Actor<'a> {
         let posed = self.pose("", &Resource::Nothing);
         posed
             .requester(self.call.core)?
-            .documents(&posed.resource.thing(), policy_type)
+            .documents(&posed.resource.resource_ref(), policy_type)
     }
 
     fn pose(&self, action: &str, resource: &Resource) -> Posed {
@@ -258,7 +258,7 @@ impl<'a> Actor<'a> {
         };
         let reason = match grant {
             Some(grant) => format!("grant {}", grants::id_text(&grant)),
-            None => reason(&requester, &posed.resource.thing(), &decision)?,
+            None => reason(&requester, &posed.resource.resource_ref(), &decision)?,
         };
         Ok(Answer { level, reason })
     }
@@ -266,26 +266,26 @@ impl<'a> Actor<'a> {
 
 fn reason(
     requester: &Requester<'_>,
-    thing: &Thing<'_>,
+    resource_ref: &ResourceRef<'_>,
     decision: &Decision,
 ) -> Result<String, Failure> {
     Ok(match decision.outcome {
         Outcome::Allowed => match decision.matched.identity.or(decision.matched.resource) {
-            Some(at) => statement(requester, thing, at)?,
+            Some(at) => statement(requester, resource_ref, at)?,
             None => "owns the account".to_owned(),
         },
         Outcome::Denied(Denial::Explicit(at)) => {
-            format!("{} denies it", statement(requester, thing, at)?)
+            format!("{} denies it", statement(requester, resource_ref, at)?)
         }
         Outcome::Denied(Denial::Missing(PolicyType::Resource))
-            if matches!(thing, Thing::Key(_)) =>
+            if matches!(resource_ref, ResourceRef::Key(_)) =>
         {
             "the key policy allows neither this principal nor its account".to_owned()
         }
         Outcome::Denied(Denial::Missing(
             limit @ (PolicyType::Boundary | PolicyType::Guardrail),
         )) => {
-            let documents = requester.documents(thing, limit)?;
+            let documents = requester.documents(resource_ref, limit)?;
             let name = documents.first().map_or("", |document| &document.name);
             format!("the {limit} ({name}) does not allow it")
         }
@@ -293,14 +293,18 @@ fn reason(
     })
 }
 
-fn statement(requester: &Requester<'_>, thing: &Thing<'_>, at: At) -> Result<String, Failure> {
+fn statement(
+    requester: &Requester<'_>,
+    resource_ref: &ResourceRef<'_>,
+    at: At,
+) -> Result<String, Failure> {
     let number = at.statement + 1;
     if at.policy_type == PolicyType::Resource {
-        let is_key = matches!(thing, Thing::Key(_));
+        let is_key = matches!(resource_ref, ResourceRef::Key(_));
         let kind = if is_key { "key" } else { "resource" };
         return Ok(format!("statement {number} of the {kind} policy"));
     }
-    let documents = requester.documents(thing, at.policy_type)?;
+    let documents = requester.documents(resource_ref, at.policy_type)?;
     // Another call may have removed the policy since the decision.
     let name = documents
         .get(at.policy)

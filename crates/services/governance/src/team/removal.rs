@@ -12,7 +12,7 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_base::UnixMillis;
 use strongroom_base::id::uuid;
-use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::access::authorize::{Authorized, Operation, ResourceRef, Target};
 use strongroom_core::access::grants;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -189,7 +189,7 @@ impl Plan {
                     .await?;
             if !found.is_empty()
                 && let Some(key) = records.key(&name)?
-                && may(call, "kms:ListGrants", &Thing::Key(&key))?
+                && may(call, "kms:ListGrants", &ResourceRef::Key(&key))?
             {
                 self.holdings.extend(
                     found.iter().map(|grant| {
@@ -267,7 +267,7 @@ async fn remove_person(
         &call.caller.account,
         &format!("user/{}", session_name(name)),
     );
-    iam.require("iam:DeleteUser", &Thing::Own(&arn, &[]), &arn)?;
+    iam.require("iam:DeleteUser", &ResourceRef::Own(&arn, &[]), &arn)?;
     if input.shares.is_some() {
         return Err(invalid(
             "What a person shared belongs to their role, so nothing was changed.",
@@ -310,7 +310,7 @@ fn key_policy(call: &Call<'_>, name: &KeyName, holder: &Holder) -> Result<Option
     let Some(key) = records.key(name)? else {
         return Ok(None);
     };
-    let warning = match may(call, "kms:PutKeyPolicy", &Thing::Key(&key))? {
+    let warning = match may(call, "kms:PutKeyPolicy", &ResourceRef::Key(&key))? {
         true => "",
         false => {
             ", which you cannot change; if nobody else can, only an operator can restore access to the key"

@@ -7,7 +7,7 @@
 
 use strongroom_aws::strongroom::AssetType;
 use strongroom_base::UnixMillis;
-use strongroom_core::access::authorize::{Requester, Thing};
+use strongroom_core::access::authorize::{Requester, ResourceRef};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
@@ -134,6 +134,6 @@ fn of_request(requester: &Requester<'_>, key: &str) -> Option<Values<'static>> {
     if OPEN_KEYS.iter().any(|start| key.starts_with(start)) {
         return None;
     }
-    let context = requester.context(SHARE, &Thing::Own("*", &[]), &|_| {});
+    let context = requester.context(SHARE, &ResourceRef::Own("*", &[]), &|_| {});
     context.values(key).ok().map(owned)
 }

@@ -106,7 +106,7 @@ pub(super) fn describe(call: &Call<'_>, holder: &Holder) -> Result<Vec<String>, 
     let Holder::Role(role) = holder else {
         return Ok(found);
     };
-    let stored = Policy::parse_kept(&role.trust, Grammar::Trust).map_err(|_| Unreadable)?;
+    let stored = Policy::parse_stored(&role.trust, Grammar::Trust).map_err(|_| Unreadable)?;
     let policy = show(&call.core.records, &stored, PARTITION)?;
     for statement in policy
         .statements()

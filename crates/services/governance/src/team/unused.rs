@@ -15,7 +15,7 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{ListUnusedAccessRequest, ListUnusedAccessResponse, Marker};
 use strongroom_base::Instant;
 use strongroom_base::id::{AccountId, uuid};
-use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::access::authorize::{Authorized, Operation, ResourceRef, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::threads::sharded::locked;
 
@@ -53,7 +53,7 @@ impl Operation for ListUnusedAccess {
         let (iam, account, clock) = (Iam::new(call)?, call.caller.account, &call.core.env.clock);
         iam.require(
             "iam:GetAccountAuthorizationDetails",
-            &Thing::Own("*", &[]),
+            &ResourceRef::Own("*", &[]),
             "*",
         )?;
         let marker = input.marker.clone();

@@ -38,7 +38,7 @@ pub(super) async fn all(account: Account<'_>) -> Result<Vec<Arc<Trust>>, Failure
 
 impl Trust {
     fn of(record: &RoleRecord) -> Self {
-        let policy = Policy::parse_kept(&record.trust, Grammar::Trust);
+        let policy = Policy::parse_stored(&record.trust, Grammar::Trust);
         let mut trust = Self {
             role: record.entity.name(),
             ids: Vec::new(),

@@ -11,7 +11,7 @@ use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::Identity;
-use strongroom_core::identity::second_factors::{self, Judged, Shown};
+use strongroom_core::identity::second_factors::{self, CodeCheck, SubmittedCodes};
 use strongroom_core::storage::records::{DeviceHolderRecord, MfaDeviceRecord, Stored, UserRecord};
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
@@ -69,7 +69,7 @@ async fn synchronized(
     device: &Stored<MfaDeviceRecord>,
     (first, second): (&AuthenticationCodeType, &AuthenticationCodeType),
 ) -> Result<MfaDeviceRecord, Failure> {
-    let shown = Shown::Codes(first.as_str(), second.as_str());
+    let shown = SubmittedCodes::Codes(first.as_str(), second.as_str());
     // A device that nobody has lets nobody in: a pause would only keep its next user out.
     let is_held = device.record.holder.is_some();
     let mut record = device.record.clone();
@@ -77,11 +77,11 @@ async fn synchronized(
         (record.wrong_codes, record.paused_until) = (0, None);
     }
     match second_factors::judge(call.core, &record, shown).await? {
-        Judged::Right(record) => return Ok(record),
-        Judged::Wrong(record) if is_held => {
+        CodeCheck::Right(record) => return Ok(record),
+        CodeCheck::Wrong(record) if is_held => {
             second_factors::store(call.core, device.version, &record).await?;
         }
-        Judged::Wrong(_) | Judged::Paused => {}
+        CodeCheck::Wrong(_) | CodeCheck::Paused => {}
     }
     Err(refuse_with(
         QueryException::InvalidAuthenticationCode,

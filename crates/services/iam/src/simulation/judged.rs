@@ -23,7 +23,7 @@ const IDENTITY_SIDE: &str = "IAM Policy";
 const RESOURCE_SIDE: &str = "Resource Policy";
 
 /// The policies and the caller, prepared once for all evaluations of a simulation.
-pub(super) struct Judge<'s> {
+pub(super) struct Evaluator<'s> {
     simulation: &'s Simulation<'s>,
     set: &'s Set,
     caller: Caller<'s>,
@@ -32,7 +32,7 @@ pub(super) struct Judge<'s> {
     missing: Vec<String>,
 }
 
-impl<'s> Judge<'s> {
+impl<'s> Evaluator<'s> {
     /// Prepares to evaluate `simulation` against the policies in `set`.
     pub(super) fn new(simulation: &'s Simulation<'s>, set: &'s Set) -> Self {
         let mut missing = keys_asked_for(set.all());

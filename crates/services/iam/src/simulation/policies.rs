@@ -52,7 +52,7 @@ impl Simulated {
 
     fn stored(document: Document) -> Result<Self, Failure> {
         let policy =
-            Policy::parse_kept(&document.text, Grammar::Identity).map_err(|_| Unreadable)?;
+            Policy::parse_stored(&document.text, Grammar::Identity).map_err(|_| Unreadable)?;
         let (id, source) = name_and_source(&document);
         Ok(Self::new(id, source, document.text, &policy))
     }
@@ -141,7 +141,7 @@ impl Set {
         let account = call.core.records.account(&call.caller.account)?;
         if let Some(document) = account.and_then(|stored| stored.record.guardrail) {
             let policy =
-                Policy::parse_kept(&document, Grammar::Identity).map_err(|_| Unreadable)?;
+                Policy::parse_stored(&document, Grammar::Identity).map_err(|_| Unreadable)?;
             let id = "guardrail".to_owned();
             let one = Simulated::new(id, PolicySourceType::None, document, &policy);
             self.guardrails.push(vec![one]);

@@ -2,7 +2,7 @@ use std::future::ready;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use strongroom_core::threads::unbroken::Unbroken;
+use strongroom_core::threads::unbroken::RunToCompletion;
 use strongroom_workbench::queues::fill;
 use tokio::sync::oneshot;
 
@@ -14,7 +14,7 @@ async fn no_key_that_takes_long_is_made_for_who_has_gone() {
     let turns = fill(&bench.core.queues.rsa_generation);
     let (told, is_told) = oneshot::channel();
     let calling = Arc::clone(&bench);
-    let mut call = Unbroken::new(async move {
+    let mut call = RunToCompletion::new(async move {
         let input = json!({"KeySpec": "RSA_2048", "KeyUsage": "SIGN_VERIFY"});
         told.send(calling.call("CreateKey", &input).await).unwrap();
     });

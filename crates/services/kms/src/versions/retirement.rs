@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text::Where;
 use strongroom_aws::transit::MIN_DECRYPTION_VERSION_TAG;
-use strongroom_core::access::authorize::{Requester, Thing};
+use strongroom_core::access::authorize::{Requester, ResourceRef};
 use strongroom_core::access::key_versions;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
@@ -79,7 +79,7 @@ pub(crate) fn require_permission(
         Ordering::Less => "kms:EnableKey",
         Ordering::Equal => return Ok(()),
     };
-    let target = (&Thing::Key(key), Where::Resource(&key.arn));
+    let target = (&ResourceRef::Key(key), Where::Resource(&key.arn));
     Requester::of_call(call)?.require(call, action, target, &|_| {})
 }
 

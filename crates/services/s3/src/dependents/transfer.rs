@@ -6,7 +6,7 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::moving::{MoveEnd, MoveTask};
 use strongroom_base::hex;
-use strongroom_core::access::authorize::{Requester, Thing, Verdict, denied_in_bucket};
+use strongroom_core::access::authorize::{Requester, ResourceRef, Verdict, denied_in_bucket};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::moving::{Move, Progress};
 use strongroom_core::failure::{Failure, refuse_with};
@@ -91,10 +91,10 @@ fn require_listing(call: &Call<'_>, bucket: &Bucket) -> Result<(), Failure> {
         stated: None,
     };
     let arn = bucket.arn();
-    let thing = Thing::InBucket(&arn, bucket);
-    match requester.decide(LIST, &thing, &|_| {})? {
+    let resource_ref = ResourceRef::InBucket(&arn, bucket);
+    match requester.decide(LIST, &resource_ref, &|_| {})? {
         Verdict::Allowed => Ok(()),
-        Verdict::Denied(denied) => Err(denied_in_bucket(&requester, LIST, &thing, &denied)),
+        Verdict::Denied(denied) => Err(denied_in_bucket(&requester, LIST, &resource_ref, &denied)),
     }
 }
 

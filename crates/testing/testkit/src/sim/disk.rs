@@ -310,7 +310,7 @@ impl Engine for Disk {
         })
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
         let published = anchor.publish(&statement);
         let mut state = self.state();
         state.statement = Some(statement);
@@ -320,7 +320,7 @@ impl Engine for Disk {
         Pending::ready(fastened.map_err(|_| StoreError::Closed))
     }
 
-    fn restate(&self) -> Pending {
+    fn renew_statement(&self) -> Pending {
         let sequence = self.state().sequence;
         Pending::ready(Ok(Outcome::Committed { sequence }))
     }

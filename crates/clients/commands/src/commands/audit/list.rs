@@ -16,10 +16,10 @@ use strongroom_base::{Env, UnixMillis, csv, input};
 
 use super::row::{self, Row};
 use super::source::{self, Coverage, Pages};
-use crate::customer::{Api, Customer, region_of, unexpected};
+use crate::api_client::{Api, ApiClient, region_of, unexpected};
 use crate::progress::Meter;
 use crate::table::printable;
-use crate::{Failed, export, output};
+use crate::{BoxError, export, output};
 
 /// The largest page of SearchEvents.
 const PAGE_SIZE: i32 = 500;
@@ -119,21 +119,21 @@ pub enum Format {
 }
 
 /// Searches through the API.
-pub fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub fn run(arguments: &Arguments) -> Result<(), BoxError> {
     arguments.check()?;
-    let mut customer = source::open(&arguments.api, arguments.key.as_deref())?;
+    let mut api_client = source::open(&arguments.api, arguments.key.as_deref())?;
     if arguments.own {
         return Err("the API searches all nodes; remove --own, or run this on the node".into());
     }
-    let region = customer.current_region().clone();
+    let region = api_client.current_region().clone();
     arguments.export(Some(&region), |out| {
-        arguments.search_api(&mut customer, out)
+        arguments.search_api(&mut api_client, out)
     })
 }
 
 impl Arguments {
     /// Refuses filters that cannot match.
-    pub fn check(&self) -> Result<(), Failed> {
+    pub fn check(&self) -> Result<(), BoxError> {
         self.filter().check().map_err(|error| error.to_string())?;
         if let Some(End::Date(start)) = self.to
             && let Some((day, _)) = iso8601(start).split_once('T')
@@ -153,8 +153,8 @@ impl Arguments {
     pub fn export(
         &self,
         remote: Option<&Region>,
-        search: impl FnOnce(&mut dyn Write) -> Result<Coverage, Failed>,
-    ) -> Result<(), Failed> {
+        search: impl FnOnce(&mut dyn Write) -> Result<Coverage, BoxError>,
+    ) -> Result<(), BoxError> {
         let mut file = self.destination.open()?;
         let mut out = BufWriter::new(&mut file);
         if self.format == Format::Csv {
@@ -204,11 +204,15 @@ impl Arguments {
     }
 
     /// Writes the events of the Region, and then those of each replica of the resource.
-    fn search_api(&self, customer: &mut Customer, out: &mut dyn Write) -> Result<Coverage, Failed> {
-        let mut coverage = self.search_region(customer, self.key.as_deref(), out)?;
+    fn search_api(
+        &self,
+        api_client: &mut ApiClient,
+        out: &mut dyn Write,
+    ) -> Result<Coverage, BoxError> {
+        let mut coverage = self.search_region(api_client, self.key.as_deref(), out)?;
         for arn in std::mem::take(&mut coverage.replicas) {
-            customer.go_to_region(&region_of(&arn).ok_or_else(unexpected)?)?;
-            match self.search_region(customer, Some(&arn), out) {
+            api_client.go_to_region(&region_of(&arn).ok_or_else(unexpected)?)?;
+            match self.search_region(api_client, Some(&arn), out) {
                 Ok(found) => {
                     coverage.has_events |= found.has_events;
                     // A name is unknown only if no Region knows it.
@@ -231,10 +235,10 @@ impl Arguments {
 
     fn search_region(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         resource: Option<&str>,
         out: &mut dyn Write,
-    ) -> Result<Coverage, Failed> {
+    ) -> Result<Coverage, BoxError> {
         let operations = OperationList(
             self.operation
                 .iter()
@@ -264,7 +268,7 @@ impl Arguments {
             .destination
             .path()
             .map(|_| Meter::counting("events", None, &Env::system()));
-        while let Some(events) = pages.read(customer)? {
+        while let Some(events) = pages.read(api_client)? {
             if let Some(meter) = &mut meter {
                 meter.advance(u64::try_from(events.len())?);
             }
@@ -276,7 +280,7 @@ impl Arguments {
         Ok(pages.coverage)
     }
 
-    pub fn write(&self, out: &mut dyn Write, event: &str) -> Result<(), Failed> {
+    pub fn write(&self, out: &mut dyn Write, event: &str) -> Result<(), BoxError> {
         match self.format() {
             Format::Json => writeln!(out, "{event}")?,
             Format::Text => writeln!(out, "{}", serde_json::from_str::<Row>(event)?.line())?,
@@ -295,7 +299,7 @@ impl Arguments {
         mut coverage: Coverage,
         remote: Option<&Region>,
         out: &mut dyn Write,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         let note = |text: &str| output::note(&format!("strongroom: {}", printable(text)));
         if !coverage.synonyms.is_empty() {
             note(&format!(

@@ -8,17 +8,17 @@ use strongroom_aws::strongroom::SearchEventsResponse;
 use strongroom_base::UnixMillis;
 use strongroom_http_client::Service;
 
-use crate::Failed;
-use crate::customer::{Api, Asked, Customer, unexpected};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, Asked, unexpected};
 
 /// Begins the reasons that a search gives if a Region has no event under a name in question.
 pub const NO_CALL: &str = "No call ";
 
 /// Returns a client of Strongroom's own API, in the Region of `resource`.
-pub fn open(api: &Api, resource: Option<&str>) -> Result<Customer, Failed> {
-    let mut customer = api.open_for(resource.unwrap_or_default())?;
-    customer.switch_to(Service::STRONGROOM)?;
-    Ok(customer)
+pub fn open(api: &Api, resource: Option<&str>) -> Result<ApiClient, BoxError> {
+    let mut api_client = api.open_for(resource.unwrap_or_default())?;
+    api_client.switch_to(Service::STRONGROOM)?;
+    Ok(api_client)
 }
 
 /// What a search included, and what it may have missed.
@@ -54,11 +54,11 @@ impl Pages {
     }
 
     /// Returns the CloudTrail events of the next page as JSON, newest first.
-    pub fn read(&mut self, customer: &mut Customer) -> Result<Option<Vec<String>>, Failed> {
+    pub fn read(&mut self, api_client: &mut ApiClient) -> Result<Option<Vec<String>>, BoxError> {
         let Some(mut input) = self.input.take() else {
             return Ok(None);
         };
-        let page: SearchEventsResponse = call(customer, "SearchEvents", &input)?;
+        let page: SearchEventsResponse = call(api_client, "SearchEvents", &input)?;
         if let (Some(marker), Some(members)) = (page.next_marker, input.as_object_mut()) {
             members.insert("Marker".to_owned(), json!(marker.as_str()));
             self.input = Some(input);
@@ -95,10 +95,10 @@ impl Pages {
 
 /// Calls an operation of Strongroom's own API.
 pub fn call<S: Shape>(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     operation: &'static str,
     input: &Value,
-) -> Result<S, Failed> {
-    let output = customer.call(&Asked::of(operation), input)?;
+) -> Result<S, BoxError> {
+    let output = api_client.call(&Asked::of(operation), input)?;
     shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected())
 }

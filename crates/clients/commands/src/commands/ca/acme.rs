@@ -10,8 +10,8 @@ use strongroom_aws::acm;
 use strongroom_http_client::Service;
 
 use super::{call, open, text};
-use crate::Failed;
-use crate::customer::{Api, Customer, IAM};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, IAM};
 use crate::input::{self, identifier};
 use crate::output::{self, Standard};
 use crate::secrets::masks::Masking;
@@ -53,9 +53,9 @@ pub(super) struct Arguments {
     api: Api,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let mut customer = open(&arguments.api, Some(arguments.authority.as_str()))?;
-    customer.switch_to(CERTIFICATE_MANAGER)?;
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    let mut api_client = open(&arguments.api, Some(arguments.authority.as_str()))?;
+    api_client.switch_to(CERTIFICATE_MANAGER)?;
     let mut tags = vec![json!({ "Key": AUTHORITY_TAG, "Value": arguments.authority })];
     if let Some(lifetime) = &arguments.lifetime {
         tags.push(json!({ "Key": "strongroom:lifetime", "Value": lifetime }));
@@ -66,14 +66,14 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         "Tags": tags,
     });
     let endpoint = text(
-        &call(&mut customer, "CreateAcmeEndpoint", &creation)?,
+        &call(&mut api_client, "CreateAcmeEndpoint", &creation)?,
         "/AcmeEndpointArn",
     )?;
     let mut created = vec![endpoint.clone()];
-    set_up(&mut customer, arguments, &endpoint, &mut created).map_err(|error| {
+    set_up(&mut api_client, arguments, &endpoint, &mut created).map_err(|error| {
         let input = json!({ "AcmeEndpointArn": endpoint });
-        let deleted = (customer.switch_to(CERTIFICATE_MANAGER))
-            .and_then(|()| call(&mut customer, "DeleteAcmeEndpoint", &input));
+        let deleted = (api_client.switch_to(CERTIFICATE_MANAGER))
+            .and_then(|()| call(&mut api_client, "DeleteAcmeEndpoint", &input));
         created.retain(|arn| deleted.is_err() || *arn != endpoint);
         match created.is_empty() {
             true => error,
@@ -88,11 +88,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
 
 /// Completes `endpoint` and prints its settings. Adds the role to `created` once it exists.
 fn set_up(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     arguments: &Arguments,
     endpoint: &str,
     created: &mut Vec<String>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     // Of repeated names the last remains, so a domain replaces the host of the same name.
     let networks: Vec<String> = arguments.network.iter().copied().map(range).collect();
     let hosts = arguments.host.iter().chain(&networks);
@@ -107,23 +107,27 @@ fn set_up(
             "DomainName": name,
             "PrevalidationOptions": { "DnsPrevalidation": { "DomainScope": scope } },
         });
-        call(customer, "CreateAcmeDomainValidation", &input)?;
+        call(api_client, "CreateAcmeDomainValidation", &input)?;
     }
-    let role = create_role(customer, arguments, endpoint, created)?;
-    customer.switch_to(CERTIFICATE_MANAGER)?;
+    let role = create_role(api_client, arguments, endpoint, created)?;
+    api_client.switch_to(CERTIFICATE_MANAGER)?;
     let expiration = arguments
         .register_days
         .map(|days| json!({ "Type": "DAYS", "Value": days }));
     let input = json!({ "AcmeEndpointArn": endpoint, "RoleArn": role, "Expiration": expiration });
-    let binding = call(customer, "CreateAcmeExternalAccountBinding", &input)?;
+    let binding = call(api_client, "CreateAcmeExternalAccountBinding", &input)?;
     let binding = text(
         &binding,
         "/ExternalAccountBinding/AcmeExternalAccountBindingArn",
     )?;
     let input = json!({ "AcmeExternalAccountBindingArn": binding });
-    let credentials = call(customer, "GetAcmeExternalAccountBindingCredentials", &input)?;
+    let credentials = call(
+        api_client,
+        "GetAcmeExternalAccountBindingCredentials",
+        &input,
+    )?;
     let described = call(
-        customer,
+        api_client,
         "DescribeAcmeEndpoint",
         &json!({ "AcmeEndpointArn": endpoint }),
     )?;
@@ -157,11 +161,11 @@ fn set_up(
 /// Creates a role that may request the allowed names through `endpoint`, and revoke certificates.
 /// Returns its ARN.
 fn create_role(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     arguments: &Arguments,
     endpoint: &str,
     created: &mut Vec<String>,
-) -> Result<String, Failed> {
+) -> Result<String, BoxError> {
     let name = format!("acme-{}", endpoint.rsplit('/').next().unwrap_or_default());
     let field = |index| endpoint.split(':').nth(index).unwrap_or_default();
     let arn = format!("arn:{}:iam::{}:role/{name}", field(1), field(4));
@@ -187,8 +191,8 @@ fn create_role(
     });
     let revoking = json!({ "Effect": "Allow", "Action": "acm:RevokeCertificate", "Resource": "*" });
     let permissions = policy(&[issuing, revoking]);
-    customer.switch_to(IAM)?;
-    customer.call_iam(
+    api_client.switch_to(IAM)?;
+    api_client.call_iam(
         "CreateRole",
         &[("RoleName", &name), ("AssumeRolePolicyDocument", &trust)],
     )?;
@@ -198,7 +202,7 @@ fn create_role(
         ("PolicyName", "names"),
         ("PolicyDocument", &permissions),
     ];
-    customer.call_iam("PutRolePolicy", &parameters)?;
+    api_client.call_iam("PutRolePolicy", &parameters)?;
     Ok(arn)
 }
 

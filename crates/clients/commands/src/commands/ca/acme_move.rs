@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::acme::{AUTHORITY_TAG, CERTIFICATE_MANAGER};
 use super::{call, list, open, text};
-use crate::Failed;
-use crate::customer::Api;
+use crate::BoxError;
+use crate::api_client::Api;
 use crate::input::identifier;
 use crate::output::{self, Standard};
 
@@ -24,15 +24,15 @@ pub(super) struct Arguments {
 }
 
 /// Prints each endpoint that it moves. One that cannot be moved does not hold up the others.
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let Arguments { from, to, api } = arguments;
     if from == to {
         return Err("both ARNs name the same CA; pass the old one, then the new one".into());
     }
-    let mut customer = open(api, Some(from.as_str()))?;
-    customer.switch_to(CERTIFICATE_MANAGER)?;
+    let mut api_client = open(api, Some(from.as_str()))?;
+    api_client.switch_to(CERTIFICATE_MANAGER)?;
     let endpoints = list(
-        &mut customer,
+        &mut api_client,
         "ListAcmeEndpoints",
         "AcmeEndpoints",
         json!({}),
@@ -42,13 +42,13 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     for endpoint in &endpoints {
         let arn = text(endpoint, "/AcmeEndpointArn")?;
         let input = json!({ "ResourceArn": arn });
-        let result = call(&mut customer, "ListTagsForResource", &input).and_then(|listed| {
+        let result = call(&mut api_client, "ListTagsForResource", &input).and_then(|listed| {
             let tags = listed.get("Tags").and_then(Value::as_array);
             if !tags.is_some_and(|tags| tags.contains(&tag(from))) {
                 return Ok(false);
             }
             let input = json!({ "ResourceArn": arn, "Tags": [tag(to)] });
-            call(&mut customer, "TagResource", &input).map(|_| true)
+            call(&mut api_client, "TagResource", &input).map(|_| true)
         });
         match result {
             Ok(false) => {}

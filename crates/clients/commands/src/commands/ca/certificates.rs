@@ -10,8 +10,8 @@ use strongroom_base::Env;
 use strongroom_http_client::Service;
 
 use super::{DAY_SECONDS, PRIVATE_CA, call, list, open, text};
-use crate::Failed;
-use crate::customer::{Api, Asked, Customer};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::input::{constant, identifier};
 use crate::output::{self, Standard};
 use crate::table::{printable, table};
@@ -91,11 +91,11 @@ impl From<Reason> for RevocationReason {
     }
 }
 
-pub(super) fn search(arguments: &Search) -> Result<(), Failed> {
-    let mut customer = open(&arguments.api, arguments.authority.as_deref())?;
+pub(super) fn search(arguments: &Search) -> Result<(), BoxError> {
+    let mut api_client = open(&arguments.api, arguments.authority.as_deref())?;
     let authorities = match &arguments.authority {
         Some(arn) => vec![arn.clone()],
-        None => all_authorities(&mut customer)?,
+        None => all_authorities(&mut api_client)?,
     };
     let (now, days) = (
         Env::system().clock.now().seconds(),
@@ -109,7 +109,7 @@ pub(super) fn search(arguments: &Search) -> Result<(), Failed> {
         "ExpiresBefore": days.map(|days| now + i64::from(days) * DAY_SECONDS + 1),
     });
     let limit = arguments.limit.map_or(usize::MAX, usize::from);
-    let found = find(&mut customer, &authorities, &filters, limit)?;
+    let found = find(&mut api_client, &authorities, &filters, limit)?;
     match arguments.json {
         true => writeln!(Standard, "{:#}", Value::from(found))?,
         false => {
@@ -121,12 +121,12 @@ pub(super) fn search(arguments: &Search) -> Result<(), Failed> {
     Ok(())
 }
 
-pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
+pub(super) fn revoke(arguments: &Revocation) -> Result<(), BoxError> {
     let given = arguments.certificate.as_str();
-    let mut customer = open(&arguments.api, Some(given))?;
+    let mut api_client = open(&arguments.api, Some(given))?;
     let arn = match given.starts_with("arn:") {
         true => given.to_owned(),
-        false => arn_of_serial(&mut customer, given)?,
+        false => arn_of_serial(&mut api_client, given)?,
     };
     let (authority, serial) = arn.split_once(ARN_SEPARATOR).ok_or(
         "expected a serial number or a CertificateArn that `strongroom ca certificates` lists",
@@ -143,11 +143,11 @@ pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
         "CertificateSerial": format!("{prefix}{serial}"),
         "RevocationReason": RevocationReason::from(arguments.reason).as_str(),
     });
-    call(&mut customer, "RevokeCertificate", &input)?;
+    call(&mut api_client, "RevokeCertificate", &input)?;
     output::note(&format!("strongroom: revoked {}{others}", printable(&arn)));
     let input = json!({ "CertificateAuthorityArn": authority });
     let described =
-        call(&mut customer, "DescribeCertificateAuthority", &input).map_err(|error| {
+        call(&mut api_client, "DescribeCertificateAuthority", &input).map_err(|error| {
             format!(
                 "cannot check that a CRL lists the certificate, so clients may still accept it: \
                  {error}\n  the revocation is recorded; look for its serial number in the CA's CRL"
@@ -157,7 +157,7 @@ pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
 }
 
 /// Fails if the answer of DescribeCertificateAuthority shows that no client can fetch a new CRL.
-fn require_published_crl(described: &Value) -> Result<(), Failed> {
+fn require_published_crl(described: &Value) -> Result<(), BoxError> {
     let crl = "/CertificateAuthority/RevocationConfiguration/CrlConfiguration/Enabled";
     let (mut causes, mut remedies) = (Vec::new(), Vec::new());
     if described.get("LacksCrlListener") == Some(&Value::Bool(true)) {
@@ -192,33 +192,33 @@ fn require_published_crl(described: &Value) -> Result<(), Failed> {
     .into())
 }
 
-fn arn_of_serial(customer: &mut Customer, serial: &str) -> Result<String, Failed> {
-    let authorities = all_authorities(customer)?;
-    let found = find(customer, &authorities, &json!({ "Serial": serial }), 1)?;
+fn arn_of_serial(api_client: &mut ApiClient, serial: &str) -> Result<String, BoxError> {
+    let authorities = all_authorities(api_client)?;
+    let found = find(api_client, &authorities, &json!({ "Serial": serial }), 1)?;
     let certificate = found.first().ok_or_else(|| {
         let serial = printable(serial);
         format!(
             "no CA of this account and Region has a certificate with the serial number {serial}"
         )
     })?;
-    customer.switch_to(PRIVATE_CA)?;
+    api_client.switch_to(PRIVATE_CA)?;
     text(certificate, "/CertificateArn")
 }
 
-fn all_authorities(customer: &mut Customer) -> Result<Vec<String>, Failed> {
+fn all_authorities(api_client: &mut ApiClient) -> Result<Vec<String>, BoxError> {
     let (operation, member) = ("ListCertificateAuthorities", "CertificateAuthorities");
-    let authorities = list(customer, operation, member, json!({}))?;
+    let authorities = list(api_client, operation, member, json!({}))?;
     authorities.iter().map(|it| text(it, "/Arn")).collect()
 }
 
-/// Returns the `limit` matches that expire first. Leaves `customer` at Strongroom's own API.
+/// Returns the `limit` matches that expire first. Leaves `api_client` at Strongroom's own API.
 fn find(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     authorities: &[String],
     filters: &Value,
     limit: usize,
-) -> Result<Vec<Value>, Failed> {
-    customer.switch_to(STRONGROOM)?;
+) -> Result<Vec<Value>, BoxError> {
+    api_client.switch_to(STRONGROOM)?;
     let asked = Asked::of("ListIssuedCertificates");
     let mut found = Vec::new();
     for authority in authorities {
@@ -228,7 +228,7 @@ fn find(
             authority.as_str().into(),
         );
         input.insert("Limit".to_owned(), limit.min(PAGE_SIZE).into());
-        found.extend(customer.list_first(&asked, "Certificates", input.into(), limit)?);
+        found.extend(api_client.list_first(&asked, "Certificates", input.into(), limit)?);
     }
     found.sort_by_key(expiry);
     found.truncate(limit);

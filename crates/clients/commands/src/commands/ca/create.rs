@@ -8,8 +8,8 @@ use serde_json::{Map, Value, json};
 use strongroom_base::Env;
 
 use super::{DAY_SECONDS, call, open, text};
-use crate::Failed;
-use crate::customer::{Api, Customer};
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient};
 use crate::input::identifier;
 use crate::output::{self, Standard};
 
@@ -86,11 +86,11 @@ struct Signing {
     is_shortened: bool,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let mut customer = open(&arguments.api, arguments.parent.as_deref())?;
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    let mut api_client = open(&arguments.api, arguments.parent.as_deref())?;
     let describe = |arn: &String| {
         let input = json!({ "CertificateAuthorityArn": arn });
-        call(&mut customer, "DescribeCertificateAuthority", &input)
+        call(&mut api_client, "DescribeCertificateAuthority", &input)
     };
     let parent = arguments.parent.as_ref().map(describe).transpose()?;
     let crl_host = crl_host(arguments, parent.as_ref())?;
@@ -103,14 +103,14 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         },
     };
     let created = call(
-        &mut customer,
+        &mut api_client,
         "CreateCertificateAuthority",
         &creation(arguments, crl_host.as_deref()),
     )?;
     let arn = text(&created, "/CertificateAuthorityArn")?;
-    if let Err(error) = activate(&mut customer, arguments, &arn, &signing) {
+    if let Err(error) = activate(&mut api_client, arguments, &arn, &signing) {
         let input = json!({ "CertificateAuthorityArn": arn, "PermanentDeletionTimeInDays": 7 });
-        let outcome = match call(&mut customer, "DeleteCertificateAuthority", &input) {
+        let outcome = match call(&mut api_client, "DeleteCertificateAuthority", &input) {
             Ok(_) => "was deleted",
             Err(_) => "remains without a certificate",
         };
@@ -135,7 +135,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
 
 /// Returns the address for the CRL distribution point, or `None` for a CA without a CRL. It stays
 /// in every certificate, so it is never guessed from the endpoint.
-fn crl_host(arguments: &Arguments, parent: Option<&Value>) -> Result<Option<String>, Failed> {
+fn crl_host(arguments: &Arguments, parent: Option<&Value>) -> Result<Option<String>, BoxError> {
     if arguments.no_crl {
         return Ok(None);
     }
@@ -149,7 +149,7 @@ fn crl_host(arguments: &Arguments, parent: Option<&Value>) -> Result<Option<Stri
 }
 
 /// `parent` is the output of DescribeCertificateAuthority.
-fn signing_by(parent: &Value, days: Option<u32>) -> Result<Signing, Failed> {
+fn signing_by(parent: &Value, days: Option<u32>) -> Result<Signing, BoxError> {
     let mode = text(parent, "/CertificateAuthority/UsageMode").unwrap_or_default();
     let usual_days = match mode.as_str() {
         "SHORT_LIVED_CERTIFICATE" => SHORT_LIVED_DAYS,
@@ -215,18 +215,18 @@ fn creation(arguments: &Arguments, crl_host: Option<&str>) -> Value {
 
 /// Has the CA's certificate issued by its parent or by itself, and imports it.
 fn activate(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     arguments: &Arguments,
     arn: &str,
     signing: &Signing,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let (issuer, template) = (
         arguments.parent.as_deref().unwrap_or(arn),
         template(arguments),
     );
     let partition = arn.split(':').nth(1).unwrap_or_default();
     let csr = call(
-        customer,
+        api_client,
         "GetCertificateAuthorityCsr",
         &json!({ "CertificateAuthorityArn": arn }),
     )?;
@@ -238,11 +238,11 @@ fn activate(
         "Validity": signing.validity,
         "ReturnValues": "CERTIFICATE",
     });
-    let issued = call(customer, "IssueCertificate", &request)?;
+    let issued = call(api_client, "IssueCertificate", &request)?;
     let import = json!({
         "CertificateAuthorityArn": arn,
         "Certificate": STANDARD.encode(text(&issued, "/Certificate")?),
         "CertificateChain": text(&issued, "/CertificateChain").ok().map(|pem| STANDARD.encode(pem)),
     });
-    call(customer, "ImportCertificateAuthorityCertificate", &import).map(drop)
+    call(api_client, "ImportCertificateAuthorityCertificate", &import).map(drop)
 }

@@ -10,10 +10,10 @@ use serde_json::json;
 use strongroom_aws::strongroom::AssetType;
 use strongroom_http_client::Service;
 
-use crate::customer::{Api, MARKERS};
+use crate::api_client::{Api, MARKERS};
 use crate::json::text;
 use crate::secrets::{Secrets, TOKENS, is_valid_name};
-use crate::{Failed, input, output};
+use crate::{BoxError, input, output};
 
 const LINE_BYTES_MAX: u64 = 64 << 10;
 /// The shell takes no input while it waits.
@@ -27,7 +27,7 @@ enum Kind {
     Parameter,
 }
 
-pub(super) fn print(program: clap::Command) -> Result<(), Failed> {
+pub(super) fn print(program: clap::Command) -> Result<(), BoxError> {
     let line = io::read_to_string(io::stdin().take(LINE_BYTES_MAX))?;
     let Some((kind, start, api)) = parse(program, line.trim_end_matches(['\r', '\n'])) else {
         return Ok(());
@@ -69,7 +69,7 @@ fn argument_at_cursor(matches: &ArgMatches) -> Option<&str> {
 }
 
 /// Returns a line for each name that begins with `start`.
-fn list(api: &Api, kind: &Kind, start: &str) -> Result<String, Failed> {
+fn list(api: &Api, kind: &Kind, start: &str) -> Result<String, BoxError> {
     let (found, member) = match kind {
         Kind::Key => {
             let mut client = api.open()?;

@@ -13,17 +13,17 @@ use strongroom_aws::strongroom::{
 use strongroom_aws::time::parse_iso8601;
 
 use super::past_call::{Decision, DeniedCall, Statement};
-use crate::Failed;
+use crate::BoxError;
+use crate::api_client::{ApiClient, unexpected};
 use crate::commands::audit::row::{self, Row};
 use crate::commands::audit::source::{Pages, call};
-use crate::customer::{Customer, unexpected};
 use crate::table::printable;
 
 /// Evaluates a request under the current policies, in the client's Region.
 pub(super) fn access(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     question: &ExplainQuestion,
-) -> Result<Explanation, Failed> {
+) -> Result<Explanation, BoxError> {
     let mut context = BTreeMap::<_, Vec<_>>::new();
     for (key, value) in &question.context {
         context.entry(key).or_default().push(value);
@@ -38,7 +38,7 @@ pub(super) fn access(
         "Resource": question.resource,
         "Context": context,
     });
-    let response: ExplainAccessResponse = call(customer, "ExplainAccess", &input)?;
+    let response: ExplainAccessResponse = call(api_client, "ExplainAccess", &input)?;
     let policies = response.policies.0.iter().map(|policy| PolicyWeighed {
         policy_type: text(&policy.policy_type),
         policy: text(&policy.policy),
@@ -62,8 +62,8 @@ pub(super) fn access(
 }
 
 /// Explains the call with the request ID or event ID `id`. Fails unless it was denied.
-pub(super) fn past_call(customer: &mut Customer, id: &str) -> Result<DeniedCall, Failed> {
-    let event = find(customer, id)?;
+pub(super) fn past_call(api_client: &mut ApiClient, id: &str) -> Result<DeniedCall, BoxError> {
+    let event = find(api_client, id)?;
     let shown: Row = serde_json::from_value(event.clone())?;
     let member = |pointer| row::text(&event, &[pointer]).to_owned();
     let (operation, time, message) = (
@@ -80,7 +80,7 @@ pub(super) fn past_call(customer: &mut Customer, id: &str) -> Result<DeniedCall,
     }
     let seconds = parse_iso8601(&time).ok_or_else(unexpected)?.seconds();
     let input = json!({"EventId": member("/eventID"), "EventTime": seconds});
-    let response: ExplainDenialResponse = call(customer, "ExplainDenial", &input)?;
+    let response: ExplainDenialResponse = call(api_client, "ExplainDenial", &input)?;
     Ok(DeniedCall {
         allowed: false,
         principal: shown.principal().to_owned(),
@@ -95,9 +95,9 @@ pub(super) fn past_call(customer: &mut Customer, id: &str) -> Result<DeniedCall,
 }
 
 /// Of several events of one request, returns the last denied one.
-fn find(customer: &mut Customer, id: &str) -> Result<Value, Failed> {
+fn find(api_client: &mut ApiClient, id: &str) -> Result<Value, BoxError> {
     let mut pages = Pages::new(json!({"RequestId": id}));
-    while let Some(events) = pages.read(customer)? {
+    while let Some(events) = pages.read(api_client)? {
         let events = events.iter().map(|event| serde_json::from_str(event));
         let events = events.collect::<Result<Vec<Value>, _>>()?;
         if let Some(event) = events.into_iter().rev().max_by_key(is_denied) {
@@ -107,7 +107,7 @@ fn find(customer: &mut Customer, id: &str) -> Result<Value, Failed> {
     let mut message = format!(
         "your account's event history in {} has no call {id}; check the ID and --region (us-east-1 \
          for IAM). For S3 object calls and calls older than 90 days, run this on the server.",
-        customer.current_region()
+        api_client.current_region()
     );
     for gap in &pages.coverage.gaps {
         message.extend([" The search was incomplete: ", gap.as_str()]);

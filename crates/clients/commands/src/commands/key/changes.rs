@@ -7,10 +7,10 @@ use strongroom_audit::cloudtrail::without_controls;
 use strongroom_base::{FileFault, saved};
 
 use super::Target;
-use crate::customer::Asked;
+use crate::api_client::Asked;
 use crate::json::{self, text};
 use crate::table::printable;
-use crate::{Failed, documents, files, output};
+use crate::{BoxError, documents, files, output};
 
 const POLICY_BYTES_MAX: u64 = 128 << 10;
 
@@ -35,7 +35,7 @@ pub(super) struct Policy {
     target: Target,
 }
 
-pub(super) fn rotate(Rotate { every, off, target }: &Rotate) -> Result<(), Failed> {
+pub(super) fn rotate(Rotate { every, off, target }: &Rotate) -> Result<(), BoxError> {
     match *every {
         Some(days) => {
             let period = ("RotationPeriodInDays", days.into());
@@ -61,7 +61,7 @@ pub(super) fn rotate(Rotate { every, off, target }: &Rotate) -> Result<(), Faile
     }
 }
 
-pub(super) fn policy(Policy { set, target }: &Policy) -> Result<(), Failed> {
+pub(super) fn policy(Policy { set, target }: &Policy) -> Result<(), BoxError> {
     if let Some(file) = set {
         let policy = saved::read_text(files::open(file)?.content, POLICY_BYTES_MAX)
             .map_err(|error| FileFault::unreadable(file, &error))?;
@@ -69,9 +69,9 @@ pub(super) fn policy(Policy { set, target }: &Policy) -> Result<(), Failed> {
         let member = ("Policy", policy.expose().as_str().into());
         return apply(target, "PutKeyPolicy", Some(member), "has the new policy");
     }
-    let mut customer = target.open()?;
-    let key = customer.resolve(&target.key)?;
-    let response = customer.call(
+    let mut api_client = target.open()?;
+    let key = api_client.resolve(&target.key)?;
+    let response = api_client.call(
         &Asked::about("GetKeyPolicy", &key),
         &json!({ "KeyId": key }),
     )?;
@@ -89,21 +89,21 @@ pub(super) fn apply(
     operation: &str,
     member: Option<(&str, Value)>,
     outcome: &str,
-) -> Result<(), Failed> {
-    let mut customer = target.open()?;
-    let key = customer.resolve(&target.key)?;
+) -> Result<(), BoxError> {
+    let mut api_client = target.open()?;
+    let key = api_client.resolve(&target.key)?;
     let members = member.into_iter().chain([("KeyId", key.as_str().into())]);
     let input: Map<_, _> = members
         .map(|(name, value)| (name.to_owned(), value))
         .collect();
     let policy = input.get("Policy").cloned();
-    customer.call(&Asked::about(operation, &key), &input.into())?;
+    api_client.call(&Asked::about(operation, &key), &input.into())?;
     // AWS and earlier versions cannot check a policy.
     if let Some(policy) = policy
-        && customer
+        && api_client
             .switch_to(strongroom_http_client::Service::STRONGROOM)
             .is_ok()
-        && let Ok(checked) = customer.try_call("CheckPolicy", &json!({ "Policy": policy }))
+        && let Ok(checked) = api_client.try_call("CheckPolicy", &json!({ "Policy": policy }))
     {
         for warning in json::items(&checked, "Warnings")
             .iter()

@@ -2,14 +2,14 @@
 
 use serde_json::{Value, json};
 use strongroom_aws::transit::DELETION_ALLOWED_TAG;
-use strongroom_http_client::NotDone;
+use strongroom_http_client::RequestError;
 
 use super::{metadata, print, with_names};
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::commands::alias;
-use crate::customer::{Api, Asked, Customer};
 use crate::input::{constant, identifier};
 use crate::json::{items, member, text};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -41,16 +41,16 @@ pub(super) struct NewKey {
     multi_region: bool,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let mut customer = arguments.api.open()?;
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    let mut api_client = arguments.api.open()?;
     let usage = arguments.usage.as_deref().map(constant);
     let key = arguments.key.create(
-        &mut customer,
+        &mut api_client,
         &constant(&arguments.spec),
         usage.as_deref(),
         None,
     )?;
-    let key = arguments.key.add_alias(&mut customer, key)?;
+    let key = arguments.key.add_alias(&mut api_client, key)?;
     Ok(print(&key, arguments.json).inspect_err(|_| {
         output::note(&format!(
             "strongroom: the key {} was created",
@@ -63,15 +63,15 @@ impl NewKey {
     /// Checks the alias, creates the key without it, and returns the key's metadata.
     pub(super) fn create(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         spec: &str,
         usage: Option<&str>,
         origin: Option<&str>,
-    ) -> Result<Value, Failed> {
+    ) -> Result<Value, BoxError> {
         if let Some(name) = &self.alias {
             let name = alias::check_name(name)
                 .map_err(|reason| format!("--alias: {reason}; no key was created"))?;
-            require_free(customer, &name)?;
+            require_free(api_client, &name)?;
         }
         let input = json!({
             "KeySpec": spec,
@@ -80,21 +80,25 @@ impl NewKey {
             "MultiRegion": self.multi_region,
             "Description": self.description,
         });
-        Ok(metadata(customer.call(&Asked::of("CreateKey"), &input)?))
+        Ok(metadata(api_client.call(&Asked::of("CreateKey"), &input)?))
     }
 
-    pub(super) fn add_alias(&self, customer: &mut Customer, key: Value) -> Result<Value, Failed> {
+    pub(super) fn add_alias(
+        &self,
+        api_client: &mut ApiClient,
+        key: Value,
+    ) -> Result<Value, BoxError> {
         let Some(name) = self.alias.as_deref().map(alias::full_name) else {
             return Ok(key);
         };
         let id = text(&key, "KeyId");
-        let Err(refusal) = customer.try_call(
+        let Err(refusal) = api_client.try_call(
             "CreateAlias",
             &json!({ "AliasName": name, "TargetKeyId": id }),
         ) else {
             return Ok(with_names(key, vec![name]));
         };
-        let error = customer.explained(&refusal, &Asked::about("CreateAlias", id));
+        let error = api_client.explained(&refusal, &Asked::about("CreateAlias", id));
         // After any other error the alias may exist, and the key may already be in use.
         let definite = [
             "AccessDeniedException",
@@ -102,8 +106,8 @@ impl NewKey {
             "LimitExceededException",
         ];
         Err(match refusal {
-            NotDone::Refused { code, .. } if definite.contains(&&*code) => {
-                discard(customer, id, &error)
+            RequestError::Refused { code, .. } if definite.contains(&&*code) => {
+                discard(api_client, id, &error)
             }
             _ => format!("the key {id} was created, but may have no alias: {error}").into(),
         })
@@ -111,9 +115,9 @@ impl NewKey {
 }
 
 /// Schedules the deletion of a key that this command created and could not complete.
-pub(super) fn discard(customer: &mut Customer, id: &str, error: &Failed) -> Failed {
+pub(super) fn discard(api_client: &mut ApiClient, id: &str, error: &BoxError) -> BoxError {
     let input = json!({ "KeyId": id, "PendingWindowInDays": 7 });
-    let outcome = match customer.try_call("ScheduleKeyDeletion", &input) {
+    let outcome = match api_client.try_call("ScheduleKeyDeletion", &input) {
         Ok(_) => "is scheduled for deletion",
         Err(_) => "remains; remove it with `strongroom key delete`",
     };
@@ -121,14 +125,14 @@ pub(super) fn discard(customer: &mut Customer, id: &str, error: &Failed) -> Fail
 }
 
 /// A caller who may not list aliases learns of a conflict only from CreateAlias.
-fn require_free(customer: &mut Customer, name: &str) -> Result<(), Failed> {
-    let aliases = alias::list_if_allowed(customer)?;
+fn require_free(api_client: &mut ApiClient, name: &str) -> Result<(), BoxError> {
+    let aliases = alias::list_if_allowed(api_client)?;
     let known = aliases
         .iter()
         .find(|alias| text(alias, "AliasName") == name);
     match known.map(|alias| text(alias, "TargetKeyId")) {
         None => Ok(()),
-        Some(key) if is_deleted_transit_key(customer, key) => Ok(()),
+        Some(key) if is_deleted_transit_key(api_client, key) => Ok(()),
         Some(key) => Err(format!(
             "{name} already exists and refers to the key {key}; no key was created"
         )
@@ -137,9 +141,9 @@ fn require_free(customer: &mut Customer, name: &str) -> Result<(), Failed> {
 }
 
 /// CreateAlias takes the name of such a key.
-fn is_deleted_transit_key(customer: &mut Customer, id: &str) -> bool {
+fn is_deleted_transit_key(api_client: &mut ApiClient, id: &str) -> bool {
     let input = json!({ "KeyId": id });
-    let mut read = |operation| customer.try_call(operation, &input).unwrap_or_default();
+    let mut read = |operation| api_client.try_call(operation, &input).unwrap_or_default();
     let (described, tags) = (read("DescribeKey"), read("ListResourceTags"));
     let state = text(member(&described, "KeyMetadata"), "KeyState");
     matches!(state, "PendingDeletion" | "PendingReplicaDeletion")

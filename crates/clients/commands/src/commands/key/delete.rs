@@ -5,11 +5,11 @@ use strongroom_http_client::Service;
 
 use super::recent_use::{self, NAMES_SHOWN_MAX, show};
 use super::{Target, dependents, shown};
+use crate::api_client::{ApiClient, Asked};
 use crate::confirmation::Confirmation;
-use crate::customer::{Asked, Customer};
 use crate::json::{self, items, member, text};
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 const CONFIRMATION: Confirmation = Confirmation {
     warning: "The key stops working at once. After the waiting period, nothing that \
@@ -43,15 +43,15 @@ pub(super) struct Arguments {
     target: Target,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let Arguments {
         days,
         confirm_loss,
         yes,
         target,
     } = arguments;
-    let mut customer = target.open()?;
-    let key = customer.describe_key(&target.key)?;
+    let mut api_client = target.open()?;
+    let key = api_client.describe_key(&target.key)?;
     let arn = text(&key, "Arn");
     let is_pending = matches!(
         text(&key, "KeyState"),
@@ -66,10 +66,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         .into());
     }
     show("key", arn);
-    show("aliases", &aliases(&mut customer, arn));
+    show("aliases", &aliases(&mut api_client, arn));
     show("description", text(&key, "Description"));
-    let found = dependents::find(&mut customer, arn);
-    recent_use::report(&mut customer, arn, found.as_ref().ok(), NAMES_SHOWN_MAX);
+    let found = dependents::find(&mut api_client, arn);
+    recent_use::report(&mut api_client, arn, found.as_ref().ok(), NAMES_SHOWN_MAX);
     match &found {
         Ok(dependents) => show_dependents(dependents),
         Err(error) => show("dependents", &format!("could not be checked: {error}")),
@@ -82,17 +82,17 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let scheduled = match is_pending {
         true => key.clone(),
         false => {
-            customer.use_service(Service::KMS)?;
+            api_client.use_service(Service::KMS)?;
             let input =
                 json!({ "KeyId": arn, "PendingWindowInDays": days.unwrap_or(DAYS_DEFAULT) });
-            customer.call(&Asked::about("ScheduleKeyDeletion", arn), &input)?
+            api_client.call(&Asked::about("ScheduleKeyDeletion", arn), &input)?
         }
     };
     let (time, shown_arn) = (deletion_time(&scheduled), printable(arn));
     // AWS, a development server and earlier versions hold no key, so only the server can tell.
     let is_held = found.is_ok_and(|found| found.get("IsHeld").is_some_and(|it| *it == true));
     let outcome = if *confirm_loss {
-        send_confirmation(&mut customer, arn).map_err(|error| {
+        send_confirmation(&mut api_client, arn).map_err(|error| {
             format!(
                 "the key is scheduled for deletion {time}, but its loss is not confirmed: {error}"
             )
@@ -119,9 +119,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     Ok(())
 }
 
-fn send_confirmation(customer: &mut Customer, arn: &str) -> Result<Value, Failed> {
-    customer.switch_to(Service::STRONGROOM)?;
-    customer.call(&Asked::of("ConfirmKeyLoss"), &json!({ "KeyId": arn }))
+fn send_confirmation(api_client: &mut ApiClient, arn: &str) -> Result<Value, BoxError> {
+    api_client.switch_to(Service::STRONGROOM)?;
+    api_client.call(&Asked::of("ConfirmKeyLoss"), &json!({ "KeyId": arn }))
 }
 
 /// Describes the date in a key's metadata, or in the response of ScheduleKeyDeletion.
@@ -136,9 +136,9 @@ fn deletion_time(key: &Value) -> String {
     }
 }
 
-fn aliases(customer: &mut Customer, arn: &str) -> String {
+fn aliases(api_client: &mut ApiClient, arn: &str) -> String {
     let input = json!({ "KeyId": arn });
-    match customer.list_first(&Asked::of("ListAliases"), "Aliases", input, usize::MAX) {
+    match api_client.list_first(&Asked::of("ListAliases"), "Aliases", input, usize::MAX) {
         Ok(aliases) => {
             let names: Vec<&str> = aliases
                 .iter()

@@ -4,10 +4,10 @@ use serde_json::{Map, Value, json};
 use strongroom_http_client::Service;
 
 use super::{Target, recent_use, shown};
-use crate::customer::{Asked, Customer};
+use crate::api_client::{ApiClient, Asked};
 use crate::json::{self, items, member, text};
 use crate::table::{printable, table};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 #[derive(clap::Args)]
 pub(super) struct Dismiss {
@@ -17,9 +17,9 @@ pub(super) struct Dismiss {
     resource: Option<String>,
 }
 
-pub(super) fn list(target: &Target) -> Result<(), Failed> {
-    let mut customer = target.open()?;
-    let response = find(&mut customer, &target.key)?;
+pub(super) fn list(target: &Target) -> Result<(), BoxError> {
+    let mut api_client = target.open()?;
+    let response = find(&mut api_client, &target.key)?;
     if target.json {
         json::print(&response)?;
         return Ok(());
@@ -40,7 +40,7 @@ pub(super) fn list(target: &Target) -> Result<(), Failed> {
     }
     output::print(&table(["TYPE", "NAME", "ARN", "NOTE"], &rows))?;
     let arn = text(&response, "KeyArn");
-    recent_use::report(&mut customer, arn, Some(&response), usize::MAX);
+    recent_use::report(&mut api_client, arn, Some(&response), usize::MAX);
     cautions.extend(items(&response, "IncompleteReasons").iter().map(shown));
     cautions.push(shown(member(&response, "NotChecked")));
     for caution in cautions {
@@ -49,9 +49,9 @@ pub(super) fn list(target: &Target) -> Result<(), Failed> {
     Ok(())
 }
 
-pub(super) fn dismiss(Dismiss { target, resource }: &Dismiss) -> Result<(), Failed> {
-    let mut customer = target.open()?;
-    let key = customer.resolve(&target.key)?;
+pub(super) fn dismiss(Dismiss { target, resource }: &Dismiss) -> Result<(), BoxError> {
+    let mut api_client = target.open()?;
+    let key = api_client.resolve(&target.key)?;
     let mut input = Map::from_iter([("KeyId".to_owned(), key.as_str().into())]);
     let outcome = match resource.as_deref().map(str::trim) {
         Some(arn) => {
@@ -64,8 +64,8 @@ pub(super) fn dismiss(Dismiss { target, resource }: &Dismiss) -> Result<(), Fail
         None => format!("The loss of {key} is no longer reported for this account."),
     };
     let input = Value::from(input);
-    customer.switch_to(Service::STRONGROOM)?;
-    customer.call(&Asked::of("RemoveKeyDependent"), &input)?;
+    api_client.switch_to(Service::STRONGROOM)?;
+    api_client.call(&Asked::of("RemoveKeyDependent"), &input)?;
     match target.json {
         true => json::print(&input)?,
         false => output::note(&printable(&outcome)),
@@ -73,9 +73,9 @@ pub(super) fn dismiss(Dismiss { target, resource }: &Dismiss) -> Result<(), Fail
     Ok(())
 }
 
-pub(super) fn find(customer: &mut Customer, key: &str) -> Result<Value, Failed> {
-    customer.switch_to(Service::STRONGROOM)?;
-    let mut response = customer.try_call("ListKeyDependents", &json!({ "KeyId": key }))?;
-    recent_use::read_further_pages(customer, &mut response);
+pub(super) fn find(api_client: &mut ApiClient, key: &str) -> Result<Value, BoxError> {
+    api_client.switch_to(Service::STRONGROOM)?;
+    let mut response = api_client.try_call("ListKeyDependents", &json!({ "KeyId": key }))?;
+    recent_use::read_further_pages(api_client, &mut response);
     Ok(response)
 }

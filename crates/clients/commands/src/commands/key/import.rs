@@ -9,10 +9,10 @@ use strongroom_base::{Env, UnixMillis};
 use super::create::{NewKey, discard};
 use super::material::{Material, MaterialFile, SYMMETRIC};
 use super::{describe, print};
-use crate::customer::{Api, Asked, Customer};
+use crate::api_client::{Api, ApiClient, Asked};
 use crate::input::{self, constant};
 use crate::json::{blob, text};
-use crate::{Failed, output, platform};
+use crate::{BoxError, output, platform};
 
 /// KMS API, ImportKeyMaterial: ValidTo is at most 365 days away.
 const VALIDITY_SECONDS_MAX: i64 = 365 * 24 * 60 * 60;
@@ -46,7 +46,7 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     let now = Env::system().clock.now().seconds();
     if arguments
@@ -56,17 +56,17 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return Err("--expires must be within the next 365 days".into());
     }
     let material = arguments.file.read()?;
-    let mut customer = arguments
+    let mut api_client = arguments
         .api
         .open_for(arguments.key.as_deref().unwrap_or_default())?;
     let key = match &arguments.key {
         Some(key) => {
-            let key = customer.describe_key(key)?;
+            let key = api_client.describe_key(key)?;
             material.check(text(&key, "KeySpec"))?;
-            import(arguments, &mut customer, text(&key, "Arn"), &material)?;
+            import(arguments, &mut api_client, text(&key, "Arn"), &material)?;
             key
         }
-        None => create(arguments, &mut customer, &material)?,
+        None => create(arguments, &mut api_client, &material)?,
     };
     let arn = text(&key, "Arn");
     if arguments.new_material {
@@ -74,16 +74,16 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
             "To use the new material: strongroom key rotate {arn}"
         ));
     }
-    describe(&mut customer, arn)
+    describe(&mut api_client, arn)
         .and_then(|key| Ok(print(&key, arguments.json)?))
         .inspect_err(|_| output::note(&format!("strongroom: the material was imported into {arn}")))
 }
 
 fn create(
     arguments: &Arguments,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     material: &Material,
-) -> Result<Value, Failed> {
+) -> Result<Value, BoxError> {
     let spec = constant(
         arguments
             .spec
@@ -100,24 +100,24 @@ fn create(
     });
     let key = arguments
         .new
-        .create(customer, &spec, Some(&usage), Some("EXTERNAL"))?;
+        .create(api_client, &spec, Some(&usage), Some("EXTERNAL"))?;
     let id = text(&key, "KeyId");
-    import(arguments, customer, id, material).map_err(|error| discard(customer, id, &error))?;
-    arguments.new.add_alias(customer, key)
+    import(arguments, api_client, id, material).map_err(|error| discard(api_client, id, &error))?;
+    arguments.new.add_alias(api_client, key)
 }
 
 fn import(
     arguments: &Arguments,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &str,
     material: &Material,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let input = json!({
         "KeyId": key,
         "WrappingAlgorithm": material.wrapping_algorithm(),
         "WrappingKeySpec": "RSA_4096",
     });
-    let parameters = customer.call(&Asked::about("GetParametersForImport", key), &input)?;
+    let parameters = api_client.call(&Asked::about("GetParametersForImport", key), &input)?;
     let wrapped = material
         .wrap(&blob(&parameters, "PublicKey")?)
         .ok_or("the server returned an unusable wrapping key")?;
@@ -133,7 +133,7 @@ fn import(
         "ValidTo": arguments.expires.map(UnixMillis::seconds),
         "ImportType": arguments.new_material.then_some("NEW_KEY_MATERIAL"),
     });
-    customer
+    api_client
         .call(&Asked::about("ImportKeyMaterial", key), &input)
         .map(drop)
 }

@@ -7,10 +7,10 @@ use strongroom_base::{Env, csv};
 
 use super::columns::{CSV_COLUMNS, Table, csv_row};
 use super::source::{self, Page};
-use crate::customer::Api;
+use crate::api_client::Api;
 use crate::export::{Destination, incomplete_row};
 use crate::progress::Meter;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The largest page of SearchKeys.
 const PAGE_SIZE_MAX: u64 = 1000;
@@ -60,14 +60,14 @@ enum Format {
     Csv,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let mut customer = arguments.api.open()?;
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    let mut api_client = arguments.api.open()?;
     let mut out = arguments.destination.open()?;
     let limit = arguments.limit.unwrap_or(u64::MAX);
     let input = arguments.input(if arguments.count { 1 } else { limit }, None);
     let mut page = match arguments.needs_search() {
-        true => source::search(&mut customer, &input)?,
-        false => source::search_or_list(&mut customer, &input)?,
+        true => source::search(&mut api_client, &input)?,
+        false => source::search_or_list(&mut api_client, &input)?,
     };
     let (notes, gap) = (notes(arguments, &page), gap(&page));
     if arguments.count {
@@ -101,7 +101,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 break;
             }
             page = source::next(
-                &mut customer,
+                &mut api_client,
                 &arguments.input(limit - written, page.marker),
             )?;
         }

@@ -8,7 +8,7 @@ use strongroom_crypto::signature::{Curve, EcKeyPair, Ed25519KeyPair};
 use strongroom_crypto::sm2::Sm2KeyPair;
 use strongroom_crypto::{key_wrap, pkcs8, rsa};
 
-use crate::{Failed, files, input};
+use crate::{BoxError, files, input};
 
 pub(super) const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
 const FILE_BYTES_MAX: usize = 64 << 10;
@@ -42,7 +42,7 @@ pub(super) struct Material {
 }
 
 impl MaterialFile {
-    pub(super) fn read(&self) -> Result<Material, Failed> {
+    pub(super) fn read(&self) -> Result<Material, BoxError> {
         let mut bytes = files::read_secret(&self.file, "the key material", FILE_BYTES_MAX)?;
         bytes = match self.encoding {
             Some(Encoding::Hex) => decode(bytes, strongroom_base::input::hex)?,
@@ -90,7 +90,7 @@ impl Material {
     }
 
     /// Fails if ImportKeyMaterial would refuse it for `spec`, which it does without a reason.
-    pub(super) fn check(&self, spec: &str) -> Result<(), Failed> {
+    pub(super) fn check(&self, spec: &str) -> Result<(), BoxError> {
         let (least, most) = match (self.private_spec.as_deref(), spec) {
             (Some(own), _) if own == spec => return Ok(()),
             (Some(own), _) => {
@@ -154,7 +154,7 @@ impl Material {
 fn decode(
     bytes: Secret<Vec<u8>>,
     decoder: fn(&str) -> Option<Vec<u8>>,
-) -> Result<Secret<Vec<u8>>, Failed> {
+) -> Result<Secret<Vec<u8>>, BoxError> {
     let text = saved::decode(bytes.expose()).ok();
     let decoded = text.and_then(|text| decoder(text.expose()));
     Ok(Secret::new(
@@ -169,7 +169,7 @@ fn is_plain_text(bytes: &[u8]) -> bool {
     })
 }
 
-fn unwrap(key_file: &Path, wrapped: &[u8]) -> Result<Secret<Vec<u8>>, Failed> {
+fn unwrap(key_file: &Path, wrapped: &[u8]) -> Result<Secret<Vec<u8>>, BoxError> {
     let key = strongroom_http_client::private_key(key_file, "--unwrap-with")?;
     let key = pkcs8::read(key.secret_der())
         .ok()

@@ -8,18 +8,18 @@ use strongroom_base::Env;
 use strongroom_http_client::Service;
 
 use super::shown;
-use crate::customer::{Asked, Customer, unexpected};
+use crate::api_client::{ApiClient, Asked, unexpected};
 use crate::json::{items, member, text};
 use crate::progress::Meter;
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 pub(super) const NAMES_SHOWN_MAX: usize = 10;
 /// The members in which two callers differ.
 const IDENTITY: [&str; 4] = ["Principal", "Person", "Service", "Failed"];
 
 /// Follows the markers in a response of ListKeyDependents, and adds the callers of those pages.
-pub(super) fn read_further_pages(customer: &mut Customer, response: &mut Value) {
+pub(super) fn read_further_pages(api_client: &mut ApiClient, response: &mut Value) {
     let arn = text(response, "KeyArn").to_owned();
     let Some(used) = response.get_mut("Use") else {
         return;
@@ -28,7 +28,7 @@ pub(super) fn read_further_pages(customer: &mut Customer, response: &mut Value) 
     let mut meter = Meter::counting("pages of the audit log", None, &Env::system());
     while let Some(marker) = pages.last().and_then(|page| page.get("NextMarker")) {
         let input = json!({ "KeyId": arn, "Marker": marker });
-        let page = customer
+        let page = api_client
             .call(&Asked::of("ListKeyDependents"), &input)
             .and_then(|page| page.get("Use").cloned().ok_or_else(unexpected));
         pages.push(page.unwrap_or_else(
@@ -41,14 +41,14 @@ pub(super) fn read_further_pages(customer: &mut Customer, response: &mut Value) 
 
 /// Shows the last use and at most `shown_max` callers of a `response` of ListKeyDependents.
 pub(super) fn report(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     arn: &str,
     response: Option<&Value>,
     shown_max: usize,
 ) {
     let Some(used) = response.and_then(|response| response.get("Use")) else {
         // AWS and earlier versions can tell only the last use.
-        let last = last_use_from_kms(customer, arn);
+        let last = last_use_from_kms(api_client, arn);
         let last = last.unwrap_or_else(|error| format!("could not be checked: {error}"));
         show("last use", &last);
         let cause = match response {
@@ -143,9 +143,9 @@ fn describe_use(call: &Value, time: &str) -> Option<String> {
     Some(format!("{} at {time}", text(call, "Operation")))
 }
 
-fn last_use_from_kms(customer: &mut Customer, arn: &str) -> Result<String, Failed> {
-    customer.use_service(Service::KMS)?;
-    let usage = customer.try_call("GetKeyLastUsage", &json!({ "KeyId": arn }))?;
+fn last_use_from_kms(api_client: &mut ApiClient, arn: &str) -> Result<String, BoxError> {
+    api_client.use_service(Service::KMS)?;
+    let usage = api_client.try_call("GetKeyLastUsage", &json!({ "KeyId": arn }))?;
     let start = shown(member(&usage, "TrackingStartDate"));
     let last = describe_use(member(&usage, "KeyLastUsage"), "Timestamp");
     Ok(last.unwrap_or_else(|| format!("none recorded since {start}")))

@@ -12,13 +12,13 @@ use strongroom_base::Env;
 use strongroom_http_client::Service;
 
 use super::Target;
+use crate::api_client::ApiClient;
 use crate::commands::team;
 use crate::confirmation::Confirmation;
-use crate::customer::Customer;
 use crate::output::Standard;
 use crate::progress::Meter;
 use crate::table::printable;
-use crate::{Failed, json, output};
+use crate::{BoxError, json, output};
 
 /// A person must see all of the access and all callers, but not every failure of the same cause.
 const PROBLEMS_SHOWN_MAX: usize = 20;
@@ -54,10 +54,10 @@ struct Outcome {
     moved: u64,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let target = &arguments.target;
-    let mut customer = target.open()?;
-    customer.switch_to(Service::STRONGROOM)?;
+    let mut api_client = target.open()?;
+    api_client.switch_to(Service::STRONGROOM)?;
     let mut request = ReplaceKeyRequest {
         key_id: target.key.as_str().into(),
         is_compromised: Some(Switch(arguments.compromised)),
@@ -66,7 +66,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         marker: None,
     };
     let mut plan = Outcome::default();
-    plan.gather(&mut customer, &mut request)?;
+    plan.gather(&mut api_client, &mut request)?;
     output::note(&plan.describe_plan(arguments.dry_run));
     if target.json && (arguments.dry_run || plan.has(Type::Obstacle)) {
         plan.print_json()?;
@@ -97,7 +97,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         "to continue, run `strongroom key replace {}{option}`",
         plan.key_arn
     );
-    if let Err(error) = result.gather(&mut customer, &mut request) {
+    if let Err(error) = result.gather(&mut api_client, &mut request) {
         output::note(&result.section(Type::Unmoved, "Not moved"));
         return Err(format!("the replacement has stopped: {error}\n  {repetition}").into());
     }
@@ -115,9 +115,9 @@ impl Outcome {
     /// Calls until the server has finished. `request` then names the former key by its ARN.
     fn gather(
         &mut self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         request: &mut ReplaceKeyRequest,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         let is_plan = request.is_dry_run.is_some();
         let unit = if is_plan {
             "parts of the plan checked"
@@ -127,7 +127,7 @@ impl Outcome {
         let mut meter = Meter::counting(unit, None, &Env::system());
         let mut seen = BTreeSet::new();
         loop {
-            let response: ReplaceKeyResponse = team::call(customer, "ReplaceKey", &*request)?;
+            let response: ReplaceKeyResponse = team::call(api_client, "ReplaceKey", &*request)?;
             let moved = u64::from(response.moved.0.unsigned_abs());
             meter.advance(if is_plan { 1 } else { moved });
             self.moved += moved;
@@ -211,7 +211,7 @@ impl Outcome {
         text
     }
 
-    fn print_json(&self) -> Result<(), Failed> {
+    fn print_json(&self) -> Result<(), BoxError> {
         let findings = self.findings.iter().map(|finding| {
             let next_step = finding.next_step.as_ref().map(|step| step.as_str());
             json!({ "Type": finding.kind.as_str(), "Text": finding.text.as_str(), "NextStep": next_step })

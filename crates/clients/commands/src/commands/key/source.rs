@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::AssetType;
-use strongroom_http_client::{NotDone, Service};
+use strongroom_http_client::{RequestError, Service};
 
 use super::{metadata, names_by_key, shown, text, with_names};
-use crate::Failed;
+use crate::BoxError;
+use crate::api_client::{ApiClient, Asked, Listing, unexpected};
 use crate::commands::alias;
-use crate::customer::{Asked, Customer, Listing, unexpected};
 use crate::table::printable;
 
 const OPERATION: &str = "SearchKeys";
@@ -27,32 +27,32 @@ pub(super) struct Page {
     pub total: Option<u64>,
     pub undetermined: Option<u64>,
     /// The reason why a key is incomplete, other than a missing permission.
-    pub failure: Option<Failed>,
+    pub failure: Option<BoxError>,
 }
 
 /// Returns the first page of a search.
-pub(super) fn search(customer: &mut Customer, input: &Value) -> Result<Page, Failed> {
-    customer.switch_to(Service::STRONGROOM)?;
-    next(customer, input)
+pub(super) fn search(api_client: &mut ApiClient, input: &Value) -> Result<Page, BoxError> {
+    api_client.switch_to(Service::STRONGROOM)?;
+    next(api_client, input)
 }
 
 /// Returns the page that follows the marker in `input`.
-pub(super) fn next(customer: &mut Customer, input: &Value) -> Result<Page, Failed> {
-    Ok(parse(customer.call(&Asked::of(OPERATION), input)?))
+pub(super) fn next(api_client: &mut ApiClient, input: &Value) -> Result<Page, BoxError> {
+    Ok(parse(api_client.call(&Asked::of(OPERATION), input)?))
 }
 
 /// As [`search`], but returns all keys if the endpoint serves only the KMS API.
-pub(super) fn search_or_list(customer: &mut Customer, input: &Value) -> Result<Page, Failed> {
-    if customer.switch_to(Service::STRONGROOM).is_ok() {
-        match customer.try_call(OPERATION, input) {
+pub(super) fn search_or_list(api_client: &mut ApiClient, input: &Value) -> Result<Page, BoxError> {
+    if api_client.switch_to(Service::STRONGROOM).is_ok() {
+        match api_client.try_call(OPERATION, input) {
             Ok(output) => return Ok(parse(output)),
-            Err(NotDone::Refused { code, .. }) if !FINAL_ERRORS.contains(&&*code) => {
-                customer.switch_to(Service::KMS)?
+            Err(RequestError::Refused { code, .. }) if !FINAL_ERRORS.contains(&&*code) => {
+                api_client.switch_to(Service::KMS)?
             }
-            Err(error) => return own(customer, &error),
+            Err(error) => return own(api_client, &error),
         }
     }
-    let (keys, failure) = list(customer)?;
+    let (keys, failure) = list(api_client)?;
     Ok(Page {
         keys,
         failure,
@@ -61,18 +61,18 @@ pub(super) fn search_or_list(customer: &mut Customer, input: &Value) -> Result<P
 }
 
 /// Describes the keys that `allow` gave a caller who may not list keys. Any other `error` is final.
-fn own(customer: &mut Customer, error: &NotDone) -> Result<Page, Failed> {
-    let listing = customer.own_after(error, OPERATION, AssetType::Key, "")?;
+fn own(api_client: &mut ApiClient, error: &RequestError) -> Result<Page, BoxError> {
+    let listing = api_client.own_after(error, OPERATION, AssetType::Key, "")?;
     let (Listing::Own { names, .. }, mut page) = (listing.noted(AssetType::Key), Page::default())
     else {
         return Err(unexpected());
     };
-    customer.switch_to(Service::KMS)?;
+    api_client.switch_to(Service::KMS)?;
     for own in names {
         let arn = own.key_arn.unwrap_or_default();
         // An owner who only shares a key may not describe it.
-        let described = match customer.try_call("DescribeKey", &json!({ "KeyId": arn })) {
-            Err(NotDone::Refused { code, .. }) if code == "AccessDeniedException" => {
+        let described = match api_client.try_call("DescribeKey", &json!({ "KeyId": arn })) {
+            Err(RequestError::Refused { code, .. }) if code == "AccessDeniedException" => {
                 json!({ "KeyId": arn.rsplit('/').next(), "Arn": arn })
             }
             described => metadata(described?),
@@ -96,7 +96,7 @@ fn parse(mut output: Value) -> Page {
     }
     let failure = keys.iter().find(|key| key.get("Damaged").is_some()).map(|key| {
         let id = printable(text(key, "KeyId"));
-        Failed::from(format!("the list is incomplete: a record of the key {id} is damaged; the server's operator can run `strongroom status`"))
+        BoxError::from(format!("the list is incomplete: a record of the key {id} is damaged; the server's operator can run `strongroom status`"))
     });
     Page {
         keys,
@@ -110,21 +110,21 @@ fn parse(mut output: Value) -> Page {
 
 /// Every key with its metadata, as far as the caller may see it, and its aliases. A key that
 /// cannot be described does not hide the others: the first such failure is returned with the list.
-fn list(customer: &mut Customer) -> Result<(Vec<Value>, Option<Failed>), Failed> {
-    let aliases = alias::list(customer)?;
+fn list(api_client: &mut ApiClient) -> Result<(Vec<Value>, Option<BoxError>), BoxError> {
+    let aliases = alias::list(api_client)?;
     let mut names = names_by_key(&aliases);
-    let keys = customer.list(&Asked::of("ListKeys"), "Keys")?;
+    let keys = api_client.list(&Asked::of("ListKeys"), "Keys")?;
     let (mut found, mut failure) = (Vec::with_capacity(keys.len()), None);
     for key in keys {
         let id = text(&key, "KeyId");
-        let described = match customer.try_call("DescribeKey", &json!({ "KeyId": id })) {
+        let described = match api_client.try_call("DescribeKey", &json!({ "KeyId": id })) {
             Ok(output) => metadata(output),
-            Err(NotDone::Refused { code, message }) => {
+            Err(RequestError::Refused { code, message }) => {
                 // To list keys is one right, to see each another. A key may also be gone by now.
                 if !matches!(&*code, "AccessDeniedException" | "NotFoundException") {
                     let cause =
                         format!("the list is incomplete: DescribeKey of {id}: {code}: {message}");
-                    failure.get_or_insert_with(|| Failed::from(printable(&cause)));
+                    failure.get_or_insert_with(|| BoxError::from(printable(&cause)));
                 }
                 json!({ "KeyId": id, "Arn": text(&key, "KeyArn") })
             }

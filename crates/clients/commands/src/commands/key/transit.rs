@@ -9,10 +9,10 @@ mod symmetric;
 use serde_json::json;
 use strongroom_aws::transit::SYMMETRIC;
 
+use crate::api_client::{Api, ApiClient};
 use crate::confirmation::Confirmation;
-use crate::customer::{Api, Customer};
 use crate::table::printable;
-use crate::{Failed, input, output, platform};
+use crate::{BoxError, input, output, platform};
 use source::{Mount, SourceKey};
 
 const EXPORT: Confirmation = Confirmation {
@@ -62,11 +62,11 @@ struct Plan {
     missing: u32,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     platform::forbid_dumps()?;
     let mut mount = Mount::open(arguments.mount.trim_matches('/'))?;
-    let mut customer = arguments.api.open()?;
-    let plans = plan(arguments, &mut mount, &mut customer)?;
+    let mut api_client = arguments.api.open()?;
+    let plans = plan(arguments, &mut mount, &mut api_client)?;
     let locked = plans.iter().filter(|plan| !plan.key.is_exportable);
     let locked: Vec<&str> = locked.map(|plan| plan.key.name.as_str()).collect();
     if !locked.is_empty() {
@@ -78,7 +78,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let mut rows = Vec::new();
     for Plan { key, missing } in &plans {
         if !arguments.dry_run {
-            import(&mut mount, &mut customer, key).map_err(|error| {
+            import(&mut mount, &mut api_client, key).map_err(|error| {
                 format!(
                     "{}: {error}\n  correct this, and repeat the command",
                     key.name
@@ -119,8 +119,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
 fn plan(
     arguments: &Arguments,
     mount: &mut Mount,
-    customer: &mut Customer,
-) -> Result<Vec<Plan>, Failed> {
+    api_client: &mut ApiClient,
+) -> Result<Vec<Plan>, BoxError> {
     let names = mount.list()?;
     if let Some(unknown) = arguments.exclude.iter().find(|name| !names.contains(name)) {
         return Err(format!("--exclude: the mount has no key {unknown}").into());
@@ -132,11 +132,11 @@ fn plan(
     {
         let planned = mount.describe(name).and_then(|key| {
             let missing = match key.kind.spec {
-                SYMMETRIC => symmetric::count_missing(customer, &key)?,
-                _ => standalone::count_missing(customer, &key)?,
+                SYMMETRIC => symmetric::count_missing(api_client, &key)?,
+                _ => standalone::count_missing(api_client, &key)?,
             };
             let plan = Plan { key, missing };
-            refuse_losses(arguments, customer, &plan)?;
+            refuse_losses(arguments, api_client, &plan)?;
             Ok(plan)
         });
         match planned {
@@ -160,9 +160,9 @@ fn plan(
 /// Fails if the import of a key loses something that no option accepts.
 fn refuse_losses(
     arguments: &Arguments,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     Plan { key, missing }: &Plan,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let is_symmetric = key.kind.spec == SYMMETRIC;
     let is_first = *missing > key.latest - key.oldest;
     if is_symmetric && is_first && key.oldest > key.oldest_kept && !arguments.allow_gaps {
@@ -184,7 +184,7 @@ fn refuse_losses(
         )
         .into());
     }
-    if !is_symmetric && standalone::moves_alias(customer, key)? {
+    if !is_symmetric && standalone::moves_alias(api_client, key)? {
         return Err(format!(
             "its new version would move {} to a new KMS key, to which no Deny, permission, grant \
              or key policy of the present one applies; pass --drop-restrictions, and repeat them \
@@ -196,12 +196,12 @@ fn refuse_losses(
     Ok(())
 }
 
-fn import(mount: &mut Mount, customer: &mut Customer, key: &SourceKey) -> Result<(), Failed> {
+fn import(mount: &mut Mount, api_client: &mut ApiClient, key: &SourceKey) -> Result<(), BoxError> {
     if !key.is_exportable {
         mount.make_exportable(key)?;
     }
     match key.kind.spec {
-        SYMMETRIC => symmetric::import(mount, customer, key),
-        _ => standalone::import(mount, customer, key),
+        SYMMETRIC => symmetric::import(mount, api_client, key),
+        _ => standalone::import(mount, api_client, key),
     }
 }

@@ -16,7 +16,7 @@ use strongroom_credentials::profile::{
 };
 
 use crate::secrets::BYTE_ORDER_MARK;
-use crate::{Failed, files, output, platform};
+use crate::{BoxError, files, output, platform};
 
 const LOCK_FILE: &str = ".strongroom.lock";
 const DRAFT_ENDING: &str = ".strongroom-new";
@@ -34,7 +34,7 @@ pub(super) struct SharedFile {
 pub(super) struct Change(Option<(Draft, PathBuf)>);
 
 /// Makes concurrent commands take turns. Also returns the folder of the configuration.
-pub(super) fn lock() -> Result<(File, PathBuf), Failed> {
+pub(super) fn lock() -> Result<(File, PathBuf), BoxError> {
     let config = named_path(CONFIG_FILE)?;
     let folder = folder_of(&config);
     let path = folder.join(LOCK_FILE);
@@ -53,7 +53,7 @@ pub(super) fn lock() -> Result<(File, PathBuf), Failed> {
 
 impl SharedFile {
     /// Reads the configuration and the credentials.
-    pub(super) fn open_both() -> Result<(Self, Self), Failed> {
+    pub(super) fn open_both() -> Result<(Self, Self), BoxError> {
         let (config, credentials) = (Self::open(CONFIG_FILE)?, Self::open(CREDENTIALS_FILE)?);
         match config.path == credentials.path {
             true => Err("AWS_CONFIG_FILE and AWS_SHARED_CREDENTIALS_FILE must be two files".into()),
@@ -61,7 +61,7 @@ impl SharedFile {
         }
     }
 
-    fn open(file: [&str; 2]) -> Result<Self, Failed> {
+    fn open(file: [&str; 2]) -> Result<Self, BoxError> {
         let named = named_path(file)?;
         // This also limits its size.
         let sections = profile::read(file)?;
@@ -91,7 +91,7 @@ impl SharedFile {
     }
 
     /// Writes the file with `text` in place of the sections `names`, under a temporary name.
-    pub(super) fn draft(&self, names: &[impl AsRef<str>], text: &str) -> Result<Change, Failed> {
+    pub(super) fn draft(&self, names: &[impl AsRef<str>], text: &str) -> Result<Change, BoxError> {
         let names = Vec::from_iter(names.iter().map(AsRef::as_ref));
         let changed = Secret::new(replace(self.text.expose(), &names, text));
         if changed.expose() == self.text.expose() {
@@ -129,7 +129,7 @@ impl SharedFile {
 
 impl Change {
     /// Replaces the file.
-    pub(super) fn apply(self) -> Result<(), Failed> {
+    pub(super) fn apply(self) -> Result<(), BoxError> {
         let Some((draft, path)) = self.0 else {
             return Ok(());
         };
@@ -138,7 +138,7 @@ impl Change {
     }
 }
 
-fn named_path(file: [&str; 2]) -> Result<PathBuf, Failed> {
+fn named_path(file: [&str; 2]) -> Result<PathBuf, BoxError> {
     let [variable, _] = file;
     let path = profile::path_of(file).ok_or_else(|| format!("set HOME or {variable}"))?;
     if path.exists() && !Path::is_file(&path) {

@@ -6,13 +6,13 @@ use std::process::Command;
 
 use crate::private_folder::PrivateFolder;
 use crate::secrets::Content;
-use crate::{Failed, files, platform};
+use crate::{BoxError, files, platform};
 
 /// Writes each value to a file, and gives its variable the path. The files go with the folder.
 pub(super) fn write(
     values: Vec<(String, Content)>,
     command: &mut Command,
-) -> Result<PrivateFolder, Failed> {
+) -> Result<PrivateFolder, BoxError> {
     platform::hold_signals();
     let folder = PrivateFolder::create("run", |_| Ok(()))?;
     for (variable, content) in values {

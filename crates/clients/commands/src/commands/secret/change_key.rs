@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 use strongroom_http_client::Service;
 
 use super::Target;
-use crate::customer::SECRETS_MANAGER;
+use crate::api_client::SECRETS_MANAGER;
 use crate::json::{items, text};
 use crate::secrets::replacement::has_label;
 use crate::secrets::{CURRENT, DEFAULT_VERSION_KEY, PENDING, PREVIOUS};
 use crate::table::printable;
-use crate::{Failed, input};
+use crate::{BoxError, input};
 
 /// The labels of the versions that UpdateSecret re-encrypts.
 const RE_ENCRYPTED: [&str; 3] = [CURRENT, PENDING, PREVIOUS];
@@ -24,7 +24,7 @@ pub(super) struct Arguments {
     target: Target,
 }
 
-pub(super) fn run(Arguments { key, target }: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(Arguments { key, target }: &Arguments) -> Result<(), BoxError> {
     let (name, mut secrets) = (&target.name, target.open()?);
     secrets.0.use_service(Service::KMS)?;
     let metadata = secrets.0.describe_key(key)?;

@@ -11,7 +11,7 @@ use crate::json::{member, text};
 use crate::secrets::replacement::Stored;
 use crate::secrets::{BYTE_ORDER_MARK, Content, Secrets, fields};
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 const RETRY: Confirmation = Confirmation {
     warning: "Your changes are lost unless you continue.",
@@ -20,7 +20,7 @@ const RETRY: Confirmation = Confirmation {
     action: "continue",
 };
 
-pub(super) fn run(target: &Target) -> Result<(), Failed> {
+pub(super) fn run(target: &Target) -> Result<(), BoxError> {
     let mut secrets = target.open()?;
     let current = secrets.call("GetSecretValue", &target.name, json!({}))?;
     let value = member(&current, "SecretString")
@@ -68,7 +68,7 @@ fn save(
     current: &Value,
     original: &str,
     edited: &Content,
-) -> Result<Option<Stored>, Failed> {
+) -> Result<Option<Stored>, BoxError> {
     let edited = edited.text().ok_or("save the file in UTF-8")?;
     // Editors may add a byte-order mark, and end the last line.
     let edited = match original.starts_with(BYTE_ORDER_MARK) {

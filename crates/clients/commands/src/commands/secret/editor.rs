@@ -8,7 +8,7 @@ use tokio::runtime::Handle;
 
 use crate::private_folder::PrivateFolder;
 use crate::secrets::{Content, VALUE_BYTES_MAX};
-use crate::{Failed, files, platform};
+use crate::{BoxError, files, platform};
 
 const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };
 /// Vim would keep deleted and copied text in the home folder.
@@ -27,7 +27,7 @@ pub(super) struct Editor {
 }
 
 impl Editor {
-    pub(super) fn prepare(runtime: &Handle, file_name: &str, text: &str) -> Result<Self, Failed> {
+    pub(super) fn prepare(runtime: &Handle, file_name: &str, text: &str) -> Result<Self, BoxError> {
         let folder = PrivateFolder::create("edit", |path| files::remove_when_ended(runtime, path))?;
         let file = folder.path().join(file_name);
         fs::write(&file, text).map_err(|error| files::not_created(&file, &error))?;
@@ -38,7 +38,7 @@ impl Editor {
     }
 
     /// Waits until the editor ends.
-    pub(super) fn run(&self) -> Result<(), Failed> {
+    pub(super) fn run(&self) -> Result<(), BoxError> {
         let line = ["VISUAL", "EDITOR"]
             .into_iter()
             .filter_map(env::var_os)
@@ -60,7 +60,7 @@ impl Editor {
         }
     }
 
-    pub(super) fn read(&self) -> Result<Content, Failed> {
+    pub(super) fn read(&self) -> Result<Content, BoxError> {
         files::read_secret(&self.file, "the edited file", VALUE_BYTES_MAX).map(Content::of_bytes)
     }
 }

@@ -5,13 +5,13 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 use strongroom_audit::cloudtrail::without_controls;
 
-use crate::customer::Api;
+use crate::api_client::Api;
 use crate::export::Destination;
 use crate::secrets::environment::{Environment, Naming, Variables};
 use crate::secrets::formats::Format;
 use crate::secrets::masks::Masking;
 use crate::secrets::{self, Content, Partial, Secrets};
-use crate::{Failed, input, output};
+use crate::{BoxError, input, output};
 
 #[derive(clap::Args)]
 #[command(group = clap::ArgGroup::new("secrets").required(true))]
@@ -43,7 +43,7 @@ pub(super) struct Arguments {
     api: Api,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let mut out = arguments.destination.open_for_secrets()?;
     let (text, variables) = render(arguments)?;
     // A value with quotes or escapes looks different in the export.
@@ -54,7 +54,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 /// Returns the export, and its variables unless it is JSON.
-fn render(arguments: &Arguments) -> Result<(String, Variables), Failed> {
+fn render(arguments: &Arguments) -> Result<(String, Variables), BoxError> {
     let extension = arguments.destination.path().and_then(Path::extension);
     let is_json = arguments.json
         || arguments.format.is_none()

@@ -12,13 +12,13 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use strongroom_base::Env;
-use strongroom_http_client::{NotDone, Service};
+use strongroom_http_client::{RequestError, Service};
 
-use crate::customer::{Api, Customer, SECRETS_MANAGER};
+use crate::api_client::{Api, ApiClient, SECRETS_MANAGER};
 use crate::progress::Meter;
 use crate::secrets::{self, Secrets};
 use crate::table::printable;
-use crate::{Failed, input, json, output};
+use crate::{BoxError, input, json, output};
 use batch::{Batch, Item};
 use plan::Plan;
 
@@ -78,7 +78,7 @@ pub(super) struct Arguments {
     api: Api,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let mut target = Secrets(arguments.api.open_secrets("")?);
     let unchanged = |error| format!("{error}\n  nothing was changed");
     let items = read(arguments).map_err(unchanged)?;
@@ -110,7 +110,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     report(arguments, &plans)
 }
 
-fn read(arguments: &Arguments) -> Result<Vec<Item>, Failed> {
+fn read(arguments: &Arguments) -> Result<Vec<Item>, BoxError> {
     let mut batch = Batch::new(arguments);
     if let Some(path) = &arguments.file {
         file::read(&mut batch, path, arguments)?;
@@ -127,13 +127,13 @@ fn read(arguments: &Arguments) -> Result<Vec<Item>, Failed> {
 }
 
 /// The caller may be allowed to use a key without describing it, so only a missing one fails here.
-fn require_key(customer: &mut Customer, key: &str) -> Result<(), Failed> {
-    customer.use_service(Service::KMS)?;
-    match customer.try_call("DescribeKey", &json!({ "KeyId": key })) {
-        Err(NotDone::Refused { code, .. }) if code == "NotFoundException" => {
-            Err(format!("--key: {} has no key {key}", customer.current_region()).into())
+fn require_key(api_client: &mut ApiClient, key: &str) -> Result<(), BoxError> {
+    api_client.use_service(Service::KMS)?;
+    match api_client.try_call("DescribeKey", &json!({ "KeyId": key })) {
+        Err(RequestError::Refused { code, .. }) if code == "NotFoundException" => {
+            Err(format!("--key: {} has no key {key}", api_client.current_region()).into())
         }
-        _ => customer.use_service(SECRETS_MANAGER),
+        _ => api_client.use_service(SECRETS_MANAGER),
     }
 }
 
@@ -141,7 +141,7 @@ fn compare<'a>(
     target: &mut Secrets,
     items: &'a [Item],
     arguments: &Arguments,
-) -> Result<Vec<Plan<'a>>, Failed> {
+) -> Result<Vec<Plan<'a>>, BoxError> {
     let key = arguments.key.as_deref();
     let mut meter = Meter::counting("secrets compared", Some(items.len() as u64), &Env::system());
     let (mut plans, mut problems) = (Vec::new(), Vec::new());
@@ -190,7 +190,7 @@ fn unaccepted_loss(arguments: &Arguments, plan: &Plan<'_>) -> Option<String> {
     })
 }
 
-fn report(arguments: &Arguments, plans: &[Plan<'_>]) -> Result<(), Failed> {
+fn report(arguments: &Arguments, plans: &[Plan<'_>]) -> Result<(), BoxError> {
     if arguments.json {
         let row = |plan: &Plan<'_>| {
             json!({

@@ -15,7 +15,7 @@ use crate::secrets::{
     self, BYTE_ORDER_MARK, Content, NAME_RULE, Secrets, check_key, fields, with_version,
 };
 use crate::table::printable;
-use crate::{Failed, input, output};
+use crate::{BoxError, input, output};
 
 /// An attempt fails only if another writer succeeds, so this many writers all get their turn.
 const ATTEMPTS_MAX: u64 = 32;
@@ -27,7 +27,7 @@ const REPLACEMENT: Confirmation = Confirmation {
 };
 
 /// The response and what happened, or `None` if another writer was first.
-type Attempt = Result<Option<(Value, &'static str)>, Failed>;
+type Attempt = Result<Option<(Value, &'static str)>, BoxError>;
 
 #[derive(Clone, clap::Args)]
 pub(super) struct Arguments {
@@ -54,14 +54,14 @@ pub(super) struct Arguments {
     target: Target,
 }
 
-pub(super) fn create(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn create(arguments: &Arguments) -> Result<(), BoxError> {
     run(&Arguments {
         no_overwrite: true,
         ..arguments.clone()
     })
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let Arguments {
         field, key, target, ..
     } = arguments;
@@ -174,7 +174,7 @@ impl Arguments {
     }
 
     /// Asks only a user who has just typed the value, so that no script waits for an answer.
-    fn warn_of_dropped(&self, fields: &[String]) -> Result<(), Failed> {
+    fn warn_of_dropped(&self, fields: &[String]) -> Result<(), BoxError> {
         if fields.is_empty() {
             return Ok(());
         }

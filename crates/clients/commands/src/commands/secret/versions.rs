@@ -8,7 +8,7 @@ use crate::json::{self, items, member, text};
 use crate::secrets::replacement::has_label;
 use crate::secrets::{CURRENT, PLACEHOLDER, PREVIOUS};
 use crate::table::table;
-use crate::{Failed, input, output};
+use crate::{BoxError, input, output};
 
 #[derive(clap::Args)]
 pub(super) struct Rollback {
@@ -19,7 +19,7 @@ pub(super) struct Rollback {
     target: Target,
 }
 
-pub(super) fn list(target: &Target) -> Result<(), Failed> {
+pub(super) fn list(target: &Target) -> Result<(), BoxError> {
     let mut versions = target.open()?.versions(&target.name)?;
     versions.reverse();
     if target.json {
@@ -46,7 +46,7 @@ pub(super) fn list(target: &Target) -> Result<(), Failed> {
     ))?)
 }
 
-pub(super) fn roll_back(Rollback { version_id, target }: &Rollback) -> Result<(), Failed> {
+pub(super) fn roll_back(Rollback { version_id, target }: &Rollback) -> Result<(), BoxError> {
     let (name, mut secrets) = (&target.name, target.open()?);
     let versions = secrets.versions(name)?;
     let labelled = |label| {

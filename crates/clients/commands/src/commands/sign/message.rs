@@ -8,7 +8,7 @@ use strongroom_crypto::hash::{Hash, Hasher};
 use strongroom_crypto::signature::MlDsaHasher;
 use strongroom_crypto::sm2::{Sm2Hasher, Sm2PublicKey};
 
-use crate::Failed;
+use crate::BoxError;
 
 /// KMS API, Sign: the longest Message.
 const RAW_BYTES_MAX: usize = 4096;
@@ -33,7 +33,7 @@ impl Message {
         offered: &[&str],
         requested: Option<&str>,
         input: &mut impl Read,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         let mut algorithm = choose(offered, requested)?;
         let mut start = Vec::new();
         input
@@ -78,7 +78,7 @@ impl Message {
     }
 }
 
-fn choose<'a>(offered: &[&'a str], requested: Option<&'a str>) -> Result<&'a str, Failed> {
+fn choose<'a>(offered: &[&'a str], requested: Option<&'a str>) -> Result<&'a str, BoxError> {
     let first = offered
         .first()
         .ok_or("the key cannot sign; it needs the usage SIGN_VERIFY")?;

@@ -8,7 +8,7 @@ use strongroom_crypto::signature::{self, Hash, Input, RsaPadding, Scheme};
 use strongroom_crypto::sm2::Sm2PublicKey;
 
 use super::message::{ED25519, ED25519_PH, Message};
-use crate::{Failed, files, input};
+use crate::{BoxError, files, input};
 
 const FILE_BYTES_MAX: usize = 64 << 10;
 
@@ -20,7 +20,7 @@ pub(super) struct PublicKey {
 
 impl PublicKey {
     /// Reads PEM, DER, or the base64 that the AWS CLI prints.
-    pub(super) fn read(path: &Path) -> Result<Self, Failed> {
+    pub(super) fn read(path: &Path) -> Result<Self, BoxError> {
         let bytes = files::read_secret(path, "--public-key", FILE_BYTES_MAX)?;
         let spki = match saved::decode(bytes.expose()) {
             Ok(text) => decode(text.expose()).map_err(|reason| FileFault::new(path, reason))?,
@@ -45,7 +45,7 @@ impl PublicKey {
         &self,
         requested: Option<&str>,
         input: &mut impl Read,
-    ) -> Result<Message, Failed> {
+    ) -> Result<Message, BoxError> {
         let offered: Vec<_> = self
             .algorithms
             .iter()

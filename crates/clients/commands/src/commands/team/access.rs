@@ -13,11 +13,11 @@ use strongroom_base::UnixMillis;
 
 use super::uses::{Search, seconds_ago};
 use super::{SECONDS_PER_DAY, call, principals, say, texts, to_json, unused};
+use crate::api_client::{Api, ApiClient, region_of};
 use crate::commands::audit::source;
-use crate::customer::{Api, Customer, region_of};
 use crate::input::identifier;
 use crate::table::table;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 use strongroom_base::id::Region;
 
 const HISTORY_DAYS: u32 = 90;
@@ -71,7 +71,7 @@ struct Row {
     last_use: Option<UnixMillis>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let named = [
         (AssetType::Key, &arguments.key),
         (AssetType::Secret, &arguments.secret),
@@ -80,10 +80,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let resource = named
         .into_iter()
         .find_map(|(kind, name)| Some((kind, name.as_deref()?)));
-    let mut customer = source::open(&arguments.api, resource.map(|(_, name)| name))?;
+    let mut api_client = source::open(&arguments.api, resource.map(|(_, name)| name))?;
     let principal = arguments.name.as_deref();
     if let Some(start) = arguments.unused {
-        let review = unused::review(&mut customer, principal, start)?;
+        let review = unused::review(&mut api_client, principal, start)?;
         return match arguments.json {
             true => review.print_json(),
             false => review.print_script(),
@@ -103,7 +103,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let mut report = Report::default();
     loop {
         let mut page: ListEffectiveAccessResponse =
-            call(&mut customer, "ListEffectiveAccess", &request)?;
+            call(&mut api_client, "ListEffectiveAccess", &request)?;
         request.marker = page.next_marker.take();
         report.owned = page.is_owner.and(request.resource.clone());
         report.add_page(page);
@@ -112,9 +112,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
     }
     if let Some(name) = principal {
-        report.add_permissions(&mut customer, name);
+        report.add_permissions(&mut api_client, name);
     }
-    report.add_uses(&mut customer, principal);
+    report.add_uses(&mut api_client, principal);
     match arguments.json {
         true => Ok(crate::json::print(&report.to_json()?)?),
         false => report.print(),
@@ -138,8 +138,8 @@ impl Report {
 
     /// Notes the permissions that no row shows: prefixes, those of groups and other Regions, and
     /// those without effect.
-    fn add_permissions(&mut self, customer: &mut Customer, name: &str) {
-        let holder = match principals::find(customer, None, name) {
+    fn add_permissions(&mut self, api_client: &mut ApiClient, name: &str) {
+        let holder = match principals::find(api_client, None, name) {
             Ok(holder) => holder,
             Err(error) => {
                 self.notes
@@ -164,12 +164,12 @@ impl Report {
             .extend(texts(&holder.policies).map(|policy| format!("It has the policy {policy}.")));
     }
 
-    fn add_uses(&mut self, customer: &mut Customer, principal: Option<&str>) {
+    fn add_uses(&mut self, api_client: &mut ApiClient, principal: Option<&str>) {
         let mut regions = BTreeSet::from_iter(self.arns.iter().filter_map(|arn| region_of(arn)));
-        regions.insert(customer.current_region().clone());
+        regions.insert(api_client.current_region().clone());
         self.has_uses = true;
         for region in regions {
-            let gaps = self.add_uses_in(customer, &region, principal);
+            let gaps = self.add_uses_in(api_client, &region, principal);
             self.has_uses &= gaps.is_ok();
             self.notes.extend(
                 gaps.unwrap_or_else(|error| [format!("The last uses are unknown: {error}")].into()),
@@ -180,12 +180,12 @@ impl Report {
     /// Returns why uses may be missing.
     fn add_uses_in(
         &mut self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         region: &Region,
         principal: Option<&str>,
-    ) -> Result<BTreeSet<String>, Failed> {
-        if customer.current_region() != region {
-            customer.go_to_region(region)?;
+    ) -> Result<BTreeSet<String>, BoxError> {
+        if api_client.current_region() != region {
+            api_client.go_to_region(region)?;
         }
         let mut local = self
             .arns
@@ -210,7 +210,7 @@ impl Report {
             },
             _ => owned,
         });
-        let coverage = search.run_within(customer, owned.as_ref(), |used| {
+        let coverage = search.run_within(api_client, owned.as_ref(), |used| {
             if principal.is_some() || self.arns.contains(used.resource.as_str()) {
                 self.add_role_use(&used);
             }
@@ -261,7 +261,7 @@ impl Report {
         rows
     }
 
-    fn to_json(&self) -> Result<Value, Failed> {
+    fn to_json(&self) -> Result<Value, BoxError> {
         let mut rows = Vec::new();
         for row in self.sorted() {
             let mut value = to_json(&row.access)?;
@@ -285,7 +285,7 @@ impl Report {
         }))
     }
 
-    fn print(&self) -> Result<(), Failed> {
+    fn print(&self) -> Result<(), BoxError> {
         let no_use = if self.has_uses { "-" } else { "unknown" };
         let rows = Vec::from_iter(self.sorted().into_iter().map(|Row { access, last_use }| {
             [
@@ -327,7 +327,7 @@ impl Report {
         self.notes.iter().try_for_each(|note| say(note))
     }
 
-    fn print_role_uses(&self) -> Result<(), Failed> {
+    fn print_role_uses(&self) -> Result<(), BoxError> {
         if self.role_uses.is_empty() {
             return Ok(());
         }

@@ -9,12 +9,12 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::Secret;
-use strongroom_http_client::{NotDone, Service};
+use strongroom_http_client::{RequestError, Service};
 
 use super::{note, principals, say, sessions, texts, to_json};
-use crate::Failed;
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient, Asked, IAM, element, unexpected};
 use crate::commands::audit::source;
-use crate::customer::{Api, Asked, Customer, IAM, element, unexpected};
 use crate::files::{self, Output, Readers};
 use crate::input::identifier;
 use crate::secrets::masks::Masking;
@@ -63,7 +63,7 @@ pub(super) struct Draft {
 
 impl Destination {
     /// Does everything that can fail locally, so call it before anything is created.
-    pub(super) fn open(&self, customer: &Customer, user: &str) -> Result<Draft, Failed> {
+    pub(super) fn open(&self, api_client: &ApiClient, user: &str) -> Result<Draft, BoxError> {
         if !user
             .chars()
             .all(|letter| letter.is_ascii_alphanumeric() || "_+=,.@-".contains(letter))
@@ -74,7 +74,7 @@ impl Destination {
             Some(url) => crate::input::url(url)
                 .map_err(|reason| format!("--url: {reason}"))?
                 .to_string(),
-            None => customer.url()?,
+            None => api_client.url()?,
         };
         let path = self
             .output
@@ -84,13 +84,18 @@ impl Destination {
             Output::standard()?
         } else {
             files::check(&path, self.force.into())?;
-            files::make(&path, Readers::Owner, self.force.into(), customer.runtime())?
+            files::make(
+                &path,
+                Readers::Owner,
+                self.force.into(),
+                api_client.runtime(),
+            )?
         };
         Ok(Draft {
             path,
             file,
             endpoint: endpoint.trim_end_matches('/').to_owned(),
-            certificates: customer.trusted_certificates()?,
+            certificates: api_client.trusted_certificates()?,
             masking: self.masking.clone(),
         })
     }
@@ -98,14 +103,18 @@ impl Destination {
 
 impl Draft {
     /// Creates an access key and writes the file. A key that could not be saved is deleted again.
-    pub(super) fn complete(mut self, customer: &mut Customer, user: &str) -> Result<(), Failed> {
-        customer.switch_to(IAM)?;
-        let created = Secret::new(customer.call_iam("CreateAccessKey", &[("UserName", user)])?);
+    pub(super) fn complete(
+        mut self,
+        api_client: &mut ApiClient,
+        user: &str,
+    ) -> Result<(), BoxError> {
+        api_client.switch_to(IAM)?;
+        let created = Secret::new(api_client.call_iam("CreateAccessKey", &[("UserName", user)])?);
         let id = element(created.expose(), "AccessKeyId")?;
         let secret = Secret::new(element(created.expose(), "SecretAccessKey")?);
         let script = SettingsFile {
             endpoint: &self.endpoint,
-            region: customer.current_region().as_str(),
+            region: api_client.current_region().as_str(),
             ca: match self.certificates.as_slice() {
                 [] => Ca::System,
                 certificates => Ca::Embedded(certificates),
@@ -117,10 +126,10 @@ impl Draft {
         let hidden = self.masking.hide([secret.expose().as_str()].into_iter());
         let written = hidden.and_then(|()| {
             let bytes = script.expose().as_bytes();
-            self.file.write_all(bytes).map_err(Failed::from)
+            self.file.write_all(bytes).map_err(BoxError::from)
         });
         if let Err(error) = written.and_then(|()| self.file.finish()) {
-            delete(customer, user, &id).map_err(|other| {
+            delete(api_client, user, &id).map_err(|other| {
                 format!("{error}\n  and access key {id} could not be deleted: {other}")
             })?;
             return Err(error);
@@ -145,38 +154,38 @@ impl Draft {
     }
 }
 
-pub(super) fn rotate(arguments: &Rotate) -> Result<(), Failed> {
-    let mut customer = source::open(&arguments.api, None)?;
-    let user = principals::find(&mut customer, Some(HolderType::User), &arguments.name)?;
+pub(super) fn rotate(arguments: &Rotate) -> Result<(), BoxError> {
+    let mut api_client = source::open(&arguments.api, None)?;
+    let user = principals::find(&mut api_client, Some(HolderType::User), &arguments.name)?;
     let name = user.name.as_str();
     let mut keys = user
         .access_keys
         .ok_or("you need iam:ListAccessKeys and iam:GetAccessKeyLastUsed on this user")?
         .0;
-    customer.switch_to(IAM)?;
+    api_client.switch_to(IAM)?;
     if arguments.finish {
-        return finish(&mut customer, name, &keys);
+        return finish(&mut api_client, name, &keys);
     }
     if keys.len() > 1 && !arguments.now {
         return Err(format!("{name} already has two access keys; complete that replacement with --finish, or replace both with --now").into());
     }
-    let draft = arguments.destination.open(&customer, name)?;
+    let draft = arguments.destination.open(&api_client, name)?;
     if keys.len() > 1 {
         // The caller's own key must last until its replacement is saved.
-        keys.sort_by_key(|key| customer.signs_with(key.id.as_str()));
-        delete(&mut customer, name, keys.remove(0).id.as_str())?;
+        keys.sort_by_key(|key| api_client.signs_with(key.id.as_str()));
+        delete(&mut api_client, name, keys.remove(0).id.as_str())?;
     }
-    draft.complete(&mut customer, name)?;
+    draft.complete(&mut api_client, name)?;
     match keys.first() {
-        Some(old) if arguments.now => revoke(&mut customer, name, old.id.as_str())?,
+        Some(old) if arguments.now => revoke(&mut api_client, name, old.id.as_str())?,
         Some(_) => note(&format!(
             "The earlier key still works. Once all clients have the new one, run: strongroom user rotate-key {name} --finish"
         )),
         // A key that was deleted through IAM has left its sessions. The new file is the purpose
         // here, so an older server is no reason to fail.
         None if arguments.now => {
-            customer.switch_to(Service::STRONGROOM)?;
-            if let Err(error) = sessions::end(&mut customer, HolderType::User, name) {
+            api_client.switch_to(Service::STRONGROOM)?;
+            if let Err(error) = sessions::end(&mut api_client, HolderType::User, name) {
                 note(&format!("Sessions of earlier keys may stay valid: {error}"));
             }
         }
@@ -187,7 +196,7 @@ pub(super) fn rotate(arguments: &Rotate) -> Result<(), Failed> {
 
 /// Deletes the last earlier key and ends the user's sessions in one call, because that key may be
 /// the caller's own.
-fn revoke(customer: &mut Customer, user: &str, id: &str) -> Result<(), Failed> {
+fn revoke(api_client: &mut ApiClient, user: &str, id: &str) -> Result<(), BoxError> {
     const OPERATION: &str = "RevokeAccessKey";
     let input = RevokeAccessKeyRequest {
         user: user.into(),
@@ -195,16 +204,17 @@ fn revoke(customer: &mut Customer, user: &str, id: &str) -> Result<(), Failed> {
         is_deactivation: None,
         is_for_all_sessions: Some(Switch(true)),
     };
-    customer.switch_to(Service::STRONGROOM)?;
-    let response: RevokeAccessKeyResponse = match customer.try_call(OPERATION, &to_json(&input)?) {
+    api_client.switch_to(Service::STRONGROOM)?;
+    let response: RevokeAccessKeyResponse = match api_client.try_call(OPERATION, &to_json(&input)?)
+    {
         Ok(output) => shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected())?,
         // A leaked key must not outlast the command, whatever the server's version.
-        Err(NotDone::Refused { code, .. }) if code.starts_with("UnknownOperation") => {
-            customer.switch_to(IAM)?;
-            delete(customer, user, id)?;
+        Err(RequestError::Refused { code, .. }) if code.starts_with("UnknownOperation") => {
+            api_client.switch_to(IAM)?;
+            delete(api_client, user, id)?;
             return Err(format!("the keys are replaced, but this server cannot end their sessions; upgrade it, or remove {user} and add it again").into());
         }
-        Err(error) => return Err(customer.explained(&error, &Asked::of(OPERATION))),
+        Err(error) => return Err(api_client.explained(&error, &Asked::of(OPERATION))),
     };
     note(&format!("Deleted access key {id}."));
     texts(&response.notes).for_each(note);
@@ -215,7 +225,11 @@ fn revoke(customer: &mut Customer, user: &str, id: &str) -> Result<(), Failed> {
     Ok(())
 }
 
-fn finish(customer: &mut Customer, user: &str, keys: &[AccessKeySummary]) -> Result<(), Failed> {
+fn finish(
+    api_client: &mut ApiClient,
+    user: &str,
+    keys: &[AccessKeySummary],
+) -> Result<(), BoxError> {
     let [old, new] = keys else {
         return Err(format!(
             "{user} has no second access key; run this command without --finish first"
@@ -239,15 +253,15 @@ fn finish(customer: &mut Customer, user: &str, keys: &[AccessKeySummary]) -> Res
         )
         .into());
     }
-    delete(customer, user, old.id.as_str())?;
+    delete(api_client, user, old.id.as_str())?;
     say(&format!(
         "{user} now has only access key {}.",
         new.id.as_str()
     ))
 }
 
-fn delete(customer: &mut Customer, user: &str, id: &str) -> Result<(), Failed> {
-    customer.call_iam(
+fn delete(api_client: &mut ApiClient, user: &str, id: &str) -> Result<(), BoxError> {
+    api_client.call_iam(
         "DeleteAccessKey",
         &[("UserName", user), ("AccessKeyId", id)],
     )?;

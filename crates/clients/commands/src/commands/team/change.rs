@@ -10,11 +10,11 @@ use strongroom_aws::strongroom::{
 
 use super::shares::Shares;
 use super::{call, duration, note, say, texts, to_json};
+use crate::api_client::{Api, ApiClient};
 use crate::commands::audit::source;
-use crate::customer::{Api, Customer};
 use crate::export::printable_lines;
 use crate::input::identifier;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 #[derive(clap::Args)]
 pub struct Allow {
@@ -113,7 +113,7 @@ pub(crate) fn allow(
         seconds,
         future,
     }: &Allow,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let input = AllowAccessRequest {
         principal: selection.name.as_str().into(),
         resources: selection.resources(),
@@ -136,7 +136,7 @@ pub(crate) fn revoke(
         narrow_to,
         shares,
     }: &Revoke,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let mut resources = selection.resources();
     // It replaces the resources, so a server that does not know it revokes nothing.
     let narrowing = match narrow_to.as_slice() {
@@ -205,7 +205,7 @@ impl Selection {
         AssetList(all)
     }
 
-    fn open(&self) -> Result<Customer, Failed> {
+    fn open(&self) -> Result<ApiClient, BoxError> {
         let first = self
             .key
             .iter()
@@ -217,11 +217,11 @@ impl Selection {
 
     fn send(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         operation: &str,
         input: &impl Shape,
-    ) -> Result<ChangeAccessResponse, Failed> {
-        let response: ChangeAccessResponse = call(customer, operation, input)?;
+    ) -> Result<ChangeAccessResponse, BoxError> {
+        let response: ChangeAccessResponse = call(api_client, operation, input)?;
         let principal = response.principal.as_str();
         if self.json {
             crate::json::print(&to_json(&response)?)?;
@@ -274,7 +274,7 @@ fn part(text: &str) -> Result<(PermissionLevel, String), &'static str> {
 fn narrowing(
     selected: Vec<AssetReference>,
     parts: &[(PermissionLevel, String)],
-) -> Result<AccessNarrowing, Failed> {
+) -> Result<AccessNarrowing, BoxError> {
     let Ok([wide @ AssetReference { level: Some(_), .. }]) = <[_; 1]>::try_from(selected) else {
         return Err(
             "--narrow-to needs one resource and its level, such as --secret 'shop/*' --write"
@@ -291,7 +291,7 @@ fn narrowing(
 }
 
 /// Prints the removed and the added permissions, each with its verb.
-fn print_difference(response: &ChangeAccessResponse, verbs: [&str; 2]) -> Result<(), Failed> {
+fn print_difference(response: &ChangeAccessResponse, verbs: [&str; 2]) -> Result<(), BoxError> {
     let (principal, lists) = (
         response.principal.as_str(),
         [&response.removed.0, &response.added.0],

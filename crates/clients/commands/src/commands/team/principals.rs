@@ -12,11 +12,11 @@ use super::removal::{self, Remove};
 use super::sessions::{self, EndSessions};
 use super::shares::Shares;
 use super::{call, note, say, texts, to_json};
+use crate::api_client::{Api, ApiClient, unexpected};
 use crate::commands::audit::source;
-use crate::customer::{Api, Customer, unexpected};
 use crate::input::identifier;
 use crate::table::table;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The most policies and permissions in one row.
 const SHOWN_MAX: usize = 3;
@@ -164,18 +164,18 @@ struct List {
     api: Api,
 }
 
-pub(crate) fn user(User { action }: &User) -> Result<(), Failed> {
+pub(crate) fn user(User { action }: &User) -> Result<(), BoxError> {
     match action {
         UserAction::Add {
             new,
             group,
             destination,
         } => {
-            let (mut customer, name) = (source::open(&new.api, None)?, &new.name);
-            let draft = destination.open(&customer, name)?;
-            let added = new.add(&mut customer, HolderType::User, group, None)?;
+            let (mut api_client, name) = (source::open(&new.api, None)?, &new.name);
+            let draft = destination.open(&api_client, name)?;
+            let added = new.add(&mut api_client, HolderType::User, group, None)?;
             note(&format!("Added {}.", added.arn.as_str()));
-            draft.complete(&mut customer, name).map_err(|error| {
+            draft.complete(&mut api_client, name).map_err(|error| {
                 format!("{error}\n  the user exists without a settings file; to write one: strongroom user rotate-key {name} --now").into()
             })
         }
@@ -190,7 +190,7 @@ pub(crate) fn user(User { action }: &User) -> Result<(), Failed> {
     }
 }
 
-pub(crate) fn group(Group { action }: &Group) -> Result<(), Failed> {
+pub(crate) fn group(Group { action }: &Group) -> Result<(), BoxError> {
     match action {
         GroupAction::Add(new) => {
             let added = new.add(
@@ -212,7 +212,7 @@ pub(crate) fn group(Group { action }: &Group) -> Result<(), Failed> {
     }
 }
 
-pub(crate) fn role(Role { action }: &Role) -> Result<(), Failed> {
+pub(crate) fn role(Role { action }: &Role) -> Result<(), BoxError> {
     match action {
         RoleAction::Add { new, trust } => {
             // A server that knows only branches refuses the colon.
@@ -253,24 +253,24 @@ pub(crate) fn role(Role { action }: &Role) -> Result<(), Failed> {
 }
 
 pub(crate) fn find(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     kind: Option<HolderType>,
     name: &str,
-) -> Result<PrincipalSummary, Failed> {
+) -> Result<PrincipalSummary, BoxError> {
     let input = ListPrincipalsRequest {
         kind,
         principal: Some(name.into()),
         marker: None,
     };
-    let mut page: ListPrincipalsResponse = call(customer, "ListPrincipals", &input)?;
+    let mut page: ListPrincipalsResponse = call(api_client, "ListPrincipals", &input)?;
     page.principals.0.pop().ok_or_else(unexpected)
 }
 
 /// Returns the principals of one type, in the order of their names, and whether only those are known.
 fn list(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     kind: HolderType,
-) -> Result<(Vec<PrincipalSummary>, bool), Failed> {
+) -> Result<(Vec<PrincipalSummary>, bool), BoxError> {
     let mut input = ListPrincipalsRequest {
         kind: Some(kind),
         principal: None,
@@ -278,7 +278,7 @@ fn list(
     };
     let mut all = Vec::new();
     loop {
-        let page: ListPrincipalsResponse = call(customer, "ListPrincipals", &input)?;
+        let page: ListPrincipalsResponse = call(api_client, "ListPrincipals", &input)?;
         all.extend(page.principals.0);
         input.marker = page.next_marker;
         if input.marker.is_none() {
@@ -291,11 +291,11 @@ fn list(
 impl New {
     fn add(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         kind: HolderType,
         groups: &[String],
         trust: Option<RoleTrust>,
-    ) -> Result<AddPrincipalResponse, Failed> {
+    ) -> Result<AddPrincipalResponse, BoxError> {
         let groups = GroupNameList(groups.iter().map(|name| name.as_str().into()).collect());
         let input = AddPrincipalRequest {
             kind,
@@ -304,7 +304,7 @@ impl New {
             is_administrator: Some(Switch(self.administrator)),
             trust,
         };
-        call(customer, "AddPrincipal", &input)
+        call(api_client, "AddPrincipal", &input)
     }
 }
 
@@ -314,14 +314,14 @@ impl Member {
         operation: &str,
         result: &str,
         shares: Option<SharesChoice>,
-    ) -> Result<GroupMemberResponse, Failed> {
+    ) -> Result<GroupMemberResponse, BoxError> {
         let input = GroupMemberRequest {
             group: self.group.as_str().into(),
             user: self.user.as_str().into(),
             shares,
         };
-        let mut customer = source::open(&self.api, None)?;
-        let response: GroupMemberResponse = call(&mut customer, operation, &input)?;
+        let mut api_client = source::open(&self.api, None)?;
+        let response: GroupMemberResponse = call(&mut api_client, operation, &input)?;
         say(&format!("{} {result} {}.", self.user, self.group))?;
         response.notes.iter().flat_map(texts).for_each(note);
         Ok(response)
@@ -329,9 +329,9 @@ impl Member {
 }
 
 impl List {
-    fn print(&self, kind: HolderType) -> Result<(), Failed> {
-        let mut customer = source::open(&self.api, None)?;
-        let (all, has_names_only) = list(&mut customer, kind)?;
+    fn print(&self, kind: HolderType) -> Result<(), BoxError> {
+        let mut api_client = source::open(&self.api, None)?;
+        let (all, has_names_only) = list(&mut api_client, kind)?;
         if has_names_only {
             note("You may learn only the names, not the groups or permissions.");
         }
@@ -359,7 +359,7 @@ impl List {
                 )
             }
             HolderType::Group => {
-                let (users, _) = list(&mut customer, HolderType::User)?;
+                let (users, _) = list(&mut api_client, HolderType::User)?;
                 let rows = all.iter().map(|group| {
                     let members = users
                         .iter()

@@ -15,12 +15,12 @@ use strongroom_base::UnixMillis;
 use super::shares::Shares;
 use super::uses::Search;
 use super::{call, note, say, texts};
+use crate::api_client::{Api, ApiClient};
 use crate::commands::audit::source;
 use crate::confirmation::Confirmation;
-use crate::customer::{Api, Customer};
 use crate::input::identifier;
 use crate::table::{printable, table};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The beginnings of the actions after which a caller knows a value.
 const DISCLOSURES: [&str; 11] = [
@@ -73,8 +73,8 @@ pub(super) struct Remove {
     api: Api,
 }
 
-pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
-    let mut customer = source::open(&arguments.api, None)?;
+pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), BoxError> {
+    let mut api_client = source::open(&arguments.api, None)?;
     let name = arguments
         .name
         .strip_prefix(&format!("{}/", kind.as_str()))
@@ -91,7 +91,7 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
         is_dry_run: Some(Switch(true)),
     };
     let plan: RemovePrincipalResponse =
-        call(&mut customer, "RemovePrincipal", &input).map_err(|error| {
+        call(&mut api_client, "RemovePrincipal", &input).map_err(|error| {
             match kind == HolderType::User && error.to_string().starts_with("There is no user") {
                 true => format!(
                     "{error}\n  for a person who signs in through an identity provider, pass --sso"
@@ -123,7 +123,7 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
     }
     (input.id, input.is_dry_run) = (Some(plan.id.as_str().into()), None);
     let mut removed: RemovePrincipalResponse =
-        call(&mut customer, "RemovePrincipal", &input).map_err(|error| {
+        call(&mut api_client, "RemovePrincipal", &input).map_err(|error| {
             format!("{error}\n  the removal may be incomplete, and role sessions may still work; run this command again")
         })?;
     texts(&removed.notes).for_each(note);
@@ -137,15 +137,15 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
     let shared = arguments.shares.require_none(removed.orphaned.as_ref());
     let rest = match kind {
         HolderType::Group | HolderType::Role => Ok(()),
-        HolderType::User => add_regions(&mut customer, &mut removed)
-            .and_then(|()| list_legacy(&mut customer, &removed)),
+        HolderType::User => add_regions(&mut api_client, &mut removed)
+            .and_then(|()| list_legacy(&mut api_client, &removed)),
     };
     rest.and(shared)
 }
 
 /// Ends the sessions of a person who signs in through an identity provider.
-pub(super) fn person(arguments: &Remove) -> Result<(), Failed> {
-    let (mut customer, name) = (source::open(&arguments.api, None)?, arguments.name.as_str());
+pub(super) fn person(arguments: &Remove) -> Result<(), BoxError> {
+    let (mut api_client, name) = (source::open(&arguments.api, None)?, arguments.name.as_str());
     if !arguments.yes {
         SIGN_OUT.require()?;
     }
@@ -156,21 +156,21 @@ pub(super) fn person(arguments: &Remove) -> Result<(), Failed> {
         shares: arguments.shares.choice(),
         is_dry_run: None,
     };
-    let mut removed: RemovePrincipalResponse = call(&mut customer, "RemovePrincipal", &input)?;
+    let mut removed: RemovePrincipalResponse = call(&mut api_client, "RemovePrincipal", &input)?;
     texts(&removed.notes).for_each(note);
-    add_regions(&mut customer, &mut removed)?;
-    sign_ins::require_known(&mut customer, &removed)?;
+    add_regions(&mut api_client, &mut removed)?;
+    sign_ins::require_known(&mut api_client, &removed)?;
     say(&format!(
         "Ended the sessions of {name}. They can sign in again until the identity provider refuses them."
     ))?;
-    list_legacy(&mut customer, &removed)
+    list_legacy(&mut api_client, &removed)
 }
 
 /// Adds each Region in which the audit log has a call of the person, or says what is not searched.
 fn add_regions(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     removed: &mut RemovePrincipalResponse,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let search = Search {
         outcome: Some(EventOutcome::Success),
         start: UnixMillis(0),
@@ -185,7 +185,7 @@ fn add_regions(
     let mut regions = BTreeSet::from_iter(texts(&removed.regions).map(str::to_owned));
     // The searches in each Region report the gaps of the log.
     match search
-        .run_within(customer, None, drop)
+        .run_within(api_client, None, drop)
         .map(|coverage| coverage.regions)
     {
         Ok(found) => {
@@ -210,20 +210,23 @@ fn add_regions(
 }
 
 /// Lists the values that a person knows, and the access that they gave.
-fn list_legacy(customer: &mut Customer, removed: &RemovePrincipalResponse) -> Result<(), Failed> {
-    let values = list_known_values(customer, removed).map_err(|error| {
+fn list_legacy(
+    api_client: &mut ApiClient,
+    removed: &RemovePrincipalResponse,
+) -> Result<(), BoxError> {
+    let values = list_known_values(api_client, removed).map_err(|error| {
         format!("the user is removed, but the secrets to rotate are unknown: {error}")
     });
-    let access = left_behind::list(customer, removed).map_err(|error| {
+    let access = left_behind::list(api_client, removed).map_err(|error| {
         format!("the user is removed, but the access that they gave is unknown: {error}")
     });
     Ok(values.and(access)?)
 }
 
 fn list_known_values(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     user: &RemovePrincipalResponse,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let search = Search {
         outcome: Some(EventOutcome::Success),
         start: user.created.0,
@@ -240,7 +243,7 @@ fn list_known_values(
     };
     let mut known = BTreeMap::new();
     for region in texts(&user.regions) {
-        customer.go_to_region(&strongroom_base::input::region(region)?)?;
+        api_client.go_to_region(&strongroom_base::input::region(region)?)?;
         let mut add = |used: ResourceUse| {
             let arn = used.resource.as_str();
             let is_value =
@@ -256,8 +259,8 @@ fn list_known_values(
                 *last = used.time.0.max(*last);
             }
         };
-        misdated.run(customer, &mut add)?;
-        for gap in search.run(customer, &mut add)? {
+        misdated.run(api_client, &mut add)?;
+        for gap in search.run(api_client, &mut add)? {
             say(&format!("The list for {region} may be incomplete: {gap}"))?;
         }
     }

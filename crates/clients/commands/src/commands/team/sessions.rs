@@ -3,9 +3,9 @@
 use strongroom_aws::strongroom::{HolderType, RevokeSessionsRequest, RevokeSessionsResponse};
 
 use super::{call, note, texts};
-use crate::Failed;
+use crate::BoxError;
+use crate::api_client::{Api, ApiClient};
 use crate::commands::audit::source;
-use crate::customer::{Api, Customer};
 use crate::input::identifier;
 
 #[derive(clap::Args)]
@@ -17,21 +17,25 @@ pub(super) struct EndSessions {
     api: Api,
 }
 
-pub(super) fn run(kind: HolderType, arguments: &EndSessions) -> Result<(), Failed> {
+pub(super) fn run(kind: HolderType, arguments: &EndSessions) -> Result<(), BoxError> {
     let prefix = format!("{}/", kind.as_str());
     let name = arguments.name.strip_prefix(&prefix);
-    let mut customer = source::open(&arguments.api, None)?;
-    end(&mut customer, kind, name.unwrap_or(&arguments.name))
+    let mut api_client = source::open(&arguments.api, None)?;
+    end(&mut api_client, kind, name.unwrap_or(&arguments.name))
 }
 
-pub(super) fn end(customer: &mut Customer, kind: HolderType, name: &str) -> Result<(), Failed> {
+pub(super) fn end(
+    api_client: &mut ApiClient,
+    kind: HolderType,
+    name: &str,
+) -> Result<(), BoxError> {
     let input = RevokeSessionsRequest {
         kind,
         name: name.into(),
         is_disallowed_only: None,
         deleted_id: None,
     };
-    let response: RevokeSessionsResponse = call(customer, "RevokeSessions", &input)?;
+    let response: RevokeSessionsResponse = call(api_client, "RevokeSessions", &input)?;
     note(&format!("Ended the sessions of {name}."));
     texts(&response.notes).for_each(note);
     Ok(())

@@ -3,7 +3,7 @@
 use strongroom_aws::strongroom::{HeldPermission, HeldPermissionList, SharesChoice, Switch, Text};
 
 use super::note;
-use crate::Failed;
+use crate::BoxError;
 use crate::input::identifier;
 
 #[derive(clap::Args)]
@@ -34,7 +34,10 @@ impl Shares {
     }
 
     /// Fails if a change leaves permissions without an owner. Only a dry run or an earlier server does.
-    pub(super) fn require_none(&self, orphaned: Option<&HeldPermissionList>) -> Result<(), Failed> {
+    pub(super) fn require_none(
+        &self,
+        orphaned: Option<&HeldPermissionList>,
+    ) -> Result<(), BoxError> {
         list("Shared permissions that lose their owner:", orphaned);
         match (orphaned, self.choice()) {
             (None, _) => Ok(()),

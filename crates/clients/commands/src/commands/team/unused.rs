@@ -9,8 +9,8 @@ use strongroom_base::{Env, UnixMillis};
 
 use super::uses::seconds_ago;
 use super::{call, duration, say, texts, to_json};
-use crate::Failed;
-use crate::customer::Customer;
+use crate::BoxError;
+use crate::api_client::ApiClient;
 use crate::progress::Meter;
 
 pub(super) struct Review {
@@ -30,10 +30,10 @@ pub(super) fn period_start(text: &str) -> Result<UnixMillis, &'static str> {
 
 /// Reviews the permissions of `principal` and its groups, or of everyone.
 pub(super) fn review(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     principal: Option<&str>,
     start: UnixMillis,
-) -> Result<Review, Failed> {
+) -> Result<Review, BoxError> {
     let mut request = ListUnusedAccessRequest {
         principal: principal.map(Into::into),
         start_time: EventTime(start),
@@ -41,14 +41,14 @@ pub(super) fn review(
     };
     let (mut meter, mut shown) = (Meter::counting("audit events", None, &Env::system()), 0);
     loop {
-        let mut result: ListUnusedAccessResponse = call(customer, "ListUnusedAccess", &request)?;
+        let mut result: ListUnusedAccessResponse = call(api_client, "ListUnusedAccess", &request)?;
         // Each node of a cluster counts for itself.
         let count = u64::from(result.record_count.0.unsigned_abs()).max(shown);
         meter.advance(count - shown);
         (shown, request.marker) = (count, result.next_marker.take());
         if request.marker.is_none() {
             return Ok(Review {
-                region: customer.current_region().to_string(),
+                region: api_client.current_region().to_string(),
                 since: iso8601(start),
                 result,
             });
@@ -57,7 +57,7 @@ pub(super) fn review(
 }
 
 impl Review {
-    pub(super) fn print_json(&self) -> Result<(), Failed> {
+    pub(super) fn print_json(&self) -> Result<(), BoxError> {
         Ok(crate::json::print(&json!({
             "Region": self.region,
             "Since": self.since,
@@ -68,7 +68,7 @@ impl Review {
         }))?)
     }
 
-    pub(super) fn print_script(&self) -> Result<(), Failed> {
+    pub(super) fn print_script(&self) -> Result<(), BoxError> {
         let Self {
             region,
             since,

@@ -10,8 +10,8 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::{Env, UnixMillis};
 
 use super::{call, texts};
-use crate::Failed;
-use crate::customer::{Customer, unexpected};
+use crate::BoxError;
+use crate::api_client::{ApiClient, unexpected};
 use crate::progress::Meter;
 
 pub(crate) struct Search<'s> {
@@ -36,19 +36,19 @@ impl Search<'_> {
     /// Passes each use to `take`, possibly several times. Returns why uses may be missing.
     pub(crate) fn run(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         take: impl FnMut(ResourceUse),
-    ) -> Result<BTreeSet<String>, Failed> {
-        Ok(self.run_within(customer, None, take)?.gaps)
+    ) -> Result<BTreeSet<String>, BoxError> {
+        Ok(self.run_within(api_client, None, take)?.gaps)
     }
 
     /// As [`Self::run`]. With `owned`, it finds only the successful uses of that, as its owner may.
     pub(crate) fn run_within(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         owned: Option<&AssetReference>,
         mut take: impl FnMut(ResourceUse),
-    ) -> Result<Coverage, Failed> {
+    ) -> Result<Coverage, BoxError> {
         let mut request = SearchEventsRequest {
             summarize: Some(Switch(true)),
             outcome: self.outcome,
@@ -63,11 +63,11 @@ impl Search<'_> {
         let mut regions = BTreeSet::new();
         loop {
             let page: SearchEventsResponse = match owned.cloned() {
-                None => call(customer, "SearchEvents", &request)?,
+                None => call(api_client, "SearchEvents", &request)?,
                 Some(resource) => {
                     let (start_time, marker) = (request.start_time, request.marker.take());
                     call(
-                        customer,
+                        api_client,
                         "ListResourceUses",
                         &ListResourceUsesRequest {
                             resource,

@@ -6,7 +6,7 @@ use serde_json::Value;
 use strongroom_aws::transit::alias_prefix;
 
 use super::{Plan, Step, is_plain};
-use crate::Failed;
+use crate::BoxError;
 use crate::commands::key::transit::source::{Mount, SourceKey};
 use crate::json::{member, text};
 use crate::shell::quoted;
@@ -33,7 +33,7 @@ pub(super) enum Contents {
     Transit(Vec<SourceKey>),
 }
 
-pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Engine>, Failed> {
+pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Engine>, BoxError> {
     let mut engines = Vec::new();
     for (path, mount) in mounts(client, "sys/mounts")? {
         let name = path.trim_end_matches('/');
@@ -65,7 +65,7 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Engine>, 
 }
 
 /// Returns the mounts that `path` lists, each with its own path.
-pub(super) fn mounts(client: &mut Client, path: &str) -> Result<Vec<(String, Value)>, Failed> {
+pub(super) fn mounts(client: &mut Client, path: &str) -> Result<Vec<(String, Value)>, BoxError> {
     match client.get_json(path, "")? {
         Value::Object(mounts) => Ok(mounts.into_iter().collect()),
         _ => Err(format!("{path}: the source lists no mounts; check BAO_ADDR").into()),
@@ -82,7 +82,7 @@ fn read_kv(
     mount: &str,
     has_versions: bool,
     plan: &mut Plan,
-) -> Result<Contents, Failed> {
+) -> Result<Contents, BoxError> {
     let root = format!("{mount}/{}", if has_versions { "metadata/" } else { "" });
     let (mut names, mut excluded) = (BTreeSet::new(), Vec::new());
     let mut folders = vec![String::new()];
@@ -127,7 +127,7 @@ fn read_kv(
     })
 }
 
-fn read_transit(path: &str, plan: &mut Plan) -> Result<Contents, Failed> {
+fn read_transit(path: &str, plan: &mut Plan) -> Result<Contents, BoxError> {
     let mut mount = Mount::open(path)?;
     let (mut keys, mut excluded) = (Vec::new(), Vec::new());
     for name in mount.list()? {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::texts;
-use crate::Failed;
+use crate::BoxError;
 use crate::json::{items, member, text};
 use crate::vault::Client;
 
@@ -20,7 +20,7 @@ pub(super) struct Identities {
 }
 
 /// Returns the identities by the accessor of their mount, or by the type of all mounts that need MFA.
-pub(super) fn read(client: &mut Client) -> Result<BTreeMap<String, Identities>, Failed> {
+pub(super) fn read(client: &mut Client) -> Result<BTreeMap<String, Identities>, BoxError> {
     let mut found: BTreeMap<String, Identities> = BTreeMap::new();
     let mut with_mfa = BTreeSet::new();
     for rule in read_all(client, "identity/mfa/login-enforcement")?.values() {
@@ -63,7 +63,7 @@ pub(super) fn read(client: &mut Client) -> Result<BTreeMap<String, Identities>, 
     Ok(found)
 }
 
-fn read_all(client: &mut Client, path: &str) -> Result<BTreeMap<String, Value>, Failed> {
+fn read_all(client: &mut Client, path: &str) -> Result<BTreeMap<String, Value>, BoxError> {
     let mut all = BTreeMap::new();
     for name in client.list(path)? {
         let value = client.get_json(&format!("{path}/{name}"), "")?;

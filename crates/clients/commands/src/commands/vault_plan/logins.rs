@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::engines::mounts;
 use super::identities::{self, Identities};
 use super::{Plan, Step, is_plain, texts};
-use crate::Failed;
+use crate::BoxError;
 use crate::json::{member, text};
 use crate::shell::quoted;
 use crate::vault::Client;
@@ -50,7 +50,7 @@ pub(super) struct Role {
     pub commands: Vec<String>,
 }
 
-pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Failed> {
+pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, BoxError> {
     let (mut roles, mut unknown_issuers) = (Vec::<Role>::new(), 0);
     let mut identities = identities::read(client)?;
     let mut is_widened = false;
@@ -156,7 +156,7 @@ fn is_locked_out(
     path: &str,
     method: &str,
     clients: &Identities,
-) -> Result<bool, Failed> {
+) -> Result<bool, BoxError> {
     if clients.disabled.is_empty() || method != "approle" {
         return Ok(!clients.disabled.is_empty());
     }

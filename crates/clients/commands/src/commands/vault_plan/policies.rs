@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Plan;
 use super::acl::{self, Acl, Rule};
 use super::logins::Role;
-use crate::Failed;
+use crate::BoxError;
 use crate::json::text;
 use crate::vault::Client;
 
@@ -19,7 +19,7 @@ pub(super) struct Policies {
 }
 
 impl Policies {
-    pub(super) fn read(client: &mut Client) -> Result<Self, Failed> {
+    pub(super) fn read(client: &mut Client) -> Result<Self, BoxError> {
         let mut rules = BTreeMap::new();
         for name in client.list("sys/policies/acl")? {
             let policy = client.get_json(&format!("sys/policies/acl/{name}"), "")?;

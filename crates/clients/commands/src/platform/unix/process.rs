@@ -10,7 +10,7 @@ use rustix::process::{Resource, Rlimit, setrlimit};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::Failed;
+use crate::BoxError;
 
 /// The program that opens a URL, and its arguments before the URL.
 pub(crate) const BROWSER: (&str, &[&str]) = match cfg!(target_os = "macos") {
@@ -22,7 +22,7 @@ pub(crate) const BROWSER: (&str, &[&str]) = match cfg!(target_os = "macos") {
 static IS_TERMINATING: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 
 /// Keeps this process and the programs that it starts from writing core dumps.
-pub fn forbid_dumps() -> Result<(), Failed> {
+pub fn forbid_dumps() -> Result<(), BoxError> {
     let none = Rlimit {
         current: Some(0),
         maximum: Some(0),
@@ -33,7 +33,7 @@ pub fn forbid_dumps() -> Result<(), Failed> {
 
 /// Keeps the memory of this process from core dumps and debuggers, as macOS does by default.
 /// Unlike [`forbid_dumps`], this does not pass on to other programs.
-pub(crate) fn hide_memory() -> Result<(), Failed> {
+pub(crate) fn hide_memory() -> Result<(), BoxError> {
     #[cfg(target_os = "linux")]
     rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
     Ok(())

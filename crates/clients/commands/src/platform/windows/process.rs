@@ -19,7 +19,7 @@ use windows_sys::Win32::System::JobObjects::{
 use windows_sys::Win32::System::Threading::GetCurrentProcess;
 use windows_sys::core::BOOL;
 
-use crate::Failed;
+use crate::BoxError;
 
 /// The program that opens a URL, and its arguments before the URL. No shell sees the URL.
 pub(crate) const BROWSER: (&str, &[&str]) = ("rundll32", &["url.dll,FileProtocolHandler"]);
@@ -28,7 +28,7 @@ static IS_TERMINATING: AtomicBool = AtomicBool::new(false);
 static EXIT: OnceLock<fn() -> !> = OnceLock::new();
 
 /// Keeps the heap of this process out of crash reports.
-pub fn forbid_dumps() -> Result<(), Failed> {
+pub fn forbid_dumps() -> Result<(), BoxError> {
     // SAFETY: the call takes no pointer. It fails where there is no error reporting.
     unsafe { WerSetFlags(WER_FAULT_REPORTING_FLAG_NOHEAP) };
     Ok(())

@@ -7,12 +7,12 @@ use strongroom_aws::s3::Code;
 use strongroom_aws::text::Where;
 
 use super::decision::Denied;
-use super::{Asking, Requester, Resource, Thing, Verdict};
+use super::{Requester, Resource, ResourceRef, TargetCheck, Verdict};
 use crate::failure::{Failure, refuse_with};
 use crate::identity::Identity;
 use crate::storage::buckets::{Bucket, bucket_arn};
 
-impl Asking<'_, '_> {
+impl TargetCheck<'_, '_> {
     /// Looks up and authorizes a bucket. Errors: NoSuchBucket, which any caller may learn, and
     /// AccessDenied.
     pub(super) fn bucket(&self, name: &str, owner: Option<&str>) -> Result<Arc<Bucket>, Failure> {
@@ -29,13 +29,21 @@ impl Asking<'_, '_> {
                 Code::AccessDenied.message(),
             ));
         }
-        let thing = Thing::InBucket(&arn, &bucket);
-        match self.requester.decide(self.action, &thing, self.fill)? {
+        let resource_ref = ResourceRef::InBucket(&arn, &bucket);
+        match self
+            .requester
+            .decide(self.action, &resource_ref, self.fill)?
+        {
             Verdict::Allowed => Ok(bucket),
             Verdict::Denied(denied) => {
-                self.note_denial(self.action, &thing, &denied.0, self.fill);
+                self.note_denial(self.action, &resource_ref, &denied.0, self.fill);
                 let requester = self.requester;
-                Err(denied_in_bucket(requester, self.action, &thing, &denied))
+                Err(denied_in_bucket(
+                    requester,
+                    self.action,
+                    &resource_ref,
+                    &denied,
+                ))
             }
         }
     }
@@ -53,12 +61,12 @@ impl Asking<'_, '_> {
 pub fn denied_in_bucket(
     requester: &Requester<'_>,
     action: &str,
-    thing: &Thing<'_>,
+    resource_ref: &ResourceRef<'_>,
     denied: &Denied,
 ) -> Failure {
     let caller = &requester.caller;
-    match thing {
-        Thing::InBucket(arn, bucket)
+    match resource_ref {
+        ResourceRef::InBucket(arn, bucket)
             if bucket.record.account == caller.account
                 && !matches!(caller.identity, Identity::Anonymous) =>
         {

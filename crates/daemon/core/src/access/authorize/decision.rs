@@ -51,7 +51,7 @@ pub struct Requester<'r> {
 
 /// The resource of an authorization decision, with its policy if it has one.
 #[derive(Clone, Copy)]
-pub enum Thing<'t> {
+pub enum ResourceRef<'t> {
     /// A resource in the caller's account to which only identity policies apply: its ARN or `*`,
     /// and its tags.
     Own(&'t str, &'t [TagRecord]),
@@ -73,7 +73,7 @@ pub enum Thing<'t> {
     Shared(&'t str, AccountId, &'t CompiledPolicy, &'t [TagRecord]),
 }
 
-impl Thing<'_> {
+impl ResourceRef<'_> {
     /// Returns whether `action` would sign with the key of a certificate authority. No policy and no
     /// grant allows that, because it would bypass the CA's templates, records and permissions.
     pub(crate) fn is_reserved(&self, action: &str) -> bool {
@@ -135,17 +135,17 @@ impl<'r> Requester<'r> {
         })
     }
 
-    /// Authorizes `action` on `thing`. `fill` adds the condition keys of the request.
+    /// Authorizes `action` on `resource_ref`. `fill` adds the condition keys of the request.
     pub fn decide<'i>(
         &self,
         action: &str,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> Result<Verdict, Failure> {
-        if self.is_unrestricted_owner_root(thing) && !thing.is_reserved(action) {
+        if self.is_unrestricted_owner_root(resource_ref) && !resource_ref.is_reserved(action) {
             return Ok(Verdict::Allowed);
         }
-        let (decision, _) = self.explain(action, thing, fill)?;
+        let (decision, _) = self.explain(action, resource_ref, fill)?;
         Ok(verdict(&decision))
     }
 
@@ -154,29 +154,29 @@ impl<'r> Requester<'r> {
     pub fn explain<'i>(
         &self,
         action: &str,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> Result<(Decision, Option<GrantId>), Failure> {
-        if self.is_blocked_as_public(thing) || thing.is_reserved(action) {
+        if self.is_blocked_as_public(resource_ref) || resource_ref.is_reserved(action) {
             let missing = Decision {
                 outcome: Outcome::Denied(Denial::Missing(PolicyType::Resource)),
                 matched: Matched::default(),
             };
             return Ok((missing, None));
         }
-        let context = self.context(action, thing, fill);
-        let key_policy = match thing {
-            Thing::Key(key) => Some(self.core.records.key_policy(key)?),
-            Thing::Own(..)
-            | Thing::OwnIn(_)
-            | Thing::Guarded(..)
-            | Thing::KeyUnder(..)
-            | Thing::InBucket(..)
-            | Thing::Shared(..) => None,
+        let context = self.context(action, resource_ref, fill);
+        let key_policy = match resource_ref {
+            ResourceRef::Key(key) => Some(self.core.records.key_policy(key)?),
+            ResourceRef::Own(..)
+            | ResourceRef::OwnIn(_)
+            | ResourceRef::Guarded(..)
+            | ResourceRef::KeyUnder(..)
+            | ResourceRef::InBucket(..)
+            | ResourceRef::Shared(..) => None,
         };
-        let resource_policy = self.resource_policy(action, thing, key_policy.as_deref());
-        let decision = self.case(action, thing, &context, resource_policy, &[]);
-        let Thing::Key(key) = thing else {
+        let resource_policy = self.resource_policy(action, resource_ref, key_policy.as_deref());
+        let decision = self.case(action, resource_ref, &context, resource_policy, &[]);
+        let ResourceRef::Key(key) = resource_ref else {
             return Ok((decision, None));
         };
         if !could_be_granted(&decision) {
@@ -188,42 +188,42 @@ impl<'r> Requester<'r> {
         if grants.is_empty() {
             return Ok((decision, None));
         }
-        let decision = self.case(action, thing, &context, resource_policy, &grants);
+        let decision = self.case(action, resource_ref, &context, resource_policy, &grants);
         let decided = decision.matched.grant.and_then(|index| ids.get(index));
         Ok((decision, decided.copied()))
     }
 
-    /// Returns the statements that `select` finds for `action` on `thing`.
+    /// Returns the statements that `select` finds for `action` on `resource_ref`.
     pub fn statements(
         &self,
         action: &str,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         context: &RequestContext<'_, '_>,
         select: fn(&Case<'_>) -> Vec<Applicable>,
     ) -> Result<Vec<Applicable>, Failure> {
-        let key_policy = match thing {
-            Thing::Key(key) => Some(self.core.records.key_policy(key)?),
+        let key_policy = match resource_ref {
+            ResourceRef::Key(key) => Some(self.core.records.key_policy(key)?),
             _ => None,
         };
-        let resource_policy = self.resource_policy(action, thing, key_policy.as_deref());
-        Ok(self.evaluate(action, thing, context, resource_policy, &[], select))
+        let resource_policy = self.resource_policy(action, resource_ref, key_policy.as_deref());
+        Ok(self.evaluate(action, resource_ref, context, resource_policy, &[], select))
     }
 
     fn resource_policy<'p>(
         &self,
         action: &str,
-        thing: &Thing<'p>,
+        resource_ref: &ResourceRef<'p>,
         key_policy: Option<&'p CompiledPolicy>,
     ) -> ResourcePolicy<'p> {
-        match (*thing, key_policy) {
-            (Thing::Guarded(_, _, policy, _) | Thing::KeyUnder(_, policy), _) => {
+        match (*resource_ref, key_policy) {
+            (ResourceRef::Guarded(_, _, policy, _) | ResourceRef::KeyUnder(_, policy), _) => {
                 ResourcePolicy::Sole(policy)
             }
-            (Thing::InBucket(_, bucket), _) => match &bucket.policy {
+            (ResourceRef::InBucket(_, bucket), _) => match &bucket.policy {
                 Some(policy) if !self.may_always(action, bucket) => ResourcePolicy::Beside(policy),
                 _ => ResourcePolicy::None,
             },
-            (Thing::Shared(_, _, policy, _), _) => ResourcePolicy::Beside(policy),
+            (ResourceRef::Shared(_, _, policy, _), _) => ResourcePolicy::Beside(policy),
             (_, Some(policy)) => ResourcePolicy::Sole(policy),
             (_, None) => ResourcePolicy::None,
         }
@@ -236,29 +236,29 @@ impl<'r> Requester<'r> {
         key: &Key,
         grant: &'g GrantRecord,
     ) -> Result<Verdict, Failure> {
-        let thing = Thing::Key(key);
+        let resource_ref = ResourceRef::Key(key);
         let fill = |keys: &mut Keys<'g>| keys.constraints_of(&grant.terms);
-        let context = self.context(action, &thing, &fill);
+        let context = self.context(action, &resource_ref, &fill);
         let speaks = grants::retiring(self, grant);
         // A key policy cannot allow RetireGrant, so it is not evaluated.
         let nobody = ResourcePolicy::Sole(compiled_nobody()?);
-        let decision = self.case(action, &thing, &context, nobody, speaks.as_slice());
+        let decision = self.case(action, &resource_ref, &context, nobody, speaks.as_slice());
         Ok(verdict(&decision))
     }
 
-    /// Requires `action` on `thing` for `call`, and notes a denial there. Errors:
+    /// Requires `action` on `resource_ref` for `call`, and notes a denial there. Errors:
     /// AccessDeniedException, which names `place`.
     pub fn require<'i>(
         &self,
         call: &Call<'_>,
         action: &str,
-        (thing, place): (&Thing<'_>, Where<'_>),
+        (resource_ref, place): (&ResourceRef<'_>, Where<'_>),
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> Result<(), Failure> {
-        match self.decide(action, thing, fill)? {
+        match self.decide(action, resource_ref, fill)? {
             Verdict::Allowed => Ok(()),
             Verdict::Denied(denied) => {
-                call.note_denial(self.describe(action, thing, &denied.0, fill));
+                call.note_denial(self.describe(action, resource_ref, &denied.0, fill));
                 Err(self.refusal(action, place, &denied))
             }
         }
@@ -273,19 +273,21 @@ impl<'r> Requester<'r> {
 
     /// Returns whether evaluation can be skipped: the caller is the owner's root, without a
     /// guardrail or session policy, and the resource has no policy or the default key policy.
-    fn is_unrestricted_owner_root(&self, thing: &Thing<'_>) -> bool {
+    fn is_unrestricted_owner_root(&self, resource_ref: &ResourceRef<'_>) -> bool {
         let guardrail = self.policies.guardrail.as_deref();
         let is_free = matches!(self.caller.identity, Identity::Root)
             && guardrail.is_some_and(|guardrail| guardrail.0.is_none())
             && self.policies.own.session.is_none();
         is_free
-            && match thing {
-                Thing::Own(..) | Thing::OwnIn(_) => true,
-                Thing::Guarded(..) | Thing::KeyUnder(..) | Thing::Shared(..) => false,
-                Thing::InBucket(_, bucket) => {
+            && match resource_ref {
+                ResourceRef::Own(..) | ResourceRef::OwnIn(_) => true,
+                ResourceRef::Guarded(..) | ResourceRef::KeyUnder(..) | ResourceRef::Shared(..) => {
+                    false
+                }
+                ResourceRef::InBucket(_, bucket) => {
                     bucket.record.account == self.caller.account && bucket.policy.is_none()
                 }
-                Thing::Key(key) => {
+                ResourceRef::Key(key) => {
                     key.name.account == self.caller.account
                         && matches!(
                             key.record.policy,
@@ -305,8 +307,8 @@ impl<'r> Requester<'r> {
 
     /// S3 User Guide, "Blocking public access": with RestrictPublicBuckets, only services and the
     /// owner's account have access.
-    fn is_blocked_as_public(&self, thing: &Thing<'_>) -> bool {
-        let Thing::InBucket(_, bucket) = thing else {
+    fn is_blocked_as_public(&self, resource_ref: &ResourceRef<'_>) -> bool {
+        let ResourceRef::InBucket(_, bucket) = resource_ref else {
             return false;
         };
         let is_outside = match self.caller.identity {
@@ -317,31 +319,33 @@ impl<'r> Requester<'r> {
         is_outside && bucket.is_restricted()
     }
 
-    /// Returns the condition keys of a request for `action` on `thing`.
+    /// Returns the condition keys of a request for `action` on `resource_ref`.
     pub fn context<'c, 'i>(
         &'c self,
         action: &'c str,
-        thing: &Thing<'c>,
+        resource_ref: &ResourceRef<'c>,
         fill: &'c dyn Fn(&mut Keys<'i>),
     ) -> RequestContext<'c, 'i> {
-        let (key, resource_tags): (_, &[TagRecord]) = match *thing {
-            Thing::Key(key) | Thing::KeyUnder(key, _) => (Some(key), &[]),
-            Thing::Own(_, tags) | Thing::Guarded(_, _, _, tags) | Thing::Shared(_, _, _, tags) => {
-                (None, tags)
-            }
+        let (key, resource_tags): (_, &[TagRecord]) = match *resource_ref {
+            ResourceRef::Key(key) | ResourceRef::KeyUnder(key, _) => (Some(key), &[]),
+            ResourceRef::Own(_, tags)
+            | ResourceRef::Guarded(_, _, _, tags)
+            | ResourceRef::Shared(_, _, _, tags) => (None, tags),
             // S3 API, PutBucketAbac: bucket tags are condition keys only if ABAC is enabled.
-            Thing::InBucket(_, bucket) if bucket.record.tags_decide => (None, &bucket.record.tags),
-            Thing::OwnIn(_) | Thing::InBucket(..) => (None, &[]),
+            ResourceRef::InBucket(_, bucket) if bucket.record.tags_decide => {
+                (None, &bucket.record.tags)
+            }
+            ResourceRef::OwnIn(_) | ResourceRef::InBucket(..) => (None, &[]),
         };
-        let region = match *thing {
-            Thing::OwnIn(region) => region,
+        let region = match *resource_ref {
+            ResourceRef::OwnIn(region) => region,
             // A replica's policy is evaluated in the replica's Region.
-            Thing::KeyUnder(key, _) => &key.name.region,
-            Thing::Own(..)
-            | Thing::Guarded(..)
-            | Thing::Key(_)
-            | Thing::InBucket(..)
-            | Thing::Shared(..) => self.region,
+            ResourceRef::KeyUnder(key, _) => &key.name.region,
+            ResourceRef::Own(..)
+            | ResourceRef::Guarded(..)
+            | ResourceRef::Key(_)
+            | ResourceRef::InBucket(..)
+            | ResourceRef::Shared(..) => self.region,
         };
         RequestContext {
             core: self.core,
@@ -349,7 +353,7 @@ impl<'r> Requester<'r> {
             caller: &self.caller,
             region,
             source: self.source,
-            owner: self.owner(thing),
+            owner: self.owner(resource_ref),
             key,
             resource_tags,
             fill,
@@ -359,26 +363,26 @@ impl<'r> Requester<'r> {
         }
     }
 
-    fn owner(&self, thing: &Thing<'_>) -> AccountId {
-        match thing {
-            Thing::Own(..) | Thing::OwnIn(_) => self.caller.account,
-            Thing::Guarded(_, owner, _, _) | Thing::Shared(_, owner, _, _) => *owner,
-            Thing::Key(key) | Thing::KeyUnder(key, _) => key.name.account,
-            Thing::InBucket(_, bucket) => bucket.record.account,
+    fn owner(&self, resource_ref: &ResourceRef<'_>) -> AccountId {
+        match resource_ref {
+            ResourceRef::Own(..) | ResourceRef::OwnIn(_) => self.caller.account,
+            ResourceRef::Guarded(_, owner, _, _) | ResourceRef::Shared(_, owner, _, _) => *owner,
+            ResourceRef::Key(key) | ResourceRef::KeyUnder(key, _) => key.name.account,
+            ResourceRef::InBucket(_, bucket) => bucket.record.account,
         }
     }
 
     fn case(
         &self,
         action: &str,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         context: &RequestContext<'_, '_>,
         resource_policy: ResourcePolicy<'_>,
         grants: &[GrantMatch],
     ) -> Decision {
         self.evaluate(
             action,
-            thing,
+            resource_ref,
             context,
             resource_policy,
             grants,
@@ -390,7 +394,7 @@ impl<'r> Requester<'r> {
     pub fn evaluate<T>(
         &self,
         action: &str,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         context: &dyn policy::Context,
         resource_policy: ResourcePolicy<'_>,
         grants: &[GrantMatch],
@@ -403,8 +407,8 @@ impl<'r> Requester<'r> {
         evaluate(&Case {
             action,
             resource: policy::Resource {
-                arn: thing.arn(),
-                owner: self.owner(thing),
+                arn: resource_ref.arn(),
+                owner: self.owner(resource_ref),
             },
             caller: &self.caller.principal(),
             context,

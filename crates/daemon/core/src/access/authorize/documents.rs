@@ -2,7 +2,7 @@
 
 use strongroom_policy::{Grammar, Policy, PolicyType, default_key_policy, statement_places};
 
-use super::{Requester, Thing, roles};
+use super::{Requester, ResourceRef, roles};
 use crate::failure::{Failure, Unreadable};
 use crate::identity::{Document, Holder, Identity, PolicyName, documents_of, show};
 use crate::storage::key::{Key, KeyName};
@@ -21,7 +21,7 @@ pub struct PolicyDocument {
 impl PolicyDocument {
     /// Parses the document.
     pub fn parse(&self) -> Result<Policy, Unreadable> {
-        Policy::parse_kept(&self.text, self.grammar).map_err(|_| Unreadable)
+        Policy::parse_stored(&self.text, self.grammar).map_err(|_| Unreadable)
     }
 
     /// Returns the text of the statement at `index`.
@@ -32,16 +32,18 @@ impl PolicyDocument {
 }
 
 impl Requester<'_> {
-    /// Returns the policies of one type for a decision on `thing`, in the order of evaluation.
+    /// Returns the policies of one type for a decision on `resource_ref`, in the order of evaluation.
     pub fn documents(
         &self,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         policy_type: PolicyType,
     ) -> Result<Vec<PolicyDocument>, Failure> {
         let own = || documents_of(&self.core.records, &self.caller);
         let documents = match policy_type {
             PolicyType::Guardrail => return Ok(Vec::from_iter(self.guardrail_document()?)),
-            PolicyType::Resource => return Ok(Vec::from_iter(self.resource_document(thing)?)),
+            PolicyType::Resource => {
+                return Ok(Vec::from_iter(self.resource_document(resource_ref)?));
+            }
             PolicyType::Identity => own()?.identity,
             PolicyType::Boundary => Vec::from_iter(own()?.boundary),
             PolicyType::Session => own()?.session.unwrap_or_default(),
@@ -68,18 +70,23 @@ impl Requester<'_> {
         }))
     }
 
-    fn resource_document(&self, thing: &Thing<'_>) -> Result<Option<PolicyDocument>, Failure> {
+    fn resource_document(
+        &self,
+        resource_ref: &ResourceRef<'_>,
+    ) -> Result<Option<PolicyDocument>, Failure> {
         let records = &self.core.records;
-        let (name, stored, grammar) = match *thing {
-            Thing::Own(..) | Thing::OwnIn(_) | Thing::KeyUnder(..) => return Ok(None),
-            Thing::Key(key) => {
+        let (name, stored, grammar) = match *resource_ref {
+            ResourceRef::Own(..) | ResourceRef::OwnIn(_) | ResourceRef::KeyUnder(..) => {
+                return Ok(None);
+            }
+            ResourceRef::Key(key) => {
                 return Ok(Some(PolicyDocument {
                     name: format!("key policy of {}", key.arn),
                     text: key_policy_document(self.core, key)?,
                     grammar: Grammar::Key,
                 }));
             }
-            Thing::Guarded(arn, ..) => {
+            ResourceRef::Guarded(arn, ..) => {
                 let role = roles::named(arn).map(|(_, name)| records.role(&name));
                 let trust = role
                     .transpose()?
@@ -87,11 +94,11 @@ impl Requester<'_> {
                     .map(|it| it.record.trust.clone());
                 (format!("trust policy of {arn}"), trust, Grammar::Trust)
             }
-            Thing::InBucket(_, bucket) => {
+            ResourceRef::InBucket(_, bucket) => {
                 let name = format!("bucket policy of {}", bucket.arn());
                 (name, bucket.record.policy.clone(), Grammar::Key)
             }
-            Thing::Shared(arn, ..) => {
+            ResourceRef::Shared(arn, ..) => {
                 let secret = records.secret_with_arn(arn)?;
                 let policy = secret.and_then(|secret| secret.record.policy.clone());
                 (format!("resource policy of {arn}"), policy, Grammar::Key)
@@ -100,7 +107,7 @@ impl Requester<'_> {
         let Some(stored) = stored else {
             return Ok(None);
         };
-        let policy = Policy::parse_kept(&stored, grammar).map_err(|_| Unreadable)?;
+        let policy = Policy::parse_stored(&stored, grammar).map_err(|_| Unreadable)?;
         let text = show(records, &policy, self.region.partition())?.to_pretty();
         Ok(Some(PolicyDocument {
             name,
@@ -116,7 +123,7 @@ pub fn key_policy_document(core: &Core, key: &Key) -> Result<String, Failure> {
     match key.record.policy {
         PolicyKind::Default | PolicyKind::AwsManaged => Ok(document),
         PolicyKind::EquivalentToDefault | PolicyKind::Custom => {
-            let policy = Policy::parse_kept(&document, Grammar::Key).map_err(|_| Unreadable)?;
+            let policy = Policy::parse_stored(&document, Grammar::Key).map_err(|_| Unreadable)?;
             Ok(show(&core.records, &policy, key.name.region.partition())?.to_pretty())
         }
     }

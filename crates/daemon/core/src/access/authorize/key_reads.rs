@@ -12,7 +12,7 @@ use strongroom_policy::{
 };
 
 use super::conditions::{KeyTraits, Keys};
-use super::decision::{Requester, Thing, Verdict};
+use super::decision::{Requester, ResourceRef, Verdict};
 use crate::access::grants;
 use crate::failure::{Failure, Unreadable};
 use crate::storage::key::{Key, KeyName};
@@ -86,7 +86,7 @@ impl KeyReads {
     pub fn of(requester: &Requester<'_>, key: &Key) -> Result<Self, Failure> {
         let mut reads = Self::default();
         for (is_allowed, action) in reads.0.iter_mut().zip(ACTIONS) {
-            let verdict = requester.decide(action, &Thing::Key(key), &|_| {})?;
+            let verdict = requester.decide(action, &ResourceRef::Key(key), &|_| {})?;
             *is_allowed = matches!(verdict, Verdict::Allowed);
         }
         Ok(reads)
@@ -114,7 +114,7 @@ impl KeyFacts {
     ) -> Result<(Self, usize), Failure> {
         let name = KeyName::of(record);
         let document = records.key_policy_text(record)?;
-        let policy = Policy::parse_kept(&document, Grammar::Key).map_err(|_| Unreadable)?;
+        let policy = Policy::parse_stored(&document, Grammar::Key).map_err(|_| Unreadable)?;
         let (policy, policy_bytes) = pool.excerpt(&policy, &ACTIONS);
         let grants = records.list_grants(&name, None, GRANTS_MAX)?;
         let grantees: Box<[GrantParty]> = grants
@@ -201,10 +201,10 @@ impl<'r> KeyReader<'r> {
     }
 
     fn without_grants(&mut self, arn: &str, facts: &KeyFacts, aliases: &[Arc<str>]) -> KeyReads {
-        let (requester, thing) = (self.requester, Thing::Own(arn, &facts.tags));
+        let (requester, resource_ref) = (self.requester, ResourceRef::Own(arn, &facts.tags));
         let no_input = |_: &mut Keys<'_>| {};
         // No condition key distinguishes the actions.
-        let request = requester.context(ACTIONS[0], &thing, &no_input);
+        let request = requester.context(ACTIONS[0], &resource_ref, &no_input);
         let context = KeyContext {
             request: &request,
             traits: facts.traits,
@@ -219,7 +219,7 @@ impl<'r> KeyReader<'r> {
         let reads = KeyReads(ACTIONS.map(|action| {
             let decision = requester.evaluate(
                 action,
-                &thing,
+                &resource_ref,
                 &context,
                 ResourcePolicy::Sole(&policy),
                 &[],

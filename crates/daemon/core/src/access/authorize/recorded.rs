@@ -6,7 +6,7 @@ use strongroom_policy::{Arn, At, Context, Denial, PolicyType, Values, unmet};
 use super::conditions::RequestContext;
 use super::documents::PolicyDocument;
 use super::told::condition;
-use super::{Denied, Requester, Thing};
+use super::{Denied, Requester, ResourceRef};
 use crate::failure::Failure;
 use crate::identity::{Caller, Identity, root_arn, user_arn};
 use crate::storage::records::decisions::{
@@ -23,21 +23,21 @@ const MFA_AGE: &str = "aws:multifactorauthage";
 /// Returns the record of a denial, or `None` if the caller's account may not learn its cause.
 pub(super) fn decision(
     requester: &Requester<'_>,
-    thing: &Thing<'_>,
+    resource_ref: &ResourceRef<'_>,
     denial: &Denial,
     context: &RequestContext<'_, '_>,
 ) -> Option<DecisionRecord> {
     let caller = &requester.caller;
     // No policy is evaluated for a role that does not exist.
-    let is_absent =
-        matches!(thing, Thing::Own(..)) && *denial == Denial::Missing(PolicyType::Resource);
+    let is_absent = matches!(resource_ref, ResourceRef::Own(..))
+        && *denial == Denial::Missing(PolicyType::Resource);
     if is_absent || context.owner != caller.account {
         return None;
     }
     let mut record = DecisionRecord {
         principal: caller.arn.clone(),
         action: context.action.to_owned(),
-        resource: thing.arn().unwrap_or("*").to_owned(),
+        resource: resource_ref.arn().unwrap_or("*").to_owned(),
         resource_type: None,
         is_explicit: matches!(denial, Denial::Explicit(_)),
         reason: denial.to_string(),
@@ -50,18 +50,20 @@ pub(super) fn decision(
     if let Denial::Missing(policy_type) = denial {
         record.missing = Some(policy_type.id().to_owned());
     }
-    // For another account's key or secret, `thing` is only its ARN and lacks what was evaluated.
+    // For another account's key or secret, `resource_ref` is only its ARN and lacks what was evaluated.
     if is_foreign(requester, &record.resource) && Denied(*denial).is_of_callers_side() {
         return Some(record);
     }
-    record.resource_type = Some(match thing {
-        Thing::Own(..) | Thing::OwnIn(_) | Thing::Shared(..) => ResourceType::Other,
-        Thing::Key(_) | Thing::KeyUnder(..) => ResourceType::Key,
-        Thing::Guarded(..) => ResourceType::Role,
-        Thing::InBucket(..) => ResourceType::Bucket,
+    record.resource_type = Some(match resource_ref {
+        ResourceRef::Own(..) | ResourceRef::OwnIn(_) | ResourceRef::Shared(..) => {
+            ResourceType::Other
+        }
+        ResourceRef::Key(_) | ResourceRef::KeyUnder(..) => ResourceType::Key,
+        ResourceRef::Guarded(..) => ResourceType::Role,
+        ResourceRef::InBucket(..) => ResourceType::Bucket,
     });
     record.request = request(requester, context);
-    if let Err(failure) = quote(requester, thing, denial, context, &mut record) {
+    if let Err(failure) = quote(requester, resource_ref, denial, context, &mut record) {
         tracing::warn!(%failure, "the statements of a denial cannot be recorded");
     }
     Some(record)
@@ -95,7 +97,7 @@ fn is_foreign(requester: &Requester<'_>, resource: &str) -> bool {
 /// Adds the Deny that matched, or else the policies that lack an Allow and the Allows that came close.
 fn quote(
     requester: &Requester<'_>,
-    thing: &Thing<'_>,
+    resource_ref: &ResourceRef<'_>,
     denial: &Denial,
     context: &RequestContext<'_, '_>,
     record: &mut DecisionRecord,
@@ -103,7 +105,7 @@ fn quote(
     let positions = match denial {
         Denial::Explicit(at) => vec![*at],
         Denial::Missing(_) | Denial::Undetermined => {
-            let found = requester.statements(context.action, thing, context, unmet)?;
+            let found = requester.statements(context.action, resource_ref, context, unmet)?;
             found.iter().take(STATEMENTS_MAX).map(|it| it.at).collect()
         }
     };
@@ -113,7 +115,7 @@ fn quote(
         if !is_missing && of_type().next().is_none() {
             continue;
         }
-        let documents = requester.documents(thing, policy_type)?;
+        let documents = requester.documents(resource_ref, policy_type)?;
         for at in of_type() {
             let document = documents.get(at.policy);
             let quoted = document.and_then(|document| statement(document, at, context));

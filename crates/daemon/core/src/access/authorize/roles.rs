@@ -12,7 +12,7 @@ use strongroom_base::id::AccountId;
 use strongroom_policy::{Arn, Denial, PolicyType};
 
 use super::decision::Denied;
-use super::{Asking, Keys, Requester, Thing, Verdict};
+use super::{Keys, Requester, ResourceRef, TargetCheck, Verdict};
 use crate::call::NotedDenial;
 use crate::failure::{Failure, refuse_with};
 use crate::identity::oidc::{Registration, Unverified, WebIdentity};
@@ -24,7 +24,7 @@ const TAG_SESSION: &str = "sts:TagSession";
 /// The additional action that a requested or inherited source identity needs.
 const SET_SOURCE_IDENTITY: &str = "sts:SetSourceIdentity";
 
-impl<'r> Asking<'r, '_> {
+impl<'r> TargetCheck<'r, '_> {
     /// Returns the role `arn`, if the caller may assume it with the request's parameters.
     pub(super) fn role(&self, arn: &str) -> Result<Arc<Role>, Failure> {
         let (account, name) = named(arn).ok_or_else(|| invalid_arn(arn))?;
@@ -44,7 +44,12 @@ impl<'r> Asking<'r, '_> {
         let is_meant = |role: &Arc<Role>| role_arn(caller.partition(), &role.record.entity) == arn;
         let Some(role) = found.filter(is_meant).filter(|_| !is_federated) else {
             let missing = Denial::Missing(PolicyType::Resource);
-            self.note_denial(self.action, &Thing::Own(arn, &[]), &missing, self.fill);
+            self.note_denial(
+                self.action,
+                &ResourceRef::Own(arn, &[]),
+                &missing,
+                self.fill,
+            );
             return Err(self.denied_role(self.action, &account, arn));
         };
         let fill = |keys: &mut Keys<'r>| {
@@ -81,12 +86,14 @@ impl<'r> Asking<'r, '_> {
         // Trust policies name a provider by its ARN or by its host; a Deny of either name counts.
         let callers = [&provider, who.host()]
             .map(|name| Caller::web_identity(account, name, Some(Arc::clone(who))));
-        let thing = guarded(&role, arn);
+        let resource_ref = guarded(&role, arn);
         for action in self.needed(&fill) {
             let mut denials = Vec::new();
             for caller in &callers {
                 let requester = self.requester_as(caller)?;
-                if let Verdict::Denied(Denied(denial)) = requester.decide(action, &thing, &fill)? {
+                if let Verdict::Denied(Denied(denial)) =
+                    requester.decide(action, &resource_ref, &fill)?
+                {
                     denials.push((requester, denial));
                 }
             }
@@ -99,7 +106,7 @@ impl<'r> Asking<'r, '_> {
             // The name that the trust policy uses is the one for which it has statements to quote.
             let described = denials.iter().rev();
             let described =
-                described.map(|(it, denial)| it.describe(action, &thing, denial, &fill));
+                described.map(|(it, denial)| it.describe(action, &resource_ref, denial, &fill));
             let quoted =
                 |noted: &NotedDenial| noted.decision.as_ref().map(|it| it.statements.len());
             if let Some(noted) = described.max_by_key(quoted) {
@@ -225,9 +232,9 @@ fn bring<'r>(who: &'r WebIdentity, keys: &mut Keys<'r>) {
     keys.maybe(SOURCE_IDENTITY, source.map(|source| source.as_str()));
 }
 
-fn guarded<'t>(role: &'t Role, arn: &'t str) -> Thing<'t> {
+fn guarded<'t>(role: &'t Role, arn: &'t str) -> ResourceRef<'t> {
     let record = &role.record;
-    Thing::Guarded(arn, record.entity.account, &role.trust, &record.tags)
+    ResourceRef::Guarded(arn, record.entity.account, &role.trust, &record.tags)
 }
 
 /// Parses a role ARN into its account and name. Returns `None` for any other text.

@@ -8,7 +8,7 @@ use strongroom_aws::text::{self, Where};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{Case, Denial, Outcome, ResourcePolicy};
 
-use super::{Asking, Denied, Keys, Requester, Resource, Thing, Verdict};
+use super::{Denied, Keys, Requester, Resource, ResourceRef, TargetCheck, Verdict};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::storage::records::TagRecord;
@@ -18,7 +18,7 @@ use crate::unsealed::Core;
 /// Stands for the suffix of a secret that does not exist. `*` and `??????` in a policy match it.
 pub const UNKNOWN_SUFFIX: &str = "??????";
 
-impl<'r> Asking<'r, '_> {
+impl<'r> TargetCheck<'r, '_> {
     /// Decides on the secret that `reference` names: by name, by ARN, or by ARN without its suffix.
     pub(super) fn secret(&self, reference: &str) -> Result<Resource, Failure> {
         let call = self.call;
@@ -31,9 +31,9 @@ impl<'r> Asking<'r, '_> {
                 false => Err(self.unseen()),
             };
         };
-        let thing = match (&secret.policy, is_own) {
+        let resource_ref = match (&secret.policy, is_own) {
             (None, false) => return Err(self.unseen()),
-            _ => thing(&secret),
+            _ => resource_ref(&secret),
         };
         if is_own {
             call.note_resource(secret.arn.clone());
@@ -51,11 +51,11 @@ impl<'r> Asking<'r, '_> {
             Verdict::Denied(denied) => denied,
         };
         if is_own {
-            self.note_denial(self.action, &thing, &denied.0, &fill);
+            self.note_denial(self.action, &resource_ref, &denied.0, &fill);
         } else if denied.is_of_callers_side() {
             self.note_denial(
                 self.action,
-                &Thing::Own(reference, &[]),
+                &ResourceRef::Own(reference, &[]),
                 &denied.0,
                 self.fill,
             );
@@ -103,7 +103,11 @@ impl<'r> Asking<'r, '_> {
             (self.fill)(keys);
             keys.one("secretsmanager:secretid", arn.to_owned());
         };
-        self.account(&Thing::Own(arn, tags), Where::Resource(reference), &fill)?;
+        self.account(
+            &ResourceRef::Own(arn, tags),
+            Where::Resource(reference),
+            &fill,
+        )?;
         Ok(Resource::Secret(None))
     }
 }
@@ -130,7 +134,12 @@ pub fn require_on_secret<'i>(
         Verdict::Allowed => Ok(()),
         Verdict::Denied(denied) => {
             if is_own {
-                call.note_denial(requester.describe(action, &thing(secret), &denied.0, &fill));
+                call.note_denial(requester.describe(
+                    action,
+                    &resource_ref(secret),
+                    &denied.0,
+                    &fill,
+                ));
             }
             Err(requester.refusal(action, Where::Resource(&secret.arn), &denied))
         }
@@ -140,9 +149,9 @@ pub fn require_on_secret<'i>(
 /// Requires a further permission that only identity policies can give, on `arn` or on `*`. Errors:
 /// AccessDeniedException.
 pub fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Failure> {
-    let (requester, thing) = (Requester::of_call(call)?, Thing::Own(arn, &[]));
-    let place = thing.arn().map_or(Where::Nowhere, Where::Resource);
-    requester.require(call, action, (&thing, place), &|_| {})
+    let (requester, resource_ref) = (Requester::of_call(call)?, ResourceRef::Own(arn, &[]));
+    let place = resource_ref.arn().map_or(Where::Nowhere, Where::Resource);
+    requester.require(call, action, (&resource_ref, place), &|_| {})
 }
 
 /// A replica in another Region has its primary's policy, so a Deny in it that names the primary's ARN
@@ -154,12 +163,12 @@ pub fn decide<'i>(
     fill: &dyn Fn(&mut Keys<'i>),
 ) -> Result<Verdict, Failure> {
     let record = &secret.record;
-    let verdict = requester.decide(action, &thing(secret), fill)?;
+    let verdict = requester.decide(action, &resource_ref(secret), fill)?;
     let (Some(policy), Verdict::Allowed) = (&secret.policy, &verdict) else {
         return Ok(verdict);
     };
     for arn in policy_origins(secret) {
-        let as_primary = Thing::Shared(arn, record.account, policy, &record.tags);
+        let as_primary = ResourceRef::Shared(arn, record.account, policy, &record.tags);
         let fill = |keys: &mut Keys<'i>| {
             // The first value of a key counts.
             keys.one("secretsmanager:secretid", arn.clone());
@@ -222,11 +231,11 @@ pub fn look_up(
 
 /// Returns a secret as a resource for authorization. One without a policy must belong to the
 /// caller's account.
-pub fn thing(secret: &Secret) -> Thing<'_> {
+pub fn resource_ref(secret: &Secret) -> ResourceRef<'_> {
     let record = &secret.record;
     match &secret.policy {
-        Some(policy) => Thing::Shared(&secret.arn, record.account, policy, &record.tags),
-        None => Thing::Own(&secret.arn, &record.tags),
+        Some(policy) => ResourceRef::Shared(&secret.arn, record.account, policy, &record.tags),
+        None => ResourceRef::Own(&secret.arn, &record.tags),
     }
 }
 

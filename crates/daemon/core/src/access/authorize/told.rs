@@ -6,8 +6,8 @@
 use strongroom_policy::{Context, Denial, PolicyType, Values, folded};
 
 use super::conditions::RequestContext;
-use super::decision::Thing;
-use super::{Asking, Keys, Requester, recorded};
+use super::decision::ResourceRef;
+use super::{Keys, Requester, TargetCheck, recorded};
 use crate::call::NotedDenial;
 use crate::identity::Identity;
 use crate::storage::key::Key;
@@ -98,26 +98,26 @@ const REPORTED_KEYS: &[&str] = &[
     "sts:TransitiveTagKeys",
 ];
 
-impl<'r> Asking<'r, '_> {
-    /// Notes why `action` on `thing` is denied.
+impl<'r> TargetCheck<'r, '_> {
+    /// Notes why `action` on `resource_ref` is denied.
     pub(super) fn note_denial(
         &self,
         action: &str,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         denial: &Denial,
         fill: &dyn Fn(&mut Keys<'r>),
     ) {
-        let noted = self.requester.describe(action, thing, denial, fill);
+        let noted = self.requester.describe(action, resource_ref, denial, fill);
         self.call.note_denial(noted);
     }
 }
 
 impl Requester<'_> {
-    /// Describes why `action` on `thing` is denied, for the encoded message and the audit record.
+    /// Describes why `action` on `resource_ref` is denied, for the encoded message and the audit record.
     pub fn describe<'i>(
         &self,
         action: &str,
-        thing: &Thing<'_>,
+        resource_ref: &ResourceRef<'_>,
         denial: &Denial,
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> NotedDenial {
@@ -126,8 +126,8 @@ impl Requester<'_> {
             Identity::User(user) => Some(user.record.entity.name.clone()),
             _ => None,
         };
-        let context = self.context(action, thing, fill);
-        let decision = recorded::decision(self, thing, denial, &context);
+        let context = self.context(action, resource_ref, fill);
+        let decision = recorded::decision(self, resource_ref, denial, &context);
         let is_explicit = matches!(denial, Denial::Explicit(_));
         let statement = decision.as_ref().and_then(|it| it.statements.first());
         let message = DenialRecord {
@@ -136,7 +136,7 @@ impl Requester<'_> {
             principal_name,
             principal_arn: caller.arn.clone(),
             action: action.to_owned(),
-            resource: thing.arn().unwrap_or("*").to_owned(),
+            resource: resource_ref.arn().unwrap_or("*").to_owned(),
             is_explicit,
             statement: statement
                 .filter(|_| is_explicit)
@@ -155,7 +155,7 @@ impl Requester<'_> {
         denial: &Denial,
     ) -> NotedDenial {
         let fill = |keys: &mut Keys<'g>| keys.constraints_of(&grant.terms);
-        let mut noted = self.describe(action, &Thing::Key(key), denial, &fill);
+        let mut noted = self.describe(action, &ResourceRef::Key(key), denial, &fill);
         if let Some(decision) = &mut noted.decision {
             decision.request = None;
             (decision.statements).retain(|it| it.policy_type != PolicyType::Resource.id());

@@ -6,12 +6,12 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::text::Where;
 use strongroom_aws::transit::version_alias;
 
-use super::{Asking, Keys, Thing, Verdict};
+use super::{Keys, ResourceRef, TargetCheck, Verdict};
 use crate::access::key_versions;
 use crate::failure::{Failure, refuse_with};
 use crate::storage::key::{Key, USABLE};
 
-impl<'r> Asking<'r, '_> {
+impl<'r> TargetCheck<'r, '_> {
     /// Returns an earlier version of the key `named`, which the caller may use through `alias`.
     ///
     /// The permission on the named key replaces one in the caller's own policies. A Deny, a guardrail
@@ -32,15 +32,15 @@ impl<'r> Asking<'r, '_> {
             )
         })?;
         self.call.note_key(&key);
-        let thing = Thing::Key(&key);
+        let resource_ref = ResourceRef::Key(&key);
         let fill = |keys: &mut Keys<'r>| {
             // The first value of a key counts.
             keys.one("kms:requestalias", version_alias(alias, version));
             (self.fill)(keys);
         };
-        match self.requester.decide(self.action, &thing, &fill)? {
+        match self.requester.decide(self.action, &resource_ref, &fill)? {
             Verdict::Denied(denial) if !denial.is_of_callers_side() => {
-                self.note_denial(self.action, &thing, &denial.0, &fill);
+                self.note_denial(self.action, &resource_ref, &denial.0, &fill);
                 Err(self
                     .requester
                     .refusal(self.action, Where::Resource(&key.arn), &denial))

@@ -57,7 +57,7 @@ pub(crate) fn matching(
             }
         };
         let records = &requester.core.records;
-        records.look_at_grants_to(&key.name, &grantee, look)?;
+        records.for_each_grant_to(&key.name, &grantee, look)?;
         matches.extend(best);
     }
     Ok(matches)

@@ -33,7 +33,7 @@ const DIGEST_KEY_KEPT: Duration = Duration::from_secs(30 * DAY.as_secs());
 
 /// Creates a checkpoint key unless a usable one exists, and writes all public checkpoint keys
 /// beside the log.
-pub async fn look_after_checkpoint_keys(
+pub async fn maintain_checkpoint_keys(
     state: &State,
     keys: &AuditKeys,
     log: &Path,
@@ -53,7 +53,7 @@ pub async fn look_after_checkpoint_keys(
 
 /// Creates a digest key unless a usable one stays valid for long enough, and deletes the private
 /// keys that expired long ago.
-pub async fn look_after_digest_keys(state: &State, keys: &AuditKeys) -> Result<(), Failure> {
+pub async fn maintain_digest_keys(state: &State, keys: &AuditKeys) -> Result<(), Failure> {
     let Some(_lead) = state.lead() else {
         return Ok(());
     };

@@ -75,7 +75,7 @@ fn only_principals_beyond_the_owners_account_are_outsiders() {
             .unwrap()
             .extend(members.as_object().unwrap().clone());
         let document = json!({"Version": "2012-10-17", "Statement": [statement]}).to_string();
-        let policy = Policy::parse_kept(&document, Grammar::Key).unwrap();
+        let policy = Policy::parse_stored(&document, Grammar::Key).unwrap();
         let found = new_outsiders(None, OWNER.parse().unwrap(), None, &policy);
         assert_eq!(
             Vec::from_iter(found.iter().map(String::as_str)),
@@ -92,7 +92,7 @@ fn a_lifted_deny_frees_every_principal_of_its_account() {
             json!({"Effect": effect, "Principal": {"AWS": arn}, "Action": "kms:*", "Resource": "*"})
         }));
         let document = json!({"Version": "2012-10-17", "Statement": statements});
-        Policy::parse_kept(&document.to_string(), Grammar::Key).unwrap()
+        Policy::parse_stored(&document.to_string(), Grammar::Key).unwrap()
     };
     let role = "arn:aws:iam::444455556666:role/r";
     let session = "arn:aws:sts::444455556666:assumed-role/r/s";

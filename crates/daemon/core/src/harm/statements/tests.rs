@@ -11,7 +11,7 @@ fn policy(version: &str, condition: &Value) -> Policy {
         "Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*", "Condition": condition
     });
     let document = json!({"Version": version, "Statement": [statement]});
-    Policy::parse_kept(&document.to_string(), Grammar::Key).unwrap()
+    Policy::parse_stored(&document.to_string(), Grammar::Key).unwrap()
 }
 
 fn is_matched(policy: &Policy, other: &Policy) -> bool {

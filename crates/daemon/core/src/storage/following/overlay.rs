@@ -92,11 +92,11 @@ impl Engine for Overlay {
         Err(StoreError::Closed)
     }
 
-    fn fasten(&self, _: Arc<dyn Anchor>, _: Statement) -> Pending {
+    fn attach_anchor(&self, _: Arc<dyn Anchor>, _: Statement) -> Pending {
         Pending::ready(Err(StoreError::Closed))
     }
 
-    fn restate(&self) -> Pending {
+    fn renew_statement(&self) -> Pending {
         Pending::ready(Err(StoreError::Closed))
     }
 }

@@ -7,7 +7,7 @@ use strongroom_base::id::AccountId;
 use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::counts::Change;
-use super::{Changes, Listed, Repository, Touched, cached};
+use super::{Changes, Invalidation, Listed, Repository, cached};
 use crate::failure::Failure;
 use crate::storage::buckets::Bucket;
 use crate::storage::records::{BucketRecord, OwnedBucketRecord};
@@ -50,7 +50,7 @@ impl Changes {
     /// Writes a bucket.
     pub fn put_bucket(self, expect: Expect, record: &BucketRecord) -> Self {
         self.put(store_name(&record.name), expect, record)
-            .touching(Touched::Bucket(record.name.clone()))
+            .touching(Invalidation::Bucket(record.name.clone()))
     }
 
     /// Deletes a bucket.
@@ -60,7 +60,7 @@ impl Changes {
         self.recounted.push((counted, Change::Deleted));
         self.delete(owned_store_name(record), 1)
             .delete(store_name(&record.name), bucket.version)
-            .touching(Touched::Bucket(record.name.clone()))
+            .touching(Invalidation::Bucket(record.name.clone()))
     }
 }
 

@@ -9,7 +9,7 @@ use strongroom_aws::text;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
-use super::{Changes, Listed, Repository, Touched, cached, key_components, key_store_name};
+use super::{Changes, Invalidation, Listed, Repository, cached, key_components, key_store_name};
 use crate::failure::{Cause, Failure, refuse_with, skip_damage};
 use crate::storage::key::KeyName;
 use crate::storage::records::{
@@ -192,7 +192,7 @@ impl Repository {
     ///
     /// # Errors
     /// [`Failure::Long`] if there are too many to cache and this thread must not run long reads.
-    pub fn look_at_grants_to(
+    pub fn for_each_grant_to(
         &self,
         key: &KeyName,
         grantee: &GrantParty,
@@ -422,7 +422,7 @@ impl Changes {
 
     fn touching_grantee(self, grant: &GrantRecord) -> Self {
         let name = GranteeName::new(&grant.key_name(), &grant.terms.grantee);
-        self.touching(Touched::Grantee(name))
+        self.touching(Invalidation::Grantee(name))
     }
 
     pub fn put_grant_count(self, key: &KeyName, expect: Expect, count: GrantCountRecord) -> Self {

@@ -9,7 +9,7 @@ use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::counts::Change;
 use super::policy_uses::AwsPolicyUses;
-use super::{Changes, Listed, Repository, Touched, cached};
+use super::{Changes, Invalidation, Listed, Repository, cached};
 use crate::failure::{Cause, Failure, Unreadable};
 use crate::metrics::{CacheName, Metrics};
 use crate::storage::cache::Cache;
@@ -399,7 +399,10 @@ impl Changes {
         let old_name = old.record.entity().name();
         let changes = self
             .delete(old_name.in_table(table(R::KIND)), old.version)
-            .touching(Touched::Entity(TouchedEntity::Entity(R::KIND, old_name)));
+            .touching(Invalidation::Entity(TouchedEntity::Entity(
+                R::KIND,
+                old_name,
+            )));
         let expect = Expect::At(reference_version);
         changes
             .put_entity(Expect::Absent, record)
@@ -415,16 +418,16 @@ impl Changes {
     ) -> Self {
         let (name, id) = (record.entity().name(), record.entity().id.clone());
         self.delete(name.in_table(table(R::KIND)), version)
-            .touching(Touched::Entity(TouchedEntity::Entity(R::KIND, name)))
+            .touching(Invalidation::Entity(TouchedEntity::Entity(R::KIND, name)))
             .delete(id_store_name(&id), reference_version)
-            .touching(Touched::Entity(TouchedEntity::Id(id)))
+            .touching(Invalidation::Entity(TouchedEntity::Id(id)))
             .recounting(record, Change::Deleted)
     }
 
     /// Writes an account's record.
     pub fn put_account(self, expect: Expect, account: &AccountRecord) -> Self {
         self.put(super::account_store_name(&account.id), expect, account)
-            .touching(Touched::Entity(TouchedEntity::Account(account.id)))
+            .touching(Invalidation::Entity(TouchedEntity::Account(account.id)))
     }
 
     /// Returns the entities of one kind that these changes write. They have no version yet.
@@ -444,7 +447,7 @@ impl Changes {
     fn put_entity<R: EntityRecord>(self, expect: Expect, record: &R) -> Self {
         let name = record.entity().name();
         self.put(name.in_table(table(R::KIND)), expect, record)
-            .touching(Touched::Entity(TouchedEntity::Entity(R::KIND, name)))
+            .touching(Invalidation::Entity(TouchedEntity::Entity(R::KIND, name)))
     }
 
     fn put_reference(self, expect: Expect, kind: EntityKind, entity: &Entity) -> Self {
@@ -454,7 +457,7 @@ impl Changes {
             name: entity.name().name,
         };
         self.put(id_store_name(&entity.id), expect, &reference)
-            .touching(Touched::Entity(TouchedEntity::Id(entity.id.clone())))
+            .touching(Invalidation::Entity(TouchedEntity::Id(entity.id.clone())))
     }
 }
 

@@ -8,7 +8,7 @@ use strongroom_base::hex;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
-use super::{Changes, Repository, Touched, cached};
+use super::{Changes, Invalidation, Repository, cached};
 use crate::failure::Failure;
 use crate::storage::propagation::Propagation;
 use crate::storage::records::key_stores::{
@@ -161,12 +161,12 @@ impl Changes {
     pub fn put_key_store(self, expect: Expect, record: &KeyStoreRecord) -> Self {
         let name = KeyStoreName::of(record);
         self.put(name.store_name(), expect, record)
-            .touching(Touched::KeyStore(name))
+            .touching(Invalidation::KeyStore(name))
     }
 
     pub fn delete_key_store(self, store: &KeyStore) -> Self {
         self.delete(store.name.store_name(), store.version)
-            .touching(Touched::KeyStore(store.name.clone()))
+            .touching(Invalidation::KeyStore(store.name.clone()))
     }
 
     /// Adds a new key to its store, which must be unchanged.

@@ -8,7 +8,7 @@ use minicbor::{Decode, Encode};
 use strongroom_store::replica::Applied;
 use strongroom_store::{Change, Commit, Engine, Expect, Name, Outcome, StoreError, Table, Write};
 
-use super::{Changes, OutboxEntry, Repository, Touched};
+use super::{Changes, Invalidation, OutboxEntry, Repository};
 use crate::failure::{Cause, Failure};
 use crate::nodes::{LinkError, Message, NodeId, Nodes};
 use crate::storage::propagation::Propagation;
@@ -188,7 +188,7 @@ impl Repository {
             return self.forget_all();
         };
         for note in notes.iter().filter(|note| !note.is_empty()) {
-            match minicbor::decode::<Vec<Touched>>(note) {
+            match minicbor::decode::<Vec<Invalidation>>(note) {
                 Ok(touched) => touched.iter().for_each(|touched| self.forget(touched)),
                 // A newer version has a cache that this one does not know.
                 Err(_) => return self.forget_all(),
@@ -290,7 +290,7 @@ impl From<LinkError> for Failure {
 }
 
 /// Returns the note of a commit that replaces `touched`.
-pub(super) fn note(touched: &[Touched]) -> Vec<u8> {
+pub(super) fn note(touched: &[Invalidation]) -> Vec<u8> {
     match touched {
         [] => Vec::new(),
         // A note that cannot be read empties all caches.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::damage::FromRow;
-use super::{Changes, Listed, Repository, Touched, cached};
+use super::{Changes, Invalidation, Listed, Repository, cached};
 use crate::failure::{Failure, Unreadable};
 use crate::storage::records::Stored;
 use crate::storage::records::secrets::{SecretRecord, SecretValueRecord};
@@ -62,14 +62,14 @@ impl Changes {
     pub fn put_secret(self, expect: Expect, record: &SecretRecord) -> Self {
         let name = record.full_name();
         self.put(store_name(&name), expect, record)
-            .touching(Touched::Secret(name))
+            .touching(Invalidation::Secret(name))
     }
 
     /// Deletes the record of a secret, but not its values or its timer.
     pub fn delete_secret(self, secret: &Secret) -> Self {
         let name = secret.record.full_name();
         self.delete(store_name(&name), secret.version)
-            .touching(Touched::Secret(name))
+            .touching(Invalidation::Secret(name))
     }
 }
 

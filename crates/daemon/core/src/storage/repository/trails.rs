@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
-use super::{Changes, Listed, Repository, Touched, cached};
+use super::{Changes, Invalidation, Listed, Repository, cached};
 use crate::failure::Failure;
 use crate::storage::records::{Stored, TrailRecord};
 
@@ -110,13 +110,13 @@ impl Changes {
     /// Writes a trail.
     pub fn put_trail(self, expect: Expect, record: &TrailRecord) -> Self {
         self.put(TrailName::of(record).store_name(), expect, record)
-            .touching(Touched::Trails(record.account))
+            .touching(Invalidation::Trails(record.account))
     }
 
     /// Deletes a trail.
     pub fn delete_trail(self, trail: &TrailName, version: u64) -> Self {
         self.delete(trail.store_name(), version)
-            .touching(Touched::Trails(trail.account))
+            .touching(Invalidation::Trails(trail.account))
     }
 
     /// Makes the commit conflict if the trail has changed since it was read, so that its delivery

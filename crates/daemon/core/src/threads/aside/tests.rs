@@ -2,7 +2,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use super::{aside, is_needed};
-use crate::threads::unbroken::Unbroken;
+use crate::threads::unbroken::RunToCompletion;
 use crate::threads::workers::Threads;
 
 const LONG: Duration = Duration::from_secs(60);
@@ -16,7 +16,7 @@ fn long_work_leaves_the_thread_that_serves_others() {
     let threads = Threads::for_processors().unwrap();
     let (say, hear) = mpsc::channel();
     threads.workers().spawn(async move {
-        let work = Unbroken::new(async {
+        let work = RunToCompletion::new(async {
             let before = (thread(), is_needed());
             aside().await;
             let there = (thread(), is_needed());
@@ -39,7 +39,7 @@ fn other_work_stays_where_it_is() {
     threads.workers().spawn(async move {
         // What nobody carries elsewhere asks in vain, and what comes after it is not moved for that.
         aside().await;
-        let next = Unbroken::new(async {
+        let next = RunToCompletion::new(async {
             tokio::task::yield_now().await;
             thread()
         });

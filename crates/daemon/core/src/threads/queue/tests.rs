@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{BACKLOG_MAX, NARROW_TIME, Party, Queue, QueueTurn, Resource, Throttled, WAIT_MAX};
 use crate::threads::scope::{self, Wait};
-use crate::threads::unbroken::Unbroken;
+use crate::threads::unbroken::RunToCompletion;
 
 /// A resource with one slot and no reserve.
 const SERIAL: Resource = Resource::ReadParts;
@@ -173,7 +173,7 @@ async fn the_call_of_a_departed_client_is_dropped_unless_it_revokes_or_has_commi
         let queue = Queue::new(SERIAL);
         let running = take_all(&queue, party);
         let (sender, outcome) = oneshot::channel();
-        let mut request = Unbroken::new(async move {
+        let mut request = RunToCompletion::new(async move {
             let call = pin!(async {
                 if has_committed {
                     scope::note_commit();

@@ -52,7 +52,7 @@ pub(super) async fn flush_if_due(
         }
         return Ok(false);
     }
-    measurements.settle_all();
+    measurements.merge_counters();
     let sizes = measurements.noted.shard_sizes();
     let shards = measurements.schedule().turns.advance(sizes);
     let flushed = flush_shards(state, measurements, shards, Deadline::default()).await;
@@ -85,7 +85,7 @@ pub(crate) async fn flush_until(
     measurements: &Measurements,
     deadline: Deadline,
 ) -> Result<(), Failure> {
-    measurements.settle_all();
+    measurements.merge_counters();
     flush_shards(state, measurements, [true; SHARDS], deadline).await
 }
 

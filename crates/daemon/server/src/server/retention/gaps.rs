@@ -9,7 +9,7 @@ use std::time::Duration;
 use strongroom_audit::{Record, Value};
 use strongroom_backup::audit_archive::LogId;
 use strongroom_base::hex;
-use strongroom_core::audit::keys::look_after_checkpoint_keys;
+use strongroom_core::audit::keys::maintain_checkpoint_keys;
 use strongroom_core::audit::log::continuity::{self, Break};
 use strongroom_core::audit::log::{AuditLog, Durability};
 use strongroom_core::audit::server_events::{encoded, of_server};
@@ -193,13 +193,9 @@ impl Server {
         // The public keys may be gone with the folder.
         if has_left
             && let Some(core) = self.answering()
-            && let Err(failure) = look_after_checkpoint_keys(
-                &core,
-                &core.audit_keys,
-                self.audit.folder(),
-                &core.health,
-            )
-            .await
+            && let Err(failure) =
+                maintain_checkpoint_keys(&core, &core.audit_keys, self.audit.folder(), &core.health)
+                    .await
         {
             tracing::warn!(%failure, "cannot write the public keys of the audit log again");
         }

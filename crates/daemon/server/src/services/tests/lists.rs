@@ -48,12 +48,12 @@ impl Engine for Counted {
         self.memory.measure(key)
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        self.memory.fasten(anchor, statement)
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+        self.memory.attach_anchor(anchor, statement)
     }
 
-    fn restate(&self) -> Pending {
-        self.memory.restate()
+    fn renew_statement(&self) -> Pending {
+        self.memory.renew_statement()
     }
 }
 

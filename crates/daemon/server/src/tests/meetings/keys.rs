@@ -59,7 +59,7 @@ struct Due;
 
 impl Stage for Due {
     async fn set(bench: &Arc<Bench>) -> Scene {
-        timers::look_at_due_keys(&bench.core).await;
+        timers::run_due_key_timers(&bench.core).await;
         let scene = scene(bench).await;
         let input = json!({"KeyId": scene.get("KEY"), "PendingWindowInDays": 7});
         bench.call("ScheduleKeyDeletion", &input).await.unwrap();

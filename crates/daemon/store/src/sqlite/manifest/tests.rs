@@ -4,7 +4,7 @@ use strongroom_base::Secret;
 use strongroom_base::hex::decode_lower;
 
 use super::{FILE, Manifest, write};
-use crate::anchor::{Identity, Root, Rooted};
+use crate::anchor::{Identity, KeyedRoot, Root};
 use crate::sqlite::keys::{KeyHash, KeySet};
 use crate::sqlite::open::Totals;
 
@@ -13,7 +13,7 @@ use crate::sqlite::open::Totals;
 fn a_manifest_without_rows_tells_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let key = Secret::new([1; 32]);
-    let (totals, rooted) = (Totals::default(), Rooted::at(&key, Root::default()));
+    let (totals, rooted) = (Totals::default(), KeyedRoot::at(&key, Root::default()));
     write(folder.path(), &totals, b"", &rooted, &KeySet::default()).unwrap();
     let found = Manifest::find(folder.path(), totals, b"").unwrap();
     assert!(found.take(&key).is_none());

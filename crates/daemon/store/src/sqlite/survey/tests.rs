@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use strongroom_base::Secret;
 
 use super::{Finding, Survey};
-use crate::anchor::{Root, Rooted};
+use crate::anchor::{KeyedRoot, Root};
 use crate::sqlite::open::open;
 use crate::sqlite::store_path;
 
@@ -17,7 +17,7 @@ fn a_store_that_closes_waits_for_no_survey() {
     let folder = tempfile::tempdir().unwrap();
     let connection = open(folder.path()).unwrap().connection;
     connection.execute(MANY_ROWS, []).unwrap();
-    let expected = Rooted::at(&Secret::new([1; 32]), Root::default());
+    let expected = KeyedRoot::at(&Secret::new([1; 32]), Root::default());
     for (ends, finding) in [(true, Finding::Unfinished), (false, Finding::Different)] {
         let ends = Arc::new(AtomicBool::new(ends));
         let survey = Survey::begin(&store_path(folder.path()), &expected, &ends).unwrap();

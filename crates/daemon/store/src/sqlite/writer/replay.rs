@@ -10,7 +10,7 @@ use crate::replay::Replay;
 use crate::sqlite::failure::{self, Failure};
 use crate::sqlite::keys::KeyHash;
 use crate::sqlite::open::{write_statement, write_totals};
-use crate::sqlite::{Anchorage, Stated};
+use crate::sqlite::{AnchorState, Stated};
 
 const MISMATCH: Failure = Failure::Answer(StoreError::Damaged);
 
@@ -40,7 +40,7 @@ impl Writer {
 }
 
 impl Transaction<'_> {
-    fn replay(&mut self, replay: Replay, anchorage: &Anchorage) -> Result<Stated, Failure> {
+    fn replay(&mut self, replay: Replay, anchorage: &AnchorState) -> Result<Stated, Failure> {
         let mut reader = BackupReader::open(replay.source)?;
         let inventory = reader.head().store.clone();
         reader.changes(|row| match row.is_deletion() {

@@ -89,11 +89,11 @@ impl Engine for Replicas {
         self.nodes[0].replica.measure(key)
     }
 
-    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        self.nodes[0].replica.fasten(anchor, statement)
+    fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+        self.nodes[0].replica.attach_anchor(anchor, statement)
     }
 
-    fn restate(&self) -> Pending {
-        self.nodes[0].replica.restate()
+    fn renew_statement(&self) -> Pending {
+        self.nodes[0].replica.renew_statement()
     }
 }

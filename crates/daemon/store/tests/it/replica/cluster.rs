@@ -115,7 +115,7 @@ pub(crate) async fn anchored(copy: impl Engine + 'static) -> Arc<dyn Engine> {
     let root = copy.measure(&Secret::new(ROOT_KEY)).unwrap().root;
     let anchor = Arc::new(Counting(AtomicU64::new(0)));
     let first = anchor.advance(0, &root).unwrap();
-    copy.fasten(anchor, first).await.unwrap();
+    copy.attach_anchor(anchor, first).await.unwrap();
     Arc::new(copy)
 }
 

@@ -6,7 +6,7 @@ use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command as api;
 use strongroom_key_protocol::command::Fit;
 
-use crate::engine::anchor::Genuine;
+use crate::engine::anchor::Verified;
 use crate::engine::{KeyEngine, Outcome};
 use crate::keys::seal::Seal;
 
@@ -54,7 +54,7 @@ impl KeyEngine {
         })
     }
 
-    fn compare(&self, genuine: &Genuine) -> Outcome<Fit> {
+    fn compare(&self, genuine: &Verified) -> Outcome<Fit> {
         let life = self.life();
         let seal = life.seal.as_ref().ok_or(Code::Sealed)?;
         Ok(self.anchor.compare(genuine, seal.version()))

@@ -10,8 +10,8 @@ use strongroom_key_protocol::command as api;
 use strongroom_key_protocol::status::{Phase, SealKind, Status};
 use strongroom_key_protocol::wire::List;
 
-use crate::engine::anchor::{self, Scribe};
-use crate::engine::{KeyEngine, Life, Outcome, Pending, WorkingMemory};
+use crate::engine::anchor::{self, StatementSigner};
+use crate::engine::{ControlState, KeyEngine, Outcome, Pending, WorkingMemory};
 use crate::keys::domain::Domain;
 use crate::keys::seal::{self, Contents, Seal};
 
@@ -80,7 +80,7 @@ impl KeyEngine {
             .collect::<Result<_, _>>()
             .map_err(|_| Code::Malformed)?;
         let first = anchor::first_of([0; 32], seal.version());
-        let statement = Scribe::new(&domain).state(first);
+        let statement = StatementSigner::new(&domain).state(first);
         let public_keys = vec![key.public()];
         life.slot_keys = vec![key];
         let pending = Pending {
@@ -190,7 +190,11 @@ impl KeyEngine {
     }
 
     /// Returns `None` if `bytes` are the seal in use.
-    fn open_successor(&self, life: &Life, bytes: &[u8]) -> Outcome<Option<(Seal, Contents)>> {
+    fn open_successor(
+        &self,
+        life: &ControlState,
+        bytes: &[u8],
+    ) -> Outcome<Option<(Seal, Contents)>> {
         let current = self.unsealed()?;
         let seal = Seal::parse(bytes)?;
         let in_use = life.seal.as_ref().ok_or(Code::Sealed)?;

@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use super::{DRAWN_BYTES, Drawn, SystemRandom};
+use super::{DRAWN_BYTES, RandomBuffer, SystemRandom};
 use crate::env::Random;
 
 #[test]
@@ -22,7 +22,7 @@ fn what_is_drawn_for_ids_is_given_out_once() {
 
 #[test]
 fn what_was_given_out_is_kept_nowhere() {
-    let mut drawn = Drawn::<DRAWN_BYTES>::nothing();
+    let mut drawn = RandomBuffer::<DRAWN_BYTES>::nothing();
     for length in [16, 7, DRAWN_BYTES - 16, DRAWN_BYTES, DRAWN_BYTES + 1, 1] {
         let mut given = vec![0; length];
         drawn.fill(&mut given);

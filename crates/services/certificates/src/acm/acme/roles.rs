@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::text::Where;
-use strongroom_core::access::authorize::{Keys, Requester, Thing, Verdict};
+use strongroom_core::access::authorize::{Keys, Requester, ResourceRef, Verdict};
 use strongroom_core::call::{Call, Source, Via};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Caller, Identity, Role, Session, role_arn};
@@ -58,13 +58,13 @@ pub(in crate::acm) fn is_trusted(
         Input::Json(Json::Null),
     );
     let arn = role_arn(endpoint.region.partition(), &role.record.entity);
-    let thing = Thing::Guarded(
+    let resource_ref = ResourceRef::Guarded(
         &arn,
         role.record.entity.account,
         &role.trust,
         &role.record.tags,
     );
-    let verdict = Requester::of_call(&call)?.decide("sts:AssumeRole", &thing, &|_| {})?;
+    let verdict = Requester::of_call(&call)?.decide("sts:AssumeRole", &resource_ref, &|_| {})?;
     Ok(matches!(verdict, Verdict::Allowed))
 }
 
@@ -101,18 +101,18 @@ pub(super) fn require_issuing<'n>(
         keys.one("acm:certificatetransparencylogging", "DISABLED");
     };
     let [usual, others @ ..] = KEY_TYPES;
-    let thing = Thing::Own(&arn, &[]);
+    let resource_ref = ResourceRef::Own(&arn, &[]);
     let first = |keys: &mut Keys<'n>| fill(key.unwrap_or(usual), keys);
     let outcome = requester.require(
         call,
         REQUEST_ACTION,
-        (&thing, Where::Resource(&arn)),
+        (&resource_ref, Where::Resource(&arn)),
         &first,
     );
     if key.is_none() && matches!(outcome, Err(Failure::Refused(_))) {
         for other in others {
             let next = |keys: &mut Keys<'n>| fill(other, keys);
-            if let Verdict::Allowed = requester.decide(REQUEST_ACTION, &thing, &next)? {
+            if let Verdict::Allowed = requester.decide(REQUEST_ACTION, &resource_ref, &next)? {
                 return Ok(());
             }
         }
@@ -129,7 +129,7 @@ pub(super) fn require_revoking(
     let requester = requester(request, call)?;
     let arn = certificate_arn(request, &serial.to_string());
     let fill = |keys: &mut Keys<'_>| keys.one(ORIGIN_KEY, "ACME");
-    let target = (&Thing::Own(&arn, &[]), Where::Resource(&arn));
+    let target = (&ResourceRef::Own(&arn, &[]), Where::Resource(&arn));
     requester.require(call, REVOKE_ACTION, target, &fill)
 }
 

@@ -16,7 +16,8 @@ use crate::workbench::Bench;
 fn mock_hsm() -> (Client, UnboundedReceiver<u8>) {
     let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
     let (client_end, hsm_end) = socketpair(family, kind, SocketFlags::CLOEXEC, None).unwrap();
-    let (client, serve) = Client::connect_patiently(client_end, Arc::new(Metrics::new(0))).unwrap();
+    let (client, serve) =
+        Client::connect_without_timeout(client_end, Arc::new(Metrics::new(0))).unwrap();
     tokio::spawn(serve);
     let (report, commands) = unbounded_channel();
     std::thread::spawn(move || {

@@ -6,7 +6,7 @@ use strongroom_aws::strongroom::{
     RevokeSessionsResponse, Switch,
 };
 use strongroom_aws::time::iso8601;
-use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::access::authorize::{Authorized, Operation, ResourceRef, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::ended_sessions::{self, End, SESSION_MAX, Source};
@@ -106,7 +106,7 @@ fn require_on_missing(
 ) -> Result<(), Failure> {
     let label = format!("{}/{name}", kind.as_str());
     let arn = iam_arn(PARTITION, &iam.call.caller.account, &label);
-    iam.require(action, &Thing::Own(&arn, &[]), &label)
+    iam.require(action, &ResourceRef::Own(&arn, &[]), &label)
 }
 
 /// Returns the user or role that had the unique ID `id`, and refuses one that still exists.

@@ -134,7 +134,7 @@ impl World {
         let mut destroyed = self.doomed.clone();
         destroyed.retain(|key| state_of(main, signer, key).is_some());
         let core = main.server.core().unwrap();
-        main.run(timers::look_at_due_keys(&core));
+        main.run(timers::run_due_key_timers(&core));
         destroyed.retain(|key| state_of(main, signer, key).is_none());
         for key in destroyed {
             assert!(

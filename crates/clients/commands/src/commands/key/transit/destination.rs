@@ -7,13 +7,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::transit::{DELETION_ALLOWED_TAG, DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG};
-use strongroom_http_client::NotDone;
+use strongroom_http_client::RequestError;
 
 use super::source::SourceKey;
+use crate::api_client::{ApiClient, Asked};
 use crate::commands::key::material::Material;
-use crate::customer::{Asked, Customer};
 use crate::json::{blob, items, member, text};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// The error for a repeated import that could be from another key with the same name.
 pub(super) const NO_COMMON_VERSION: &str = "the source offers none of the versions that are here, so it \
@@ -21,14 +21,14 @@ pub(super) const NO_COMMON_VERSION: &str = "the source offers none of the versio
 
 /// Returns the metadata of the key with `alias`, or fails if no import of `key` created it.
 pub(super) fn find(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
     alias: &str,
-) -> Result<Option<Value>, Failed> {
-    let output = match customer.try_call("DescribeKey", &json!({ "KeyId": alias })) {
+) -> Result<Option<Value>, BoxError> {
+    let output = match api_client.try_call("DescribeKey", &json!({ "KeyId": alias })) {
         Ok(output) => output,
-        Err(NotDone::Refused { code, .. }) if code == "NotFoundException" => return Ok(None),
-        Err(error) => return Err(customer.explained(&error, &Asked::about("DescribeKey", alias))),
+        Err(RequestError::Refused { code, .. }) if code == "NotFoundException" => return Ok(None),
+        Err(error) => return Err(api_client.explained(&error, &Asked::about("DescribeKey", alias))),
     };
     let found = member(&output, "KeyMetadata");
     let identity = ["Description", "Origin", "KeySpec"].map(|name| text(found, name));
@@ -45,12 +45,12 @@ pub(super) fn find(
 /// Creates a key without material, and returns its ID. `tags` are added to the source's settings.
 /// It takes the alias from the `former` key, which has no material of the source.
 pub(super) fn create(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
     alias: &str,
     former: Option<&str>,
     mut tags: Vec<Value>,
-) -> Result<String, Failed> {
+) -> Result<String, BoxError> {
     let flags = [
         (DERIVED_TAG, key.is_derived),
         (DELETION_ALLOWED_TAG, key.is_deletion_allowed),
@@ -68,11 +68,11 @@ pub(super) fn create(
         "Description": key.description,
         "Tags": tags,
     });
-    let output = customer.call(&Asked::of("CreateKey"), &input)?;
+    let output = api_client.call(&Asked::of("CreateKey"), &input)?;
     let id = text(member(&output, "KeyMetadata"), "KeyId");
     let input = json!({ "AliasName": alias, "TargetKeyId": id });
     let operation = former.map_or("CreateAlias", |_| "UpdateAlias");
-    call(customer, operation, id, &input).map_err(|error| {
+    call(api_client, operation, id, &input).map_err(|error| {
         format!("the empty key {id} was created, but may have no alias: {error}")
     })?;
     if let Some(former) = former {
@@ -86,24 +86,28 @@ pub(super) fn create(
 
 /// Returns whether the Vault port has added versions to a key that signs or computes HMACs. If the
 /// caller may not ask, the server still refuses an alias that would hide them.
-pub(super) fn is_rotated(customer: &mut Customer, found: &Value) -> Result<bool, Failed> {
+pub(super) fn is_rotated(api_client: &mut ApiClient, found: &Value) -> Result<bool, BoxError> {
     let (operation, id) = ("ListKeyRotations", text(found, "KeyId"));
     let input = json!({ "KeyId": id, "Limit": 1, "IncludeTransitVersions": true });
-    match customer.try_call(operation, &input) {
+    match api_client.try_call(operation, &input) {
         Ok(output) => Ok(!items(&output, "Rotations").is_empty()),
-        Err(NotDone::Refused { code, .. }) if code == "AccessDeniedException" => Ok(false),
-        Err(error) => Err(customer.explained(&error, &Asked::about(operation, id))),
+        Err(RequestError::Refused { code, .. }) if code == "AccessDeniedException" => Ok(false),
+        Err(error) => Err(api_client.explained(&error, &Asked::about(operation, id))),
     }
 }
 
 /// Returns the min_decryption_version of a key.
-pub(super) fn minimum(customer: &mut Customer, id: &str) -> Result<u32, Failed> {
-    number_in_tag(customer, id, MIN_DECRYPTION_VERSION_TAG)
+pub(super) fn minimum(api_client: &mut ApiClient, id: &str) -> Result<u32, BoxError> {
+    number_in_tag(api_client, id, MIN_DECRYPTION_VERSION_TAG)
 }
 
 /// Returns the number in a tag, which is 1 without the tag.
-pub(super) fn number_in_tag(customer: &mut Customer, id: &str, name: &str) -> Result<u32, Failed> {
-    let output = call(customer, "ListResourceTags", id, &json!({ "KeyId": id }))?;
+pub(super) fn number_in_tag(
+    api_client: &mut ApiClient,
+    id: &str,
+    name: &str,
+) -> Result<u32, BoxError> {
+    let output = call(api_client, "ListResourceTags", id, &json!({ "KeyId": id }))?;
     match items(&output, "Tags")
         .iter()
         .find(|tag| text(tag, "TagKey") == name)
@@ -116,10 +120,14 @@ pub(super) fn number_in_tag(customer: &mut Customer, id: &str, name: &str) -> Re
 }
 
 /// Raises the min_decryption_version of a key, and never lowers it.
-pub(super) fn raise_minimum(customer: &mut Customer, id: &str, version: u32) -> Result<(), Failed> {
-    if version > minimum(customer, id)? {
+pub(super) fn raise_minimum(
+    api_client: &mut ApiClient,
+    id: &str,
+    version: u32,
+) -> Result<(), BoxError> {
+    if version > minimum(api_client, id)? {
         let input = json!({ "KeyId": id, "Tags": [tag(MIN_DECRYPTION_VERSION_TAG, version)] });
-        call(customer, "TagResource", id, &input)?;
+        call(api_client, "TagResource", id, &input)?;
     }
     Ok(())
 }
@@ -129,12 +137,12 @@ pub(super) fn tag(name: &str, value: impl ToString) -> Value {
 }
 
 pub(super) fn call(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     operation: &str,
     id: &str,
     input: &Value,
-) -> Result<Value, Failed> {
-    customer.call(&Asked::about(operation, id), input)
+) -> Result<Value, BoxError> {
+    api_client.call(&Asked::about(operation, id), input)
 }
 
 /// A wrapping key, which serves all versions of one KMS key.
@@ -146,10 +154,10 @@ pub(super) struct Wrapping {
 impl Wrapping {
     /// Requests a wrapping key that fits `material`.
     pub(super) fn new(
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         id: &str,
         material: &Material,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, BoxError> {
         let input = json!({
             "KeyId": id,
             "WrappingAlgorithm": material.wrapping_algorithm(),
@@ -157,17 +165,17 @@ impl Wrapping {
         });
         Ok(Self {
             id: id.to_owned(),
-            parameters: call(customer, "GetParametersForImport", id, &input)?,
+            parameters: call(api_client, "GetParametersForImport", id, &input)?,
         })
     }
 
     /// Calls ImportKeyMaterial, with the further members `more`.
     pub(super) fn import(
         &self,
-        customer: &mut Customer,
+        api_client: &mut ApiClient,
         material: &Material,
         more: &[(&str, &str)],
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         let wrapped = material.wrap(&blob(&self.parameters, "PublicKey")?);
         let wrapped =
             STANDARD.encode(wrapped.ok_or("the server returned an unusable wrapping key")?);
@@ -178,6 +186,6 @@ impl Wrapping {
             ("ExpirationModel", "KEY_MATERIAL_DOES_NOT_EXPIRE"),
         ];
         let input: Value = members.iter().chain(more).copied().collect();
-        call(customer, "ImportKeyMaterial", &self.id, &input).map(drop)
+        call(api_client, "ImportKeyMaterial", &self.id, &input).map(drop)
     }
 }

@@ -8,7 +8,7 @@ use strongroom_aws::transit::{
 };
 use strongroom_base::Secret;
 
-use crate::Failed;
+use crate::BoxError;
 use crate::json::{member, text};
 use crate::table::printable;
 use crate::vault::Client;
@@ -46,7 +46,7 @@ pub(crate) struct SourceKey {
 pub(super) struct Exported(Value);
 
 impl Mount {
-    pub(crate) fn open(path: &str) -> Result<Self, Failed> {
+    pub(crate) fn open(path: &str) -> Result<Self, BoxError> {
         let mut client = Client::from_environment()?;
         let mount = client.get_json(&format!("sys/internal/ui/mounts/{path}"), "")?;
         if text(&mount, "type") != "transit" || text(&mount, "path") != format!("{path}/") {
@@ -58,12 +58,12 @@ impl Mount {
         })
     }
 
-    pub(crate) fn list(&mut self) -> Result<Vec<String>, Failed> {
+    pub(crate) fn list(&mut self) -> Result<Vec<String>, BoxError> {
         self.client.list(&format!("{}/keys", self.path))
     }
 
     /// Fails for a key that cannot move.
-    pub(crate) fn describe(&mut self, name: &str) -> Result<SourceKey, Failed> {
+    pub(crate) fn describe(&mut self, name: &str) -> Result<SourceKey, BoxError> {
         let alias = alias(&self.path, name).ok_or("no alias can have this name")?;
         let key = self
             .client
@@ -111,7 +111,7 @@ impl Mount {
         })
     }
 
-    pub(super) fn make_exportable(&mut self, key: &SourceKey) -> Result<(), Failed> {
+    pub(super) fn make_exportable(&mut self, key: &SourceKey) -> Result<(), BoxError> {
         let path = format!("{}/keys/{}/config", self.path, key.name);
         self.client
             .post(&path, &json!({"exportable": true}))
@@ -119,7 +119,7 @@ impl Mount {
     }
 
     /// Exports the `encryption-key`, `signing-key` or `hmac-key` of all versions.
-    pub(super) fn export(&mut self, key: &SourceKey, part: &str) -> Result<Exported, Failed> {
+    pub(super) fn export(&mut self, key: &SourceKey, part: &str) -> Result<Exported, BoxError> {
         let path = format!("{}/export/{part}/{}", self.path, key.name);
         Ok(Exported(self.client.get_json(&path, "")?))
     }
@@ -131,7 +131,7 @@ impl Mount {
         version: u32,
         (operation, result): (&str, &str),
         mut body: Value,
-    ) -> Result<Vec<u8>, Failed> {
+    ) -> Result<Vec<u8>, BoxError> {
         if let Some(members) = body.as_object_mut() {
             members.insert("key_version".to_owned(), version.into());
         }
@@ -193,19 +193,19 @@ impl SourceKey {
 
 impl Exported {
     /// Returns a version as the source wrote it.
-    pub(super) fn text(&self, version: u32) -> Result<&str, Failed> {
+    pub(super) fn text(&self, version: u32) -> Result<&str, BoxError> {
         let key = member(member(&self.0, "keys"), &version.to_string()).as_str();
         key.ok_or_else(|| format!("the source did not export version {version}").into())
     }
 
     /// Returns a version that the source wrote in base64.
-    pub(super) fn bytes(&self, version: u32) -> Result<Secret<Vec<u8>>, Failed> {
+    pub(super) fn bytes(&self, version: u32) -> Result<Secret<Vec<u8>>, BoxError> {
         let bytes = STANDARD.decode(self.text(version)?);
         Ok(Secret::new(bytes.map_err(|_| unreadable(version))?))
     }
 }
 
 /// Returns the error for an exported version that has an unexpected form.
-pub(super) fn unreadable(version: u32) -> Failed {
+pub(super) fn unreadable(version: u32) -> BoxError {
     format!("the source exported version {version} in an unknown form").into()
 }

@@ -14,15 +14,15 @@ use super::destination::{
     raise_minimum, tag,
 };
 use super::source::{Exported, Mount, PROBE, SourceKey, unreadable};
+use crate::api_client::ApiClient;
 use crate::commands::key::material::Material;
-use crate::customer::Customer;
 use crate::json::text;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// Returns the number of versions that KMS lacks, or fails if another key has one of their aliases.
-pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<u32, Failed> {
-    if let Some(current) = find(customer, key, &key.alias)? {
-        let version = number_in_tag(customer, text(&current, "KeyId"), VERSION_TAG)?;
+pub(super) fn count_missing(api_client: &mut ApiClient, key: &SourceKey) -> Result<u32, BoxError> {
+    if let Some(current) = find(api_client, key, &key.alias)? {
+        let version = number_in_tag(api_client, text(&current, "KeyId"), VERSION_TAG)?;
         if version > key.latest {
             return Err("it has more versions here than in the source".into());
         }
@@ -33,9 +33,9 @@ pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<
     }
     let mut missing = 0;
     for version in key.oldest..=key.latest {
-        let found = find(customer, key, &version_alias(&key.alias, version))?;
+        let found = find(api_client, key, &version_alias(&key.alias, version))?;
         if let Some(found) = found.as_ref().filter(|_| version < key.latest)
-            && is_rotated(customer, found)?
+            && is_rotated(api_client, found)?
         {
             return Err("both sides have rotated it, so their later versions differ".into());
         }
@@ -45,29 +45,29 @@ pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<
 }
 
 /// Returns whether the key's alias names an earlier version than the source's latest.
-pub(super) fn moves_alias(customer: &mut Customer, key: &SourceKey) -> Result<bool, Failed> {
-    let Some(named) = find(customer, key, &key.alias)? else {
+pub(super) fn moves_alias(api_client: &mut ApiClient, key: &SourceKey) -> Result<bool, BoxError> {
+    let Some(named) = find(api_client, key, &key.alias)? else {
         return Ok(false);
     };
-    Ok(number_in_tag(customer, text(&named, "KeyId"), VERSION_TAG)? < key.latest)
+    Ok(number_in_tag(api_client, text(&named, "KeyId"), VERSION_TAG)? < key.latest)
 }
 
 /// Adds the missing versions, and has the server verify a signature or HMAC of each.
 pub(super) fn import(
     mount: &mut Mount,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let part = if key.kind.name == "hmac" {
         "hmac-key"
     } else {
         "signing-key"
     };
     let exported = mount.export(key, part)?;
-    refill_rotated(customer, key, &exported)?;
-    let named = find(customer, key, &key.alias)?;
+    refill_rotated(api_client, key, &exported)?;
+    let named = find(api_client, key, &key.alias)?;
     let named = named.as_ref().map(|named| text(named, "KeyId"));
-    let oldest_here = named.map(|named| minimum(customer, named)).transpose()?;
+    let oldest_here = named.map(|named| minimum(api_client, named)).transpose()?;
     // The server verifies nothing with a version that is retired here.
     let oldest_provable = key.oldest_provable.max(oldest_here.unwrap_or(1));
     let (mut latest, mut oldest_allowed) = (String::new(), key.oldest);
@@ -75,17 +75,17 @@ pub(super) fn import(
         let material = material(key, &exported, version)?;
         material.check(key.kind.spec)?;
         let alias = version_alias(&key.alias, version);
-        let found = find(customer, key, &alias)?;
+        let found = find(api_client, key, &alias)?;
         let former = found.as_ref().map(|found| text(found, "KeyId"));
         let filled = former.filter(|_| found.as_ref().is_some_and(has_material));
         if let (Some(former), None) = (former, filled) {
             // It may have been the named key, whose setting has retired earlier versions.
-            oldest_allowed = oldest_allowed.max(minimum(customer, former)?.min(version));
+            oldest_allowed = oldest_allowed.max(minimum(api_client, former)?.min(version));
         }
         let id = match filled {
             Some(id) => id.to_owned(),
             None => create(
-                customer,
+                api_client,
                 key,
                 &alias,
                 former,
@@ -94,40 +94,40 @@ pub(super) fn import(
         };
         // Once a version has its alias, only an importer can put a key over it.
         if version == key.oldest {
-            confirm_named(mount, customer, key, &exported)?;
+            confirm_named(mount, api_client, key, &exported)?;
         }
         let is_provable = version >= oldest_provable;
         // A key that has material refuses any other.
         if filled.is_none() || !is_provable {
-            let wrapping = Wrapping::new(customer, &id, &material)?;
-            let imported = wrapping.import(customer, &material, &[]);
+            let wrapping = Wrapping::new(api_client, &id, &material)?;
+            let imported = wrapping.import(api_client, &material, &[]);
             imported.map_err(|error| match filled {
                 Some(_) => format!("{error}\n  {}", if_foreign(&alias)).into(),
                 None => error,
             })?;
         }
         if is_provable {
-            prove(mount, customer, key, version, &id)?;
+            prove(mount, api_client, key, version, &id)?;
         }
         latest = id;
     }
-    name_latest(customer, key, &latest, oldest_allowed)
+    name_latest(api_client, key, &latest, oldest_allowed)
 }
 
 /// Gives the latest version its material again, if its key has versions that exist nowhere else. Such a
 /// key has had material, and so refuses any other.
 fn refill_rotated(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
     exported: &Exported,
-) -> Result<(), Failed> {
-    if let Some(found) = find(customer, key, &version_alias(&key.alias, key.latest))?
+) -> Result<(), BoxError> {
+    if let Some(found) = find(api_client, key, &version_alias(&key.alias, key.latest))?
         && !has_material(&found)
-        && is_rotated(customer, &found)?
+        && is_rotated(api_client, &found)?
     {
         let material = material(key, exported, key.latest)?;
-        let wrapping = Wrapping::new(customer, text(&found, "KeyId"), &material)?;
-        wrapping.import(customer, &material, &[])?;
+        let wrapping = Wrapping::new(api_client, text(&found, "KeyId"), &material)?;
+        wrapping.import(api_client, &material, &[])?;
     }
     Ok(())
 }
@@ -139,11 +139,11 @@ fn has_material(found: &Value) -> bool {
 /// Fails if a key has the name and is not the source's. It would govern the imported versions.
 fn confirm_named(
     mount: &mut Mount,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
     exported: &Exported,
-) -> Result<(), Failed> {
-    let Some(named) = find(customer, key, &key.alias)? else {
+) -> Result<(), BoxError> {
+    let Some(named) = find(api_client, key, &key.alias)? else {
         return Ok(());
     };
     if !has_material(&named) {
@@ -155,13 +155,13 @@ fn confirm_named(
         .into());
     }
     let id = text(&named, "KeyId");
-    let version = number_in_tag(customer, id, VERSION_TAG)?;
-    if version >= minimum(customer, id)? {
-        return prove(mount, customer, key, version, id);
+    let version = number_in_tag(api_client, id, VERSION_TAG)?;
+    if version >= minimum(api_client, id)? {
+        return prove(mount, api_client, key, version, id);
     }
     // A retired version verifies nothing, but a key that has material refuses any other.
     let material = material(key, exported, version)?;
-    let imported = Wrapping::new(customer, id, &material)?.import(customer, &material, &[]);
+    let imported = Wrapping::new(api_client, id, &material)?.import(api_client, &material, &[]);
     imported.map_err(|error| unconfirmed(version, &error))
 }
 
@@ -170,15 +170,15 @@ fn if_foreign(alias: &str) -> String {
 }
 
 fn name_latest(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
     id: &str,
     oldest_allowed: u32,
-) -> Result<(), Failed> {
-    let former = find(customer, key, &key.alias)?;
+) -> Result<(), BoxError> {
+    let former = find(api_client, key, &key.alias)?;
     // The name adopts every earlier version, also those that the source does not export.
     for alias in (1..key.oldest).map(|version| version_alias(&key.alias, version)) {
-        if former.is_none() && find(customer, key, &alias)?.is_some() {
+        if former.is_none() && find(api_client, key, &alias)?.is_some() {
             return Err(format!(
                 "the source cannot confirm {alias}, so lower its min_decryption_version; {}",
                 if_foreign(&alias)
@@ -187,14 +187,16 @@ fn name_latest(
         }
     }
     let former = former.as_ref().map(|former| text(former, "KeyId"));
-    let known = former.map(|former| minimum(customer, former)).transpose()?;
-    raise_minimum(customer, id, oldest_allowed.max(known.unwrap_or(1)))?;
+    let known = former
+        .map(|former| minimum(api_client, former))
+        .transpose()?;
+    raise_minimum(api_client, id, oldest_allowed.max(known.unwrap_or(1)))?;
     let input = json!({ "AliasName": key.alias, "TargetKeyId": id });
     match former {
-        None => call(customer, "CreateAlias", id, &input).map(drop),
+        None => call(api_client, "CreateAlias", id, &input).map(drop),
         Some(former) if former == id => Ok(()),
         Some(_) => {
-            call(customer, "UpdateAlias", id, &input)?;
+            call(api_client, "UpdateAlias", id, &input)?;
             output::note(&format!(
                 "{} now names a new KMS key, which governs all versions; its clients are refused until \
                  you repeat `strongroom allow`, and a Deny, grant or key policy must be repeated too",
@@ -205,7 +207,7 @@ fn name_latest(
     }
 }
 
-fn material(key: &SourceKey, exported: &Exported, version: u32) -> Result<Material, Failed> {
+fn material(key: &SourceKey, exported: &Exported, version: u32) -> Result<Material, BoxError> {
     let bytes: Option<Secret<Vec<u8>>> = match key.kind.name {
         "hmac" => Some(exported.bytes(version)?),
         // Go's form is the seed, followed by the public key.
@@ -224,25 +226,25 @@ fn material(key: &SourceKey, exported: &Exported, version: u32) -> Result<Materi
 
 fn prove(
     mount: &mut Mount,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
     version: u32,
     id: &str,
-) -> Result<(), Failed> {
-    verify_probe(mount, customer, key, version, id).map_err(|error| unconfirmed(version, &error))
+) -> Result<(), BoxError> {
+    verify_probe(mount, api_client, key, version, id).map_err(|error| unconfirmed(version, &error))
 }
 
-fn unconfirmed(version: u32, error: &Failed) -> Failed {
+fn unconfirmed(version: u32, error: &BoxError) -> BoxError {
     format!("cannot confirm that version {version} is the source's: {error}").into()
 }
 
 fn verify_probe(
     mount: &mut Mount,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
     version: u32,
     id: &str,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let message = STANDARD.encode(PROBE);
     if key.kind.name == "hmac" {
         let mac = mount.probe(key, version, ("hmac", "hmac"), json!({ "input": message }))?;
@@ -252,7 +254,7 @@ fn verify_probe(
             "MacAlgorithm": "HMAC_SHA_256",
             "Mac": STANDARD.encode(mac),
         });
-        return call(customer, "VerifyMac", id, &input).map(drop);
+        return call(api_client, "VerifyMac", id, &input).map(drop);
     }
     let (hash, algorithm) = match key.kind.name {
         "ecdsa-p256" => ("sha2-256", "ECDSA_SHA_256"),
@@ -270,5 +272,5 @@ fn verify_probe(
         "SigningAlgorithm": algorithm,
         "Signature": STANDARD.encode(signature),
     });
-    call(customer, "Verify", id, &input).map(drop)
+    call(api_client, "Verify", id, &input).map(drop)
 }

@@ -10,15 +10,15 @@ use strongroom_crypto::transit::{self, Cipher};
 
 use super::destination::{NO_COMMON_VERSION, Wrapping, call, create, find, raise_minimum};
 use super::source::{Mount, PROBE, SourceKey, unreadable};
-use crate::Failed;
+use crate::BoxError;
+use crate::api_client::ApiClient;
 use crate::commands::key::material::Material;
-use crate::customer::Customer;
 use crate::json::{items, text};
 
 /// Returns the number of versions that KMS lacks, or fails if its versions differ.
-pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<u32, Failed> {
-    let present = match find(customer, key, &key.alias)? {
-        Some(found) => materials(customer, key, text(&found, "KeyId"))?,
+pub(super) fn count_missing(api_client: &mut ApiClient, key: &SourceKey) -> Result<u32, BoxError> {
+    let present = match find(api_client, key, &key.alias)? {
+        Some(found) => materials(api_client, key, text(&found, "KeyId"))?,
         None => Vec::new(),
     };
     let present = u32::try_from(present.iter().filter(|entry| !is_pending(entry)).count())?;
@@ -28,21 +28,21 @@ pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<
 /// Adds the missing versions. Before and after, the server confirms that its versions are the source's.
 pub(super) fn import(
     mount: &mut Mount,
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let versions = export(mount, key)?;
-    let found = find(customer, key, &key.alias)?;
+    let found = find(api_client, key, &key.alias)?;
     let id = match found.as_ref().map(|found| text(found, "KeyId")) {
         // `confirm` proves the versions from the oldest on.
-        Some(id) if u32::try_from(materials(customer, key, id)?.len())? >= key.oldest => {
+        Some(id) if u32::try_from(materials(api_client, key, id)?.len())? >= key.oldest => {
             id.to_owned()
         }
-        former => create(customer, key, &key.alias, former, Vec::new())?,
+        former => create(api_client, key, &key.alias, former, Vec::new())?,
     };
     let first = versions.first().ok_or("the key has no versions")?;
-    let wrapping = Wrapping::new(customer, &id, first)?;
-    let present = confirm(customer, key, &id, &wrapping, &versions)?;
+    let wrapping = Wrapping::new(api_client, &id, first)?;
+    let present = confirm(api_client, key, &id, &wrapping, &versions)?;
     for (version, (index, material)) in (1..).zip(versions.iter().enumerate()) {
         let entry = present.get(index);
         if entry.is_none() {
@@ -51,29 +51,34 @@ pub(super) fn import(
                 ("ImportType", "NEW_KEY_MATERIAL"),
                 ("KeyMaterialDescription", description.as_str()),
             ];
-            wrapping.import(customer, material, &more)?;
+            wrapping.import(api_client, material, &more)?;
         }
         if version > 1 && entry.is_none_or(is_pending) {
-            call(customer, "RotateKeyOnDemand", &id, &json!({ "KeyId": id }))?;
+            call(
+                api_client,
+                "RotateKeyOnDemand",
+                &id,
+                &json!({ "KeyId": id }),
+            )?;
         }
     }
-    let present = confirm(customer, key, &id, &wrapping, &versions)?;
+    let present = confirm(api_client, key, &id, &wrapping, &versions)?;
     let usable = present.iter().filter(|entry| !is_pending(entry)).count();
-    if usable < versions.len() || text(&customer.describe_key(&id)?, "KeyState") != "Enabled" {
+    if usable < versions.len() || text(&api_client.describe_key(&id)?, "KeyState") != "Enabled" {
         return Err(format!("the key {id} still lacks the material of a version").into());
     }
-    raise_minimum(customer, &id, key.oldest)
+    raise_minimum(api_client, &id, key.oldest)
 }
 
 /// Returns the materials of the KMS key, or fails unless those that the source exports are the same.
 fn confirm(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     key: &SourceKey,
     id: &str,
     wrapping: &Wrapping,
     versions: &[Material],
-) -> Result<Vec<Value>, Failed> {
-    let present = materials(customer, key, id)?;
+) -> Result<Vec<Value>, BoxError> {
+    let present = materials(api_client, key, id)?;
     for (version, (entry, material)) in (1_u32..).zip(present.iter().zip(versions)) {
         if version >= key.oldest {
             // The server refuses any other material than the one with this ID.
@@ -82,7 +87,7 @@ fn confirm(
                 ("KeyMaterialId", text(entry, "KeyMaterialId")),
             ];
             wrapping
-                .import(customer, material, &more)
+                .import(api_client, material, &more)
                 .map_err(|error| {
                     format!("cannot confirm that version {version} is the source's: {error}")
                 })?;
@@ -93,7 +98,7 @@ fn confirm(
 
 /// Returns every version from 1, proven with the code that the key process uses. Random bytes keep
 /// the number of a version that the source does not export.
-fn export(mount: &mut Mount, key: &SourceKey) -> Result<Vec<Material>, Failed> {
+fn export(mount: &mut Mount, key: &SourceKey) -> Result<Vec<Material>, BoxError> {
     let encryption_keys = mount.export(key, "encryption-key")?;
     let mac_keys = mount.export(key, "hmac-key")?;
     let mut versions = Vec::new();
@@ -132,7 +137,7 @@ fn prove(
     key: &SourceKey,
     version: u32,
     material: &transit::Material<'_>,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let context: &[u8] = if key.is_derived { PROBE } else { &[] };
     let body = json!({ "plaintext": STANDARD.encode(PROBE), "context": STANDARD.encode(context) });
     let ciphertext = mount.probe(key, version, ("encrypt", "ciphertext"), body)?;
@@ -159,9 +164,13 @@ fn prove(
 }
 
 /// Returns the materials of the KMS key, or fails if one stands in the place of a source's version.
-fn materials(customer: &mut Customer, key: &SourceKey, id: &str) -> Result<Vec<Value>, Failed> {
+fn materials(
+    api_client: &mut ApiClient,
+    key: &SourceKey,
+    id: &str,
+) -> Result<Vec<Value>, BoxError> {
     let input = json!({ "KeyId": id, "IncludeKeyMaterial": "ALL_KEY_MATERIAL", "Limit": 1000 });
-    let output = call(customer, "ListKeyRotations", id, &input)?;
+    let output = call(api_client, "ListKeyRotations", id, &input)?;
     let entries = items(&output, "Rotations");
     for (version, entry) in (1..=key.latest).zip(entries) {
         let found = text(entry, "KeyMaterialDescription");

@@ -6,7 +6,7 @@ use serde_json::Value;
 use strongroom_base::Env;
 
 use super::Arguments;
-use crate::Failed;
+use crate::BoxError;
 use crate::json::text;
 use crate::progress::Meter;
 use crate::secrets::Content;
@@ -99,8 +99,8 @@ impl<'a> Batch<'a> {
         &mut self,
         folder: &str,
         name: &str,
-        read: impl FnOnce(&mut Item) -> Result<(), Failed>,
-    ) -> Result<(), Failed> {
+        read: impl FnOnce(&mut Item) -> Result<(), BoxError>,
+    ) -> Result<(), BoxError> {
         let origin = format!("{folder}{name}");
         if self.arguments.exclude.contains(&origin) {
             self.excluded.insert(origin);
@@ -131,7 +131,7 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    pub(super) fn finish(self) -> Result<Vec<Item>, Failed> {
+    pub(super) fn finish(self) -> Result<Vec<Item>, BoxError> {
         if let Some(name) = self
             .arguments
             .exclude

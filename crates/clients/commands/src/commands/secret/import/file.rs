@@ -11,7 +11,7 @@ use super::batch::{Batch, Version};
 use crate::documents::Lines;
 use crate::secrets::fields::{self, Field};
 use crate::secrets::{Content, dotenv, references};
-use crate::{Failed, files, input, output};
+use crate::{BoxError, files, input, output};
 
 const FILE_BYTES_MAX: usize = 256 << 20;
 
@@ -33,7 +33,7 @@ pub(super) fn read(
     batch: &mut Batch<'_>,
     path: &Path,
     arguments: &Arguments,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let bytes = files::read_secret(path, "the file to import", FILE_BYTES_MAX)?;
     let path = if files::is_standard(path) {
         Path::new("standard input")

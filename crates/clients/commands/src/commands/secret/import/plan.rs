@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::batch::{
     CURRENT, Item, KEEP_VERSIONS_TAG, NEWEST, PREVIOUS, VERSIONS_MAX, Version, is_limit,
 };
-use crate::Failed;
+use crate::BoxError;
 use crate::json::{items, text};
 use crate::secrets::{
     Content, NAME_RULE, PENDING, PLACEHOLDER, Secrets, VALUE_BYTES_MAX, check_key, is_valid_name,
@@ -67,7 +67,7 @@ impl<'a> Plan<'a> {
         target: &mut Secrets,
         item: &'a Item,
         key: Option<&str>,
-    ) -> Result<Verdict<'a>, Failed> {
+    ) -> Result<Verdict<'a>, BoxError> {
         let plan_with = |action, missing, leftovers| {
             Ok(Ok(Self {
                 item,
@@ -187,7 +187,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Writes the missing versions, and fails unless the server then has what the source has.
-    pub(super) fn apply(&self, target: &mut Secrets, key: Option<&str>) -> Result<(), Failed> {
+    pub(super) fn apply(&self, target: &mut Secrets, key: Option<&str>) -> Result<(), BoxError> {
         if matches!(self.action, Action::Keep | Action::Skip) {
             return Ok(());
         }
@@ -242,7 +242,7 @@ impl<'a> Plan<'a> {
 
     /// Returns whether the history needs [`KEEP_VERSIONS_TAG`], counting the versions that only the
     /// copy has. The import's own writes would otherwise destroy some.
-    fn outgrows_default(&self, target: &mut Secrets) -> Result<bool, Failed> {
+    fn outgrows_default(&self, target: &mut Secrets) -> Result<bool, BoxError> {
         let item = self.item;
         let is_history = self.missing.iter().any(|version| version.id.is_some());
         Ok(needs_retention(item)
@@ -250,7 +250,7 @@ impl<'a> Plan<'a> {
                 && target.versions(&item.name)?.len() + self.missing.len() > VERSIONS_KEPT))
     }
 
-    fn move_labels(&self, target: &mut Secrets) -> Result<(), Failed> {
+    fn move_labels(&self, target: &mut Secrets) -> Result<(), BoxError> {
         let item = self.item;
         // Each label moves at most once, but AWSCURRENT also moves AWSPREVIOUS.
         for _ in labels(item) {
@@ -292,7 +292,7 @@ fn leftover_secret(target: &mut Secrets, item: &Item) -> Option<String> {
 
 /// Returns the last number that a version got here, which may have been destroyed since. A server that
 /// does not report it cannot destroy versions.
-fn last_number(target: &mut Secrets, item: &Item) -> Result<Option<u64>, Failed> {
+fn last_number(target: &mut Secrets, item: &Item) -> Result<Option<u64>, BoxError> {
     if !item.is_numbered {
         return Ok(None);
     }
@@ -308,7 +308,7 @@ fn compare_shared(
     item: &Item,
     shared: &[Version],
     stored: &[Value],
-) -> Result<Option<Vec<String>>, Failed> {
+) -> Result<Option<Vec<String>>, BoxError> {
     let mut readable = Vec::new();
     for (number, version) in (1_usize..).zip(shared) {
         if !is_among(version, stored) {
@@ -402,7 +402,7 @@ fn needs_retention(item: &Item) -> bool {
 
 /// Returns whether the secret goes on dropping its oldest versions when it is full. Only a Vault path
 /// that has begun to keep more than fit here takes that back.
-fn drops_oldest(target: &mut Secrets, item: &Item) -> Result<bool, Failed> {
+fn drops_oldest(target: &mut Secrets, item: &Item) -> Result<bool, BoxError> {
     if item.is_numbered && !item.drops_oldest {
         return Ok(false);
     }

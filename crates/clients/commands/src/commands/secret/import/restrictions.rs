@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use strongroom_http_client::{NotDone, Service};
+use strongroom_http_client::{RequestError, Service};
 
 use super::batch::Item;
-use crate::Failed;
-use crate::customer::{Customer, SECRETS_MANAGER};
+use crate::BoxError;
+use crate::api_client::{ApiClient, SECRETS_MANAGER};
 use crate::json::{items, member, text};
 use crate::secrets::{DEFAULT_VERSION_KEY, Secrets};
 
@@ -40,12 +40,12 @@ pub(super) fn version_key(version: &Value) -> Option<&str> {
 /// Reads the policies of `secret`, of its key and of `version_keys` in the source. Returns whether
 /// it has a resource policy.
 pub(super) fn read(
-    source: &mut Customer,
+    source: &mut ApiClient,
     keys: &mut Keys,
     secret: &Value,
     version_keys: &BTreeSet<String>,
     item: &mut Item,
-) -> Result<bool, Failed> {
+) -> Result<bool, BoxError> {
     let input = json!({ "SecretId": text(secret, "ARN") });
     let output = source.try_call("GetResourcePolicy", &input);
     let policy = output.map(|output| text(&output, "ResourcePolicy").to_owned());
@@ -72,7 +72,7 @@ pub(super) fn dropped(
     target: &mut Secrets,
     item: &Item,
     key: Option<&str>,
-) -> Result<Vec<String>, Failed> {
+) -> Result<Vec<String>, BoxError> {
     if item.versions.is_empty() {
         return Ok(Vec::new());
     }
@@ -105,7 +105,7 @@ fn own_key(secret: &Value) -> Option<&str> {
     key.filter(|key| !key.ends_with(DEFAULT_KEY))
 }
 
-fn read_key(source: &mut Customer, name: &str) -> Result<SourceKey, Failed> {
+fn read_key(source: &mut ApiClient, name: &str) -> Result<SourceKey, BoxError> {
     source.use_service(Service::KMS)?;
     let described = source.try_call("DescribeKey", &json!({ "KeyId": name }));
     let arn = match &described {
@@ -124,7 +124,7 @@ fn read_key(source: &mut Customer, name: &str) -> Result<SourceKey, Failed> {
 }
 
 /// Returns `None` for an AWS managed key, which admits every reader of the secret.
-fn key_policy(source: &mut Customer, described: &Value) -> Result<Option<String>, NotDone> {
+fn key_policy(source: &mut ApiClient, described: &Value) -> Result<Option<String>, RequestError> {
     let key = member(described, "KeyMetadata");
     if text(key, "KeyManager") == "AWS" {
         return Ok(None);
@@ -135,7 +135,7 @@ fn key_policy(source: &mut Customer, described: &Value) -> Result<Option<String>
 }
 
 /// Describes a policy that denies something, or may. An empty text stands for no policy.
-fn restriction(subject: &str, policy: &Result<String, NotDone>) -> Option<String> {
+fn restriction(subject: &str, policy: &Result<String, RequestError>) -> Option<String> {
     match policy {
         Ok(policy) if policy.is_empty() || only_allows(policy) => None,
         Ok(_) => Some(format!("{subject} has a Deny")),

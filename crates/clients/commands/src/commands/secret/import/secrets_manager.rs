@@ -6,16 +6,16 @@ use serde_json::{Value, json};
 
 use super::batch::{Batch, KEEP_VERSIONS_TAG, NEWEST, Version, is_limit};
 use super::restrictions::{self, Keys};
-use crate::Failed;
-use crate::customer::{Api, SECRETS_MANAGER};
+use crate::BoxError;
+use crate::api_client::{Api, SECRETS_MANAGER};
 use crate::json::{items, member, text};
 use crate::secrets::Secrets;
 
-pub(super) fn read(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), Failed> {
+pub(super) fn read(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), BoxError> {
     read_all(batch, profile, prefix).map_err(|error| format!("--from-profile: {error}").into())
 }
 
-fn read_all(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), Failed> {
+fn read_all(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), BoxError> {
     let mut source = Secrets(Api::open_other(profile, SECRETS_MANAGER)?);
     let keeps_versions = batch.keeps_versions();
     let mut keys = Keys::default();
@@ -74,7 +74,7 @@ fn history(
     source: &mut Secrets,
     name: &str,
     keys: &mut BTreeSet<String>,
-) -> Result<Vec<Version>, Failed> {
+) -> Result<Vec<Version>, BoxError> {
     let mut versions = Vec::new();
     for version in source.versions(name)? {
         let id = text(&version, "VersionId");

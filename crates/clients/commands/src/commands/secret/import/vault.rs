@@ -8,7 +8,7 @@ use crate::json::{member, text};
 use crate::secrets::{Content, fields};
 use crate::table::printable;
 use crate::vault::Client;
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 const DELETED: &str = "its current version is deleted; to import it, undelete it or roll it back";
 const SETTINGS_UNREAD: &str = "not imported: any settings, which the token cannot read";
@@ -24,7 +24,7 @@ struct Mount {
     has_versions: bool,
 }
 
-pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), Failed> {
+pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), BoxError> {
     let root = format!("{}/", path.trim_matches('/'));
     let mut mount = Mount::open(&root)?;
     let base = root
@@ -117,7 +117,7 @@ fn dropped_settings(settings: Option<&Value>) -> Option<String> {
 }
 
 impl Mount {
-    fn open(path: &str) -> Result<Self, Failed> {
+    fn open(path: &str) -> Result<Self, BoxError> {
         let mut client = Client::from_environment()?;
         let mount = client.get_json(&format!("sys/internal/ui/mounts/{path}"), "")?;
         if !["kv", "generic"].contains(&text(&mount, "type")) {
@@ -130,12 +130,12 @@ impl Mount {
         })
     }
 
-    fn list(&mut self, folder: &str) -> Result<Vec<String>, Failed> {
+    fn list(&mut self, folder: &str) -> Result<Vec<String>, BoxError> {
         let route = self.route("metadata", folder);
         self.client.list(&route)
     }
 
-    fn value(&mut self, path: &str, query: &str) -> Result<Option<Content>, Failed> {
+    fn value(&mut self, path: &str, query: &str) -> Result<Option<Content>, BoxError> {
         match self.client.get(&self.route("data", path), query)? {
             Some(data) if self.has_versions => {
                 let object =
@@ -153,7 +153,7 @@ impl Mount {
         path: &str,
         metadata: &Value,
         item: &mut Item,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), BoxError> {
         let current = member(metadata, "current_version").as_u64().unwrap_or(0);
         if current > VERSIONS_MAX as u64 {
             return Err(printable(&format!(

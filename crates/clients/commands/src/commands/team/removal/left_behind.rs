@@ -8,12 +8,12 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_base::input;
 
+use crate::api_client::ApiClient;
 use crate::commands::audit::row::text;
 use crate::commands::audit::source::{NO_CALL, Pages};
 use crate::commands::team::{say, texts, to_json};
-use crate::customer::Customer;
 use crate::table::{printable, table};
-use crate::{Failed, output};
+use crate::{BoxError, output};
 
 /// IAM records its events in this Region.
 pub(super) const IAM_REGION: &str = "us-east-1";
@@ -71,7 +71,10 @@ const GIFTS: [Gift; 21] = [
     Gift { operation: "PutBucketPolicy", what: "bucket policy", id: &[], owner: &["/requestParameters/bucketName"] },
 ];
 
-pub(super) fn list(customer: &mut Customer, user: &RemovePrincipalResponse) -> Result<(), Failed> {
+pub(super) fn list(
+    api_client: &mut ApiClient,
+    user: &RemovePrincipalResponse,
+) -> Result<(), BoxError> {
     let name = user.arn.as_str().rsplit('/').next().unwrap_or_default();
     let mut regions = Vec::from_iter(texts(&user.regions));
     regions.extend(Some(IAM_REGION).filter(|region| !texts(&user.regions).any(|it| it == *region)));
@@ -90,9 +93,9 @@ pub(super) fn list(customer: &mut Customer, user: &RemovePrincipalResponse) -> R
             limit: Some(EventPageSize(PAGE_SIZE)),
             ..SearchEventsRequest::default()
         };
-        customer.go_to_region(&input::region(region)?)?;
+        api_client.go_to_region(&input::region(region)?)?;
         let mut pages = Pages::new(to_json(&request)?);
-        while let Some(events) = pages.read(customer)? {
+        while let Some(events) = pages.read(api_client)? {
             for event in events {
                 let event: Value = serde_json::from_str(&event)?;
                 if let Some(gift) = describe(&event, name) {

@@ -11,19 +11,19 @@ use strongroom_aws::strongroom::{
 use strongroom_base::input;
 
 use super::left_behind::IAM_REGION;
-use crate::Failed;
+use crate::BoxError;
+use crate::api_client::ApiClient;
 use crate::commands::audit::row::text;
 use crate::commands::audit::source::Pages;
 use crate::commands::team::{texts, to_json};
-use crate::customer::Customer;
 use crate::table::printable;
 
 const PAGE_SIZE: i32 = 500;
 
 pub(super) fn require_known(
-    customer: &mut Customer,
+    api_client: &mut ApiClient,
     person: &RemovePrincipalResponse,
-) -> Result<(), Failed> {
+) -> Result<(), BoxError> {
     let (name, mut others) = (person.id.as_str(), BTreeSet::new());
     let request = SearchEventsRequest {
         outcome: Some(EventOutcome::Success),
@@ -33,9 +33,9 @@ pub(super) fn require_known(
         ..SearchEventsRequest::default()
     };
     for region in BTreeSet::from_iter(texts(&person.regions).chain([IAM_REGION])) {
-        customer.go_to_region(&input::region(region)?)?;
+        api_client.go_to_region(&input::region(region)?)?;
         let mut pages = Pages::new(to_json(&request)?);
-        while let Some(events) = pages.read(customer)? {
+        while let Some(events) = pages.read(api_client)? {
             for event in events {
                 let found = person_of(&serde_json::from_str(&event)?);
                 if session_name(&found).eq_ignore_ascii_case(&session_name(name)) {

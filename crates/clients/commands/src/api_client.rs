@@ -14,10 +14,12 @@ use http::Uri;
 use serde_json::{Value, json};
 use strongroom_base::id::Region;
 use strongroom_base::{Env, Instant, percent};
-use strongroom_http_client::{Credentials, Endpoint, KmsClient, NotDone, Service, Unreachable};
+use strongroom_http_client::{
+    Credentials, Endpoint, KmsClient, RequestError, Service, Unreachable,
+};
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use crate::{Failed, confirmation, output};
+use crate::{BoxError, confirmation, output};
 pub use advice::Asked;
 pub(crate) use own_names::Listing;
 pub(crate) use strongroom_credentials::element;
@@ -98,30 +100,30 @@ impl Api {
     }
 
     /// Gets ready to call; nothing is sent yet.
-    pub fn open(&self) -> Result<Customer, Failed> {
+    pub fn open(&self) -> Result<ApiClient, BoxError> {
         self.open_for("")
     }
 
     /// As [`Api::open`], in the Region of `resource` if that is an ARN.
-    pub fn open_for(&self, resource: &str) -> Result<Customer, Failed> {
+    pub fn open_for(&self, resource: &str) -> Result<ApiClient, BoxError> {
         let settings = Settings::find(&self.options, &PROCESS, region_of(resource))?;
         self.require_chosen_server(&settings)?;
-        Customer::new(settings, resource)
+        ApiClient::new(settings, resource)
     }
 
     /// As [`Api::open_for`], for Secrets Manager.
-    pub fn open_secrets(&self, secret: &str) -> Result<Customer, Failed> {
+    pub fn open_secrets(&self, secret: &str) -> Result<ApiClient, BoxError> {
         self.open_store(SECRETS_MANAGER, SECRETS_MANAGER_ID, secret)
     }
 
     /// Opens Parameter Store.
-    pub fn open_parameters(&self) -> Result<Customer, Failed> {
+    pub fn open_parameters(&self) -> Result<ApiClient, BoxError> {
         self.open_store(PARAMETER_STORE, PARAMETER_STORE_ID, "")
     }
 
     /// As [`Api::open_parameters`], with the credentials and session of `earlier` if its endpoint
     /// is the same.
-    pub fn open_parameters_after(&self, mut earlier: Customer) -> Result<Customer, Failed> {
+    pub fn open_parameters_after(&self, mut earlier: ApiClient) -> Result<ApiClient, BoxError> {
         let context = Context {
             service_id: PARAMETER_STORE_ID,
             ..PROCESS
@@ -139,7 +141,7 @@ impl Api {
         service: Service,
         service_id: &str,
         secret: &str,
-    ) -> Result<Customer, Failed> {
+    ) -> Result<ApiClient, BoxError> {
         let context = Context {
             service_id,
             ..PROCESS
@@ -147,11 +149,11 @@ impl Api {
         let mut settings = Settings::find(&self.options, &context, region_of(secret))?;
         self.require_chosen_server(&settings)?;
         settings.service = service;
-        Customer::new(settings, secret)
+        ApiClient::new(settings, secret)
     }
 
     /// A forgotten variable must not send secrets or plaintexts to AWS.
-    fn require_chosen_server(&self, settings: &Settings) -> Result<(), Failed> {
+    fn require_chosen_server(&self, settings: &Settings) -> Result<(), BoxError> {
         if settings.endpoint.is_none() && self.options.profile.is_none() {
             return Err("no endpoint is set; pass --endpoint-url or set \
                  AWS_ENDPOINT_URL, or pass --profile for AWS"
@@ -162,7 +164,7 @@ impl Api {
 
     /// Opens KMS or Secrets Manager with a second profile. Of the environment, which describes the
     /// first server, only the Region applies.
-    pub fn open_other(profile: &str, service: Service) -> Result<Customer, Failed> {
+    pub fn open_other(profile: &str, service: Service) -> Result<ApiClient, BoxError> {
         let api = Options {
             profile: Some(profile.to_owned()),
             ..Options::default()
@@ -176,7 +178,7 @@ impl Api {
             variable: &|name| variable(name).filter(|_| variables::REGION.contains(&name)),
             ..PROCESS
         };
-        Customer::new(
+        ApiClient::new(
             Settings {
                 service,
                 ..Settings::find(&api, &context, None)?
@@ -189,7 +191,7 @@ impl Api {
     pub fn credentials(
         profile: Option<String>,
         region: Option<String>,
-    ) -> Result<(Arc<Credentials>, Region), Failed> {
+    ) -> Result<(Arc<Credentials>, Region), BoxError> {
         let api = Options {
             profile,
             region,
@@ -207,7 +209,7 @@ impl Api {
     pub fn clients(
         &self,
         region: &Region,
-    ) -> Result<impl Fn() -> KmsClient + Send + Sync + use<>, Failed> {
+    ) -> Result<impl Fn() -> KmsClient + Send + Sync + use<>, BoxError> {
         let api = Options {
             region: self
                 .options
@@ -249,7 +251,7 @@ impl Api {
 }
 
 /// Somebody who calls the KMS API.
-pub struct Customer {
+pub struct ApiClient {
     settings: Settings,
     client: KmsClient,
     runtime: Runtime,
@@ -259,15 +261,15 @@ pub struct Customer {
     has_named_server: bool,
 }
 
-impl Customer {
-    fn new(settings: Settings, resource: &str) -> Result<Self, Failed> {
+impl ApiClient {
+    fn new(settings: Settings, resource: &str) -> Result<Self, BoxError> {
         if settings.endpoint.is_none() {
             output::note(&format!(
                 "strongroom: the {} names no endpoint, so it selects AWS",
                 settings.source
             ));
         }
-        let mut customer = Self {
+        let mut api_client = Self {
             client: connect(&settings, &settings.region)?,
             settings,
             // One worker goes on while this thread encrypts: it waits for signals.
@@ -279,27 +281,27 @@ impl Customer {
             patience: None,
             has_named_server: false,
         };
-        customer.go_to(resource)?;
-        confirmation::name_server(&customer.url()?);
-        Ok(customer)
+        api_client.go_to(resource)?;
+        confirmation::name_server(&api_client.url()?);
+        Ok(api_client)
     }
 
     /// Goes to the Region of `key` when that is an ARN and no other Region was asked for.
-    pub fn go_to(&mut self, key: &str) -> Result<(), Failed> {
+    pub fn go_to(&mut self, key: &str) -> Result<(), BoxError> {
         match region_of(key) {
             Some(_) => self.go_to_own_region(key),
             None => Ok(()),
         }
     }
 
-    /// As [`Customer::go_to`], but a name that is not an ARN returns to the default Region.
-    pub fn go_to_own_region(&mut self, key: &str) -> Result<(), Failed> {
+    /// As [`ApiClient::go_to`], but a name that is not an ARN returns to the default Region.
+    pub fn go_to_own_region(&mut self, key: &str) -> Result<(), BoxError> {
         let region = region_of(key).filter(|_| !self.settings.is_region_asked_for);
         self.go_to_region(&region.unwrap_or_else(|| self.settings.region.clone()))
     }
 
     /// Directs the following calls to `region`.
-    pub(crate) fn go_to_region(&mut self, region: &Region) -> Result<(), Failed> {
+    pub(crate) fn go_to_region(&mut self, region: &Region) -> Result<(), BoxError> {
         if region != self.client.region() {
             self.client = connect(&self.settings, region)?;
         }
@@ -307,28 +309,28 @@ impl Customer {
     }
 
     /// Directs the following calls to `service`, at the same endpoint and in the same Region.
-    pub fn switch_to(&mut self, service: Service) -> Result<(), Failed> {
+    pub fn switch_to(&mut self, service: Service) -> Result<(), BoxError> {
         if self.settings.endpoint.is_none() {
             return Err("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL".into());
         }
         self.use_service(service)
     }
 
-    /// As [`Customer::switch_to`], for a service that AWS has too.
-    pub fn use_service(&mut self, service: Service) -> Result<(), Failed> {
+    /// As [`ApiClient::switch_to`], for a service that AWS has too.
+    pub fn use_service(&mut self, service: Service) -> Result<(), BoxError> {
         self.settings.service = service;
         self.client = connect(&self.settings, self.client.region())?;
         Ok(())
     }
 
     /// Returns the URL of the following calls.
-    pub fn url(&self) -> Result<String, Failed> {
+    pub fn url(&self) -> Result<String, BoxError> {
         let url = self.settings.url(self.client.region())?;
         Ok(without_login(url.trim_end_matches('/')))
     }
 
     /// Returns the certificates that it trusts instead of the system's, in DER.
-    pub(crate) fn trusted_certificates(&self) -> Result<Vec<Vec<u8>>, Failed> {
+    pub(crate) fn trusted_certificates(&self) -> Result<Vec<Vec<u8>>, BoxError> {
         let all = self
             .settings
             .ca
@@ -350,7 +352,7 @@ impl Customer {
     }
 
     /// Returns the XML output of GetCallerIdentity.
-    pub fn caller_identity(&mut self) -> Result<String, Failed> {
+    pub fn caller_identity(&mut self) -> Result<String, BoxError> {
         self.use_service(STS)?;
         self.call_query(
             "GetCallerIdentity",
@@ -369,13 +371,13 @@ impl Customer {
     }
 
     /// Returns the KeyMetadata of `key`.
-    pub fn describe_key(&mut self, key: &str) -> Result<Value, Failed> {
+    pub fn describe_key(&mut self, key: &str) -> Result<Value, BoxError> {
         let output = self.call(&Asked::about("DescribeKey", key), &json!({ "KeyId": key }))?;
         Ok(crate::json::member(&output, "KeyMetadata").clone())
     }
 
     /// Replaces an alias with the ARN of its key, for the operations that take no alias.
-    pub fn resolve(&mut self, key: &str) -> Result<String, Failed> {
+    pub fn resolve(&mut self, key: &str) -> Result<String, BoxError> {
         match key.contains("alias/") {
             true => Ok(crate::json::text(&self.describe_key(key)?, "Arn").to_owned()),
             false => Ok(key.to_owned()),
@@ -383,13 +385,13 @@ impl Customer {
     }
 
     /// Calls an operation, and returns its output.
-    pub fn call(&mut self, asked: &Asked<'_>, input: &Value) -> Result<Value, Failed> {
+    pub fn call(&mut self, asked: &Asked<'_>, input: &Value) -> Result<Value, BoxError> {
         let output = self.try_call(asked.operation, input);
         output.map_err(|error| self.explained(&error, asked))
     }
 
     /// The same, for who can go on without it.
-    pub fn try_call(&mut self, operation: &str, input: &Value) -> Result<Value, NotDone> {
+    pub fn try_call(&mut self, operation: &str, input: &Value) -> Result<Value, RequestError> {
         let output = self.send(operation, input)?;
         // Operations without output answer with nothing.
         let output = match output.trim_ascii() {
@@ -398,12 +400,14 @@ impl Customer {
         };
         let member = RESULTS.iter().find(|(name, _)| *name == operation);
         let is_result = |output: &Value| member.is_none_or(|(_, name)| output.get(name).is_some());
-        output.filter(is_result).ok_or_else(|| NotDone::Refused {
-            code: "InvalidResponse".to_owned(),
-            message: format!(
-                "the endpoint did not return a JSON response to {operation}; check its URL"
-            ),
-        })
+        output
+            .filter(is_result)
+            .ok_or_else(|| RequestError::Refused {
+                code: "InvalidResponse".to_owned(),
+                message: format!(
+                    "the endpoint did not return a JSON response to {operation}; check its URL"
+                ),
+            })
     }
 
     /// Calls an action after a switch to [`IAM`], and returns its XML output.
@@ -411,7 +415,7 @@ impl Customer {
         &mut self,
         action: &str,
         parameters: &[(&str, &str)],
-    ) -> Result<String, Failed> {
+    ) -> Result<String, BoxError> {
         let mut form = format!("Action={action}&Version={IAM_VERSION}");
         for (name, value) in parameters {
             form.push_str(&format!("&{name}="));
@@ -420,7 +424,7 @@ impl Customer {
         self.call_query(action, &form)
     }
 
-    fn call_query(&mut self, action: &str, form: &str) -> Result<String, Failed> {
+    fn call_query(&mut self, action: &str, form: &str) -> Result<String, BoxError> {
         let output = self
             .runtime
             .block_on(self.client.call(action, form.as_bytes()))
@@ -430,23 +434,25 @@ impl Customer {
     }
 
     /// All that the pages of a list have under `member`.
-    pub fn list(&mut self, asked: &Asked<'_>, member: &str) -> Result<Vec<Value>, Failed> {
+    pub fn list(&mut self, asked: &Asked<'_>, member: &str) -> Result<Vec<Value>, BoxError> {
         self.list_pages(asked, member, json!({}), MARKERS)
     }
 
-    /// As [`Customer::list`], but a list that the caller may not see is empty.
+    /// As [`ApiClient::list`], but a list that the caller may not see is empty.
     pub fn list_if_allowed(
         &mut self,
         asked: &Asked<'_>,
         member: &str,
-    ) -> Result<Vec<Value>, Failed> {
+    ) -> Result<Vec<Value>, BoxError> {
         match self.try_list(asked.operation, member, json!({}), MARKERS, usize::MAX) {
-            Err(NotDone::Refused { code, .. }) if code == "AccessDeniedException" => Ok(Vec::new()),
+            Err(RequestError::Refused { code, .. }) if code == "AccessDeniedException" => {
+                Ok(Vec::new())
+            }
             listed => listed.map_err(|error| self.explained(&error, asked)),
         }
     }
 
-    /// As [`Customer::list`], with an input, and with the names that the token of the next page
+    /// As [`ApiClient::list`], with an input, and with the names that the token of the next page
     /// has in a response and in a request.
     pub fn list_pages(
         &mut self,
@@ -454,19 +460,19 @@ impl Customer {
         member: &str,
         input: Value,
         tokens: [&str; 2],
-    ) -> Result<Vec<Value>, Failed> {
+    ) -> Result<Vec<Value>, BoxError> {
         let listed = self.try_list(asked.operation, member, input, tokens, usize::MAX);
         listed.map_err(|error| self.explained(&error, asked))
     }
 
-    /// As [`Customer::list`] with an input, but stops at the page that reaches `count` items.
+    /// As [`ApiClient::list`] with an input, but stops at the page that reaches `count` items.
     pub fn list_first(
         &mut self,
         asked: &Asked<'_>,
         member: &str,
         input: Value,
         count: usize,
-    ) -> Result<Vec<Value>, Failed> {
+    ) -> Result<Vec<Value>, BoxError> {
         let listed = self.try_list(asked.operation, member, input, MARKERS, count);
         listed.map_err(|error| self.explained(&error, asked))
     }
@@ -478,7 +484,7 @@ impl Customer {
         mut input: Value,
         [returned, sent]: [&str; 2],
         count: usize,
-    ) -> Result<Vec<Value>, NotDone> {
+    ) -> Result<Vec<Value>, RequestError> {
         let mut found = Vec::new();
         for _ in 0..PAGES_MAX {
             let mut page = self.try_call(operation, &input)?;
@@ -495,7 +501,7 @@ impl Customer {
                 _ => return Ok(found),
             };
         }
-        Err(NotDone::Refused {
+        Err(RequestError::Refused {
             code: "InvalidResponse".to_owned(),
             message: format!("{operation} returned too many pages"),
         })
@@ -507,7 +513,7 @@ impl Customer {
         self
     }
 
-    fn send(&mut self, operation: &str, input: &Value) -> Result<Bytes, NotDone> {
+    fn send(&mut self, operation: &str, input: &Value) -> Result<Bytes, RequestError> {
         let clock = Env::system().clock;
         let output = loop {
             match self.send_once(operation, input) {
@@ -541,7 +547,7 @@ impl Customer {
     }
 
     /// Leaves out the members of `input` that are null.
-    fn send_once(&mut self, operation: &str, input: &Value) -> Result<Bytes, NotDone> {
+    fn send_once(&mut self, operation: &str, input: &Value) -> Result<Bytes, RequestError> {
         let mut input = input.clone();
         if let Some(members) = input.as_object_mut() {
             members.retain(|_, value| !value.is_null());
@@ -564,7 +570,7 @@ impl Customer {
                 None => call.await,
                 Some(limit) => {
                     let ended = tokio::time::timeout(limit, call).await;
-                    ended.unwrap_or(Err(NotDone::Unreachable(Unreachable::Timeout)))
+                    ended.unwrap_or(Err(RequestError::Unreachable(Unreachable::Timeout)))
                 }
             }
         });
@@ -572,17 +578,17 @@ impl Customer {
         output
     }
 
-    /// Adds advice to an error of [`Customer::try_call`].
-    pub fn explained(&self, error: &NotDone, asked: &Asked<'_>) -> Failed {
+    /// Adds advice to an error of [`ApiClient::try_call`].
+    pub fn explained(&self, error: &RequestError, asked: &Asked<'_>) -> BoxError {
         advice::explained(error, asked, &self.settings, &self.client).into()
     }
 }
 
 /// Returns whether a server that is stopped, sealed or starting causes `error`.
-fn is_outage(error: &NotDone) -> bool {
+fn is_outage(error: &RequestError) -> bool {
     match error {
-        NotDone::Unreachable(_) | NotDone::Credentials => true,
-        NotDone::Refused { code, message } => {
+        RequestError::Unreachable(_) | RequestError::Credentials => true,
+        RequestError::Refused { code, message } => {
             // The failure to assume a role has the exception at the beginning of its message.
             let exception = match code.contains(' ') {
                 true => message.split([':', ' ']).next().unwrap_or_default(),
@@ -593,7 +599,7 @@ fn is_outage(error: &NotDone) -> bool {
     }
 }
 
-fn connect(settings: &Settings, region: &Region) -> Result<KmsClient, Failed> {
+fn connect(settings: &Settings, region: &Region) -> Result<KmsClient, BoxError> {
     let endpoint = endpoint(settings, region)?;
     let (credentials, clock) = (settings.credentials.clone(), Env::system().clock);
     Ok(KmsClient::new(endpoint, region.clone(), credentials, clock).for_service(settings.service))
@@ -615,7 +621,7 @@ fn log_endpoint(uri: &Uri) {
     }
 }
 
-fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, Failed> {
+fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, BoxError> {
     endpoint_at(&settings.url(region)?, settings.ca.as_deref())
 }
 
@@ -628,7 +634,7 @@ pub fn region_of(key: &str) -> Option<Region> {
 }
 
 /// The error of an answer that is none to what was asked.
-pub fn unexpected() -> Failed {
+pub fn unexpected() -> BoxError {
     "unexpected response from the server; check that it runs the same version as this command"
         .into()
 }

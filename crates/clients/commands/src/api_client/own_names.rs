@@ -8,10 +8,10 @@ use strongroom_aws::strongroom::{
     AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, ListOwnNamesRequest,
     ListOwnNamesResponse,
 };
-use strongroom_http_client::{NotDone, Service};
+use strongroom_http_client::{RequestError, Service};
 
-use super::{Asked, Customer, unexpected};
-use crate::{Failed, output};
+use super::{ApiClient, Asked, unexpected};
+use crate::{BoxError, output};
 
 /// The result of a list.
 pub(crate) enum Listing {
@@ -63,7 +63,7 @@ impl Listing {
     }
 }
 
-impl Customer {
+impl ApiClient {
     /// As [`Self::list_pages`], with the caller's own names that begin with `start` after a denial.
     pub(crate) fn list_or_own(
         &mut self,
@@ -71,7 +71,7 @@ impl Customer {
         input: Value,
         tokens: [&str; 2],
         (kind, start): (AssetType, &str),
-    ) -> Result<Listing, Failed> {
+    ) -> Result<Listing, BoxError> {
         match self.try_list(operation, member, input, tokens, usize::MAX) {
             Ok(items) => Ok(Listing::All(items)),
             Err(error) => self.own_after(&error, operation, kind, start),
@@ -82,17 +82,17 @@ impl Customer {
     /// on names of this kind that begin with `start`.
     pub(crate) fn own_after(
         &mut self,
-        error: &NotDone,
+        error: &RequestError,
         operation: &str,
         kind: AssetType,
         start: &str,
-    ) -> Result<Listing, Failed> {
+    ) -> Result<Listing, BoxError> {
         let (failure, service) = (
             self.explained(error, &Asked::of(operation)),
             self.settings.service,
         );
         let is_denial =
-            matches!(error, NotDone::Refused { code, .. } if code.starts_with("AccessDenied"));
+            matches!(error, RequestError::Refused { code, .. } if code.starts_with("AccessDenied"));
         if !is_denial || self.switch_to(Service::STRONGROOM).is_err() {
             return Err(failure);
         }
@@ -101,7 +101,7 @@ impl Customer {
         listing?.ok_or(failure)
     }
 
-    fn own_names(&mut self, kind: AssetType, start: &str) -> Result<Option<Listing>, Failed> {
+    fn own_names(&mut self, kind: AssetType, start: &str) -> Result<Option<Listing>, BoxError> {
         // The audit log thus tells `access --unused` on which permissions this listing depends.
         let request = DescribeOwnAccessRequest {
             kind: Some(kind),
@@ -134,7 +134,7 @@ impl Customer {
         }))
     }
 
-    fn names_below(&mut self, kind: AssetType, prefix: &str) -> Result<Vec<OwnName>, Failed> {
+    fn names_below(&mut self, kind: AssetType, prefix: &str) -> Result<Vec<OwnName>, BoxError> {
         let (mut request, mut names) = (
             ListOwnNamesRequest {
                 kind,
@@ -160,7 +160,7 @@ impl Customer {
         &mut self,
         operation: &str,
         request: &impl Shape,
-    ) -> Result<Response, Failed> {
+    ) -> Result<Response, BoxError> {
         let output = self.call(
             &Asked::of(operation),
             &serde_json::from_slice(&shape::encode(request))?,

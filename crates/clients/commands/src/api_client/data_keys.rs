@@ -8,8 +8,8 @@ use strongroom_aws::shape::{self, Shape};
 use strongroom_base::Secret;
 use strongroom_envelope::{Context, DATA_KEY_BYTES, DataKey, EncryptedDataKey};
 
-use super::{Asked, Customer, region_of};
-use crate::Failed;
+use super::{ApiClient, Asked, region_of};
+use crate::BoxError;
 use crate::json::{blob, text};
 
 /// How messages name KMS as who has the key.
@@ -23,13 +23,13 @@ pub(crate) struct OpenedDataKey {
     pub(crate) key_arn: String,
 }
 
-impl Customer {
+impl ApiClient {
     /// Returns a new data key, and its ciphertext under each of `keys`.
     pub(crate) fn generate_data_keys(
         &mut self,
         keys: &[String],
         context: &Context,
-    ) -> Result<(DataKey, Vec<EncryptedDataKey>), Failed> {
+    ) -> Result<(DataKey, Vec<EncryptedDataKey>), BoxError> {
         let (first, others) = keys
             .split_first()
             .filter(|_| keys.len() <= TRIED_MAX)
@@ -66,7 +66,7 @@ impl Customer {
         &mut self,
         key: &str,
         context: &Context,
-    ) -> Result<(DataKey, EncryptedDataKey), Failed> {
+    ) -> Result<(DataKey, EncryptedDataKey), BoxError> {
         let input = json!({
             "KeyId": key,
             "NumberOfBytes": DATA_KEY_BYTES,
@@ -91,7 +91,7 @@ impl Customer {
         data_keys: &[EncryptedDataKey],
         keys: &[String],
         context: &Context,
-    ) -> Result<OpenedDataKey, Failed> {
+    ) -> Result<OpenedDataKey, BoxError> {
         let keys: Vec<String> = match self.settings.is_region_asked_for {
             true => keys.iter().flat_map(|key| self.with_replica(key)).collect(),
             false => keys.to_vec(),
@@ -137,7 +137,7 @@ impl Customer {
         encrypted: &EncryptedDataKey,
         key: &str,
         context: &Context,
-    ) -> Result<OpenedDataKey, Failed> {
+    ) -> Result<OpenedDataKey, BoxError> {
         self.go_to_own_region(key)?;
         let input = json!({
             "KeyId": key,
@@ -158,7 +158,7 @@ impl Customer {
         &mut self,
         asked: &Asked<'_>,
         input: &serde_json::Value,
-    ) -> Result<S, Failed> {
+    ) -> Result<S, BoxError> {
         let output = self.send(asked.operation, input);
         // The heap of this program wipes what it frees, so that no copy of the answer is left.
         let output = output.map_err(|error| self.explained(&error, asked))?;
@@ -166,11 +166,11 @@ impl Customer {
     }
 }
 
-fn data_key(plaintext: Option<PlaintextType>, operation: &str) -> Result<DataKey, Failed> {
+fn data_key(plaintext: Option<PlaintextType>, operation: &str) -> Result<DataKey, BoxError> {
     let key = plaintext.and_then(|plaintext| Secret::from_slice(plaintext.0.expose()));
     key.ok_or_else(|| no_output(operation))
 }
 
-fn no_output(operation: &str) -> Failed {
+fn no_output(operation: &str) -> BoxError {
     format!("the server's response to {operation} is not a valid KMS API response").into()
 }

@@ -8,7 +8,7 @@ use strongroom_credentials::remedies::{
 };
 use strongroom_credentials::settings::Settings;
 use strongroom_credentials::variables::without_login;
-use strongroom_http_client::{KmsClient, NotDone, TlsFault, Unreachable};
+use strongroom_http_client::{KmsClient, RequestError, TlsFault, Unreachable};
 
 use super::region_of;
 use crate::shell::quoted;
@@ -47,16 +47,16 @@ impl<'a> Asked<'a> {
 
 /// The error, and in a line of its own what to do next, where that is known.
 pub(super) fn explained(
-    error: &NotDone,
+    error: &RequestError,
     asked: &Asked<'_>,
     settings: &Settings,
     client: &KmsClient,
 ) -> String {
     let region = client.region();
     let (text, next) = match error {
-        NotDone::Unreachable(error) => unreachable(error, settings, region),
-        NotDone::Credentials => (error.to_string(), None),
-        NotDone::Refused { .. }
+        RequestError::Unreachable(error) => unreachable(error, settings, region),
+        RequestError::Credentials => (error.to_string(), None),
+        RequestError::Refused { .. }
             if settings.is_region_asked_for
                 && asked
                     .key
@@ -69,10 +69,12 @@ pub(super) fn explained(
             )
         }
         // AWS has no such command, and explains nothing.
-        NotDone::Refused { code, .. } if code.starts_with("AccessDenied") && !settings.is_aws() => {
+        RequestError::Refused { code, .. }
+            if code.starts_with("AccessDenied") && !settings.is_aws() =>
+        {
             (error.to_string(), client.request_id().map(explain_request))
         }
-        NotDone::Refused { code, message } => {
+        RequestError::Refused { code, message } => {
             let next = after_refusal(code, message, asked, settings, region);
             (error.to_string(), next)
         }
