@@ -1,5 +1,26 @@
 //! The configuration file of production, and of development the identity providers: TOML, unknown fields refused, secrets only as files.
 
+pub(crate) mod backup_schedule;
+pub(crate) mod cluster;
+pub(crate) mod delivery;
+pub(crate) mod disk_listener;
+pub(crate) mod documents;
+pub(crate) mod forward_proxy;
+pub(crate) mod identity_provider;
+pub(crate) mod key_sets;
+pub(crate) mod paths;
+pub(crate) mod pki_listeners;
+pub(crate) mod retention;
+pub(crate) mod rotation_functions;
+pub(crate) mod secret_source;
+pub(crate) mod serving_standby;
+pub(crate) mod sign_in;
+pub(crate) mod tamper;
+pub(crate) mod tokens;
+pub(crate) mod webhooks;
+pub(crate) mod xks_endpoints;
+pub(crate) mod xks_proxy;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,15 +39,12 @@ use strongroom_server::http::cors::Origin;
 use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::services::quotas;
 
-use crate::config_paths::{place_file, place_folder};
-use crate::delivery::Configured;
-use crate::identity_provider::IdentityProvider;
+use self::delivery::Configured;
+use self::identity_provider::IdentityProvider;
+use self::paths::{place_file, place_folder};
 use crate::input::fields;
 use crate::server::LogFormat;
-use crate::{
-    BoxError, backup_schedule, cluster, delivery, documents, forward_proxy, package,
-    rotation_functions, secret_source, tokens, webhooks, xks_endpoints, xks_proxy,
-};
+use crate::{BoxError, package};
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
 
@@ -50,7 +68,7 @@ pub(crate) struct Config {
     #[serde(default)]
     pub(crate) require_secret_memory: bool,
     /// The tamper sensors, and the response to their alarm.
-    pub(crate) tamper: Option<crate::tamper::Configured>,
+    pub(crate) tamper: Option<tamper::Configured>,
     /// Whether new CloudHSM clusters with the mode FIPS restrict their mechanisms.
     #[serde(default)]
     pub(crate) enforce_fips_mode: bool,
@@ -84,7 +102,7 @@ pub(crate) struct Config {
     #[serde(default)]
     pub(crate) health: Health,
     /// Whether the server answers calls while it is a standby.
-    pub(crate) standby: Option<crate::serving_standby::Configured>,
+    pub(crate) standby: Option<serving_standby::Configured>,
     /// How often accounts may call, and how much they may have; without it only IAM has quotas, AWS's own.
     pub(crate) quotas: Option<quotas::Written>,
     /// Where HSMs for applications are reached.
@@ -109,11 +127,11 @@ pub(crate) struct Config {
     /// The listener for clients of Vault's API.
     pub(crate) vault: Option<Vault>,
     /// The listener for certificate revocation lists.
-    pub(crate) crl: Option<crate::pki_listeners::Crl>,
+    pub(crate) crl: Option<pki_listeners::Crl>,
     /// The listener for ACME clients.
-    pub(crate) acme: Option<crate::pki_listeners::Acme>,
+    pub(crate) acme: Option<pki_listeners::Acme>,
     /// The listener that unlocks the disks of machines.
-    pub(crate) disks: Option<crate::disk_listener::Disks>,
+    pub(crate) disks: Option<disk_listener::Disks>,
     /// The listener of the web console.
     pub(crate) console: Option<Console>,
     /// The proxy through which AWS KMS uses keys in a CloudHSM cluster.

@@ -13,8 +13,8 @@ use strongroom_core::domain::SEAL_FILE;
 use strongroom_core::key_process::anchor::AnchorFile;
 use strongroom_store::{Folder, FolderDraft, FolderError, Kind, folder_of};
 
-use crate::backup_schedule::MOUNT_RECORD;
 use crate::config::Config;
+use crate::config::backup_schedule::MOUNT_RECORD;
 use crate::{BoxError, output, ownership};
 
 /// Marks a folder that `strongroom zeroize` has erased. It is empty until that is complete.

@@ -1,24 +1,15 @@
 //! The `strongroom` binary: one file per command in `commands/`. The key process is the same file,
 //! executed again as `strongroom hsm`.
 mod admin_env;
-mod backup_schedule;
 mod base_url;
 mod certificate_files;
-mod cluster;
 mod commands;
 mod config;
-mod config_paths;
 mod console;
 mod data_folder;
-mod delivery;
-mod disk_listener;
-mod documents;
 mod ephemeral;
 mod findings;
-mod forward_proxy;
-mod identity_provider;
 mod joining;
-mod key_sets;
 mod kmip_process;
 mod local_ca;
 mod log_filter;
@@ -27,26 +18,15 @@ mod operator;
 mod owner;
 mod ownership;
 mod pkcs11;
-mod pki_listeners;
 mod ports;
 mod proof;
-mod retention;
-mod rotation_functions;
 mod s3_process;
-mod secret_source;
 mod seed;
 mod server;
-mod serving_standby;
 mod share_texts;
-mod sign_in;
 mod supervision;
-mod tamper;
 mod terminal;
-mod tokens;
 mod unseal_secret;
-mod webhooks;
-mod xks_endpoints;
-mod xks_proxy;
 
 use std::process::ExitCode;
 

@@ -19,7 +19,7 @@ use strongroom_store::{Folder, FolderError, Kind};
 
 use crate::api_client::Selected;
 pub(crate) use crate::api_client::unexpected;
-use crate::secret_source::Sources;
+use crate::config::secret_source::Sources;
 use crate::{BoxError, config, output, ownership, package};
 use default::DEFAULT;
 

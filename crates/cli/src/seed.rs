@@ -13,8 +13,9 @@ use strongroom_base::{FileFault, Secret, input, pem};
 use strongroom_core::keys::chosen::Material;
 use strongroom_server::development::seeds::{KeyName, Seed};
 
-use crate::documents::Lines;
-use crate::{BoxError, documents};
+use crate::BoxError;
+use crate::config::documents;
+use crate::config::documents::Lines;
 
 const SEED_BYTES_MAX: u64 = 4 * 1024 * 1024;
 const DEFAULT_ACCOUNT: &str = "000000000000";

@@ -29,8 +29,9 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::xks_proxy::XksProxy;
-use crate::{BoxError, console, log_filter, pki_listeners, ports, supervision};
+use crate::config::pki_listeners;
+use crate::config::xks_proxy::XksProxy;
+use crate::{BoxError, console, log_filter, ports, supervision};
 
 /// How long a start waits for auto-unseal, and then for a node's lease.
 const START_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -57,7 +58,7 @@ pub(crate) struct Listen {
     /// For clients of certificate authorities.
     pub(crate) pki: pki_listeners::Listen,
     /// The listener that unlocks disks.
-    pub(crate) disks: crate::disk_listener::Listen,
+    pub(crate) disks: crate::config::disk_listener::Listen,
     /// For browsers.
     pub(crate) console: Option<console::Listen>,
     /// The settings for single sign-on.

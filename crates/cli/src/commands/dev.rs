@@ -29,22 +29,20 @@ use strongroom_store::{Folder, Kind};
 use tracing::Level;
 
 use crate::base_url::endpoint;
-use crate::delivery::Configured;
+use crate::config::delivery::Configured;
+use crate::config::forward_proxy::ProxyArguments;
+use crate::config::identity_provider::sign_in_of;
+use crate::config::key_sets::KeySets;
+use crate::config::retention::RetentionArguments;
+use crate::config::{rotation_functions, tokens, webhooks, xks_endpoints};
 use crate::ephemeral::EphemeralData;
-use crate::forward_proxy::ProxyArguments;
-use crate::identity_provider::sign_in_of;
-use crate::key_sets::KeySets;
 use crate::kmip_process::{self, KmipProcess};
 use crate::operator::quoted;
 use crate::output::Standard;
-use crate::retention::RetentionArguments;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
 use crate::settings_file::{Ca, SettingsFile};
-use crate::{
-    BoxError, config, console, data_folder, input, ownership, pkcs11, rotation_functions, seed,
-    server, tokens, webhooks, xks_endpoints,
-};
+use crate::{BoxError, config, console, data_folder, input, ownership, pkcs11, seed, server};
 
 pub(crate) const KEY_FILE: &str = DEV_KEY_FILE;
 const ENV_FILE: &str = "aws.env";
@@ -95,7 +93,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE", hide = true, conflicts_with = "delivery")]
     delivery_config: Option<PathBuf>,
     #[command(flatten)]
-    backup: crate::backup_schedule::BackupArguments,
+    backup: crate::config::backup_schedule::BackupArguments,
     /// Serve metrics, health and readiness at this address, without authentication
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     metrics: Option<SocketAddr>,
@@ -103,9 +101,9 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     vault: Option<SocketAddr>,
     #[command(flatten)]
-    pki: crate::pki_listeners::Listen,
+    pki: crate::config::pki_listeners::Listen,
     #[command(flatten)]
-    disks: crate::disk_listener::Listen,
+    disks: crate::config::disk_listener::Listen,
     #[command(flatten)]
     console: console::ConsoleArguments,
     /// Serve as an XKS proxy for AWS KMS, as set by the [xks_proxy] table of this TOML file

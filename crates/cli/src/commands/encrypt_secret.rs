@@ -9,8 +9,8 @@ use strongroom_base::{FileFault, Secret, hex};
 use strongroom_core::key_process::Program;
 use strongroom_key_protocol::command::UnsealOutcome;
 
-use crate::secret_source::Source;
-use crate::secret_source::kms::{self, CONTEXT_KEY, Kms};
+use crate::config::secret_source::Source;
+use crate::config::secret_source::kms::{self, CONTEXT_KEY, Kms};
 use crate::unseal_secret::{Kind, shares};
 use crate::{BoxError, api_client, config, output, package, server, terminal};
 

@@ -18,8 +18,8 @@ use strongroom_store::{Folder, Kind, Sqlite, SqliteOptions};
 use strongroom_store_etcd::Location;
 
 use super::recover;
-use crate::cluster::Destination;
 use crate::config::Config;
+use crate::config::cluster::Destination;
 use crate::owner::Owner;
 use crate::share_texts::{hide_shares, share_text, shares_text};
 use crate::{

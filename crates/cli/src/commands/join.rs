@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use strongroom_base::Env;
 use strongroom_core::nodes::files::Invitation;
 
+use crate::config::secret_source::Source;
 use crate::joining::invitations;
 use crate::owner::Owner;
-use crate::secret_source::Source;
 use crate::{BoxError, config, operator, output, ownership, package, server};
 
 #[derive(clap::Args)]

@@ -18,8 +18,8 @@ use tokio::net::UnixListener;
 use tracing::Level;
 
 use crate::api_client::Api;
+use crate::config::forward_proxy::ProxyArguments;
 use crate::envelope::{Pair, context, pair};
-use crate::forward_proxy::ProxyArguments;
 use crate::input::identifier;
 use crate::{BoxError, output, server, supervision};
 

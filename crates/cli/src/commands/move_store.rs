@@ -14,8 +14,8 @@ use strongroom_store::replica::transfer::{self, Closing, TransferError};
 use strongroom_store::{Engine, Sqlite, SqliteOptions};
 use strongroom_store_etcd::{Location, forget_members};
 
-use crate::cluster::{self, Destination};
 use crate::config::Config;
+use crate::config::cluster::{self, Destination};
 use crate::{BoxError, config, data_folder, operator, output, ownership, package, server};
 
 #[derive(clap::Args)]

@@ -24,13 +24,14 @@ use tracing::Level;
 
 use super::recover::{SECRET_VARIABLE, unattended};
 use crate::config::Config;
-use crate::secret_source::Sources;
-use crate::secret_source::errand::{ByErrand, Reload};
+use crate::config::secret_source::Sources;
+use crate::config::secret_source::errand::{ByErrand, Reload};
+use crate::config::webhooks;
 use crate::server::Addresses;
 use crate::supervision::reload_requests;
 use crate::{
     BoxError, config, data_folder, object_backup, operator, output, ownership, package, ports,
-    server, webhooks,
+    server,
 };
 use strongroom_core::state::hold;
 use strongroom_store::FolderDraft;

@@ -18,7 +18,7 @@ use strongroom_base::Env;
 use strongroom_base::id::AccountId;
 
 use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
-use crate::secret_source::UNSEAL_FILE;
+use crate::config::secret_source::UNSEAL_FILE;
 use crate::{BoxError, data_folder, output, server, terminal};
 use plan::{Layout, PACKAGE_FOLDER, Plan, WEBHOOK_FILE, WEBHOOK_TOKEN_FILE};
 use staging::{Access, Staging};

@@ -18,12 +18,12 @@ use strongroom_key_protocol::slot::{
 use strongroom_key_protocol::status::SealKind;
 
 use super::unseal::{boxed, exchange_key};
+use crate::config::secret_source::Source;
+use crate::config::secret_source::hardware::Stored;
+use crate::config::secret_source::slot_key::SlotKey;
 use crate::operator::Server;
 use crate::output::{self, Standard};
 use crate::proof::Prover;
-use crate::secret_source::Source;
-use crate::secret_source::hardware::Stored;
-use crate::secret_source::slot_key::SlotKey;
 use crate::{BoxError, server, terminal};
 
 #[derive(clap::Args)]

@@ -7,9 +7,10 @@ use strongroom_core::unsealed::{DeliveryError, Webhooks};
 use strongroom_service_notifications::test_notification;
 use tracing::Level;
 
+use crate::config::webhooks;
+use crate::config::webhooks::Webhook;
 use crate::owner::Owner;
-use crate::webhooks::Webhook;
-use crate::{BoxError, config, output, package, server, webhooks};
+use crate::{BoxError, config, output, package, server};
 
 /// The statuses with which a receiver rejects the form of a body.
 const WRONG_BODY: [u16; 3] = [400, 415, 422];

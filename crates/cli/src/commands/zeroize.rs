@@ -14,13 +14,13 @@ use strongroom_server::server::erasure::{self, SLOT_KEY_PREFIX, files_starting_w
 use strongroom_store::{Folder, FolderError, Kind};
 
 use crate::BoxError;
+use crate::config::secret_source::{Source, kms};
+use crate::config::tamper::usual_secret_files;
 use crate::config::{self, Config};
 use crate::confirmation::Confirmation;
 use crate::data_folder::{self, ZEROIZED_FILE};
 use crate::output::{self, Standard};
 use crate::owner::Owner;
-use crate::secret_source::{Source, kms};
-use crate::tamper::usual_secret_files;
 
 /// Also begins the names of SQLite's other files.
 const STORE_FILE: &str = "store.db";

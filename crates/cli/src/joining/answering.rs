@@ -15,8 +15,8 @@ use tokio::time::{sleep, timeout};
 use super::credential::Credential;
 use super::invitations;
 use super::protocol::{Reply, Request, STEP_TIMEOUT, receive, send};
-use crate::cluster::JoinTable;
-use crate::cluster::identity::check_name;
+use crate::config::cluster::JoinTable;
+use crate::config::cluster::identity::check_name;
 use crate::{BoxError, ports};
 
 /// The most connections at a time. One more closes the oldest, so that idle connections of

@@ -12,8 +12,8 @@ use super::credential::Credential;
 use super::protocol::{Reply, Request, STEP_TIMEOUT, receive, send};
 use super::{JoinPort, invitations};
 use crate::BoxError;
-use crate::cluster::JoinTable;
 use crate::config::Config;
+use crate::config::cluster::JoinTable;
 use crate::table::printable;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);

@@ -7,9 +7,10 @@ use strongroom_core::nodes::files::Invitation;
 use strongroom_store::replica::transfer;
 use strongroom_store::{FolderDraft, Kind, replace_file};
 
+use crate::BoxError;
 use crate::config::Config;
-use crate::secret_source::kms;
-use crate::{BoxError, cluster};
+use crate::config::cluster;
+use crate::config::secret_source::kms;
 
 /// Reads the leader's `document`, and adds the encrypted unseal secret from the data folder `data`.
 pub(crate) fn complete(document: &str, data: &Path) -> Result<Invitation, BoxError> {

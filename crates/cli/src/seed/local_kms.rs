@@ -21,8 +21,9 @@ use strongroom_core::keys::chosen::{self, ChosenKey, Material, Rotation};
 use strongroom_server::development::seeds::{KeyName, Seed, SeededKey};
 
 use super::{Source, alias_name, of_hex, of_pem, told};
+use crate::BoxError;
+use crate::config::documents;
 use crate::input::fields;
-use crate::{BoxError, documents};
 
 /// KMS API, EnableKeyRotation: the default period.
 const PERIOD_DAYS: u32 = 365;

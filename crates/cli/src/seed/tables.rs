@@ -19,8 +19,9 @@ use strongroom_server::development::seeds::{
 use toml::Spanned;
 
 use super::{DEFAULT_REGION, Source, alias_name, of_hex, of_pem, told};
+use crate::BoxError;
+use crate::config::documents;
 use crate::input::{self, fields};
-use crate::{BoxError, documents};
 
 /// IAM API, accessKeyIdType.
 const ACCESS_KEY_ID_LENGTHS: std::ops::RangeInclusive<usize> = 16..=128;

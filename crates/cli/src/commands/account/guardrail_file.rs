@@ -10,8 +10,9 @@ use strongroom_base::FileFault;
 use strongroom_core::access::guardrails::GUARDRAIL_BYTES_MAX;
 use strongroom_policy::{Effect, Grammar, Policy, statement_places};
 
+use crate::config::documents;
 use crate::confirmation::Confirmation;
-use crate::{BoxError, documents, output};
+use crate::{BoxError, output};
 
 /// IAM User Guide, "IAM JSON policy elements reference": what a policy has.
 const ELEMENTS: [&str; 3] = ["Version", "Id", "Statement"];

@@ -17,8 +17,9 @@ use strongroom_base::{FileFault, UnixMillis};
 use strongroom_service_cloudtrail::delivery::folder::METADATA_SUFFIX;
 
 use super::Verdict;
+use crate::BoxError;
+use crate::config::documents;
 use crate::findings::Findings;
-use crate::{BoxError, documents};
 
 /// The most files in the folder.
 const FILES_MAX: usize = 4_000_000;

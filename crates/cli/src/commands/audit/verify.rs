@@ -11,10 +11,11 @@ use strongroom_core::audit::log::LogPosition;
 use strongroom_service_cloudtrail::copies::registry::Log;
 
 use super::{Verdict, copies, evicted, exported, keys, segments};
+use crate::BoxError;
+use crate::config::documents;
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::table::printable;
-use crate::{BoxError, documents};
 
 /// The most checkpoints that are held against the log.
 const KEPT_MAX: usize = 4096;

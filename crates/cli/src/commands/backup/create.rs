@@ -14,11 +14,12 @@ use strongroom_core::nodes::files::NODE_FILE;
 use strongroom_store::FolderError;
 
 use crate::commands::audit::evicted;
+use crate::config::cluster;
 use crate::files::{Existing, Output, Readers};
 use crate::operator::Server;
 use crate::progress::Meter;
 use crate::table::size;
-use crate::{BoxError, cluster, data_folder, files, object_backup, output};
+use crate::{BoxError, data_folder, files, object_backup, output};
 
 /// File names that were probably meant as commands.
 const VERBS: [&str; 7] = ["check", "delete", "info", "ls", "prune", "restore", "show"];

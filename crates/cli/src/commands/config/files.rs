@@ -13,7 +13,7 @@ use strongroom_core::key_process::anchor::ANCHOR_FILE;
 use strongroom_store::{Folder, Kind, folder_of};
 
 use crate::config::Config;
-use crate::secret_source::Sources;
+use crate::config::secret_source::Sources;
 use crate::{BoxError, data_folder, ownership};
 
 /// Any other unreadable file, such as a copy that root has made, only causes a warning.

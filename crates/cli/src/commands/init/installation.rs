@@ -12,7 +12,7 @@ use strongroom_base::Secret;
 use strongroom_http_client::exchange::{Exchange, TIMEOUT};
 use strongroom_http_client::roots;
 
-use crate::delivery::read_secret;
+use crate::config::delivery::read_secret;
 use crate::{BoxError, output};
 
 /// Is set once the ConfigMap has the record.

@@ -17,11 +17,11 @@ use strongroom_store_etcd::Location;
 use tracing::Level;
 
 use super::installation;
-use crate::cluster::{self, Destination};
 use crate::commands::encrypt_secret;
 use crate::config::Config;
+use crate::config::cluster::{self, Destination};
+use crate::config::secret_source::Source;
 use crate::joining::{self, JoinPort};
-use crate::secret_source::Source;
 use crate::{BoxError, data_folder, output, server, terminal};
 
 /// Marks a new data folder that still needs [`complete`].

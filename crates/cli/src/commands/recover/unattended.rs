@@ -14,10 +14,10 @@ use crate::commands::backup::keys;
 use crate::commands::encrypt_secret;
 use crate::commands::restore::JournalPoint;
 use crate::config::Config;
+use crate::config::secret_source::Source;
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::owner::Owner;
-use crate::secret_source::Source;
 use crate::{BoxError, output, server};
 
 /// Returns whether the data folder of the configuration at `path` was recovered. That needs an empty

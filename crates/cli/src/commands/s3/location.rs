@@ -7,8 +7,8 @@ use strongroom_base::Env;
 use strongroom_http_client::Credentials;
 use strongroom_s3_gateway::store::remote::{Remote, RemoteOptions};
 
-use crate::forward_proxy::ProxyArguments;
-use crate::secret_source::credentials;
+use crate::config::forward_proxy::ProxyArguments;
+use crate::config::secret_source::credentials;
 use crate::{BoxError, input};
 
 #[derive(clap::Args)]

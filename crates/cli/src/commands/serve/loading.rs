@@ -22,16 +22,16 @@ use strongroom_service_cloudtrail::delivery::{Delivery, INTERVAL};
 use strongroom_service_notifications::{Subscription, Watcher};
 
 use super::{certificates, listeners, node};
+use crate::config::identity_provider::sign_in_of;
+use crate::config::key_sets::KeySets;
+use crate::config::secret_source::Sources;
+use crate::config::xks_proxy::{self, XksProxy};
 use crate::config::{Config, Tls, Vault};
-use crate::identity_provider::sign_in_of;
-use crate::key_sets::KeySets;
-use crate::secret_source::Sources;
-use crate::server::{self, Listen};
-use crate::xks_proxy::{self, XksProxy};
-use crate::{
-    BoxError, console, data_folder, disk_listener, input, pki_listeners, retention,
-    rotation_functions, tokens, webhooks, xks_endpoints,
+use crate::config::{
+    disk_listener, pki_listeners, retention, rotation_functions, tokens, webhooks, xks_endpoints,
 };
+use crate::server::{self, Listen};
+use crate::{BoxError, console, data_folder, input};
 
 /// The parts of a server that depend only on its configuration.
 pub(crate) struct Loaded {
@@ -185,7 +185,7 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, BoxError> {
             .map_or(Ok(None), |table| table.open())?,
         machine: Some(Machine {
             id: std::fs::read("/etc/machine-id").ok(),
-            boot_id: crate::cluster::identity::boot_id()?,
+            boot_id: crate::config::cluster::identity::boot_id()?,
         }),
         enforces_fips_mode: config.enforce_fips_mode,
         development: None,

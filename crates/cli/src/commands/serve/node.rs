@@ -15,9 +15,10 @@ use strongroom_store::{Folder, FolderDraft, Kind, read_file};
 use strongroom_store_etcd::Etcd;
 
 use crate::config::Config;
+use crate::config::cluster;
 use crate::joining::credential::Credential;
 use crate::joining::{self, JoinPort};
-use crate::{BoxError, cluster, data_folder, ports, supervision};
+use crate::{BoxError, data_folder, ports, supervision};
 
 /// The longest file whose content is compared between nodes.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -68,7 +69,7 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, BoxError> 
         address: identity.address,
         zone: identity.zone,
         lease: cluster.lease(),
-        boot_id: crate::cluster::identity::boot_id()?,
+        boot_id: crate::config::cluster::identity::boot_id()?,
         serves_without_store: cluster.serve_without_etcd.unwrap_or(true),
         copies_audit_log: cluster.copy_audit_log.unwrap_or(true),
         listener: listener

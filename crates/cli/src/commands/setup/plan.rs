@@ -10,11 +10,12 @@ use strongroom_core::unsealed::Receiver;
 
 use super::arguments::Arguments;
 use crate::admin_env::CONFIG_FILE;
-use crate::backup_schedule::normalize;
-use crate::delivery::read_secret;
+use crate::config::backup_schedule::normalize;
+use crate::config::delivery::read_secret;
+use crate::config::documents;
+use crate::config::webhooks::{receiver, template_for};
 use crate::owner::Owner;
-use crate::webhooks::{receiver, template_for};
-use crate::{BoxError, config, documents, operator, ports};
+use crate::{BoxError, config, operator, ports};
 
 pub(super) const PACKAGE_FOLDER: &str = "/etc/strongroom";
 /// The packaged configuration, after setup has written its own.

@@ -7,8 +7,8 @@ use strongroom_service_notifications::mail::MailUrl;
 
 use super::arguments::Arguments;
 use super::plan::{LISTEN, Layout, TPM_DEVICE, absolute};
+use crate::config::webhooks::parse_url;
 use crate::local_ca::parse_name;
-use crate::webhooks::parse_url;
 use crate::{BoxError, input, output};
 
 const ANSWER_BYTES_MAX: u64 = 4096;

@@ -18,7 +18,7 @@ use strongroom_key_protocol::wire::List;
 use strongroom_store::{Folder, Kind};
 use strongroom_tpm::{Pcrs, Policy};
 
-use crate::secret_source::hardware::{SlotSecret, seal_and_warn};
+use crate::config::secret_source::hardware::{SlotSecret, seal_and_warn};
 use crate::share_texts::{hide_shares, shares_text};
 use crate::{BoxError, output};
 

@@ -13,9 +13,9 @@ use super::plan::{
 };
 use super::store::{ADMINISTRATOR, Account};
 use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
+use crate::config::secret_source::UNSEAL_FILE;
 use crate::local_ca::CA_KEY_FILE;
 use crate::operator::{command, quoted};
-use crate::secret_source::UNSEAL_FILE;
 use crate::settings_file::{Ca, SettingsFile};
 
 /// Returns the configuration. It has only complete tables, so that more can be appended.

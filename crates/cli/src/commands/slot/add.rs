@@ -16,13 +16,13 @@ use strongroom_store::StoreVersion;
 use strongroom_tpm::Pcrs;
 
 use super::{Uncertain, apply, open_server, parse_name};
+use crate::config::secret_source::hardware::{Hardware, SlotSecret};
+use crate::config::secret_source::slot_key::SlotKey;
 use crate::config::{self, Config};
 use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
 use crate::owner::Owner;
 use crate::proof::Prover;
-use crate::secret_source::hardware::{Hardware, SlotSecret};
-use crate::secret_source::slot_key::SlotKey;
 use crate::share_texts::{hide_shares, shares_text};
 use crate::unseal_secret::{is_fragile, shares};
 use crate::{BoxError, terminal};

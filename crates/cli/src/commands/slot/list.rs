@@ -6,8 +6,8 @@ use serde::Serialize;
 use strongroom_key_protocol::slot::SlotStatus;
 use strongroom_key_protocol::status::SealKind;
 
+use crate::config::secret_source::hardware::Stored;
 use crate::operator::Server;
-use crate::secret_source::hardware::Stored;
 use crate::table::table;
 use crate::{BoxError, output};
 

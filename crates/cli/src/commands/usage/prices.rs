@@ -6,7 +6,8 @@ use serde::Deserialize;
 use strongroom_admin::usage_report::{CallRow, Class, KeyRow, MANAGED_BY_AWS, MANAGED_BY_CUSTOMER};
 use strongroom_base::FileFault;
 
-use crate::{BoxError, documents};
+use crate::BoxError;
+use crate::config::documents;
 
 const PRICES_BYTES_MAX: u64 = 64 * 1024;
 const MILLIS_PER_HOUR: f64 = 3_600_000.0;

@@ -3,7 +3,7 @@ use std::path::Path;
 use strongroom_server::development::seeds::Seed;
 
 use super::{instant, read};
-use crate::documents::Lines;
+use crate::config::documents::Lines;
 use crate::seed::Source;
 
 const ID: &str = "1a1a1a1a-0000-4000-8000-000000000001";

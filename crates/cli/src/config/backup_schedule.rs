@@ -13,9 +13,10 @@ use strongroom_base::{Env, input};
 use strongroom_core::storage::journal::Journal;
 use strongroom_http_client::S3Client;
 
-use crate::config_paths::place_file;
+use crate::BoxError;
+use crate::config::delivery;
+use crate::config::paths::place_file;
 use crate::input::fields::Scalar;
-use crate::{BoxError, delivery};
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 const INTERVAL_SECONDS: RangeInclusive<u64> = 1..=366 * DAY_SECONDS;

@@ -10,7 +10,7 @@ use strongroom_core::identity::oidc::Providers;
 use strongroom_core::identity::oidc::discovery::Discovery;
 
 use crate::BoxError;
-use crate::identity_provider::IdentityProvider;
+use crate::config::identity_provider::IdentityProvider;
 
 /// The longest file of an identity provider's keys.
 const JWK_SET_BYTES_MAX: u64 = 256 * 1024;

@@ -14,8 +14,9 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use strongroom_base::{FileFault, Secret};
 
+use crate::config::paths;
 use crate::input::fields;
-use crate::{BoxError, config_paths, unseal_secret};
+use crate::{BoxError, unseal_secret};
 use hardware::{Hardware, Token, Tpm};
 use kms::Kms;
 
@@ -48,7 +49,7 @@ pub(crate) struct Sources {
     /// Where a passphrase or shares come from.
     pub(crate) secret: Option<Source>,
     /// The route to another KMS.
-    pub(crate) proxy: Option<crate::forward_proxy::Configured>,
+    pub(crate) proxy: Option<crate::config::forward_proxy::Configured>,
 }
 
 impl Sources {
@@ -80,13 +81,13 @@ impl Configured {
     /// Makes relative paths relative to `folder`.
     pub(crate) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         if let Some(file) = &mut self.file {
-            config_paths::place_file(folder, "[seal] file", file)?;
+            paths::place_file(folder, "[seal] file", file)?;
         }
         if let Some(tpm) = &mut self.tpm {
-            config_paths::place_file(folder, "[seal.tpm] device", &mut tpm.device)?;
+            paths::place_file(folder, "[seal.tpm] device", &mut tpm.device)?;
         }
         if let Some(token) = &mut self.pkcs11 {
-            config_paths::place_file(folder, "[seal.pkcs11] socket", &mut token.socket)?;
+            paths::place_file(folder, "[seal.pkcs11] socket", &mut token.socket)?;
         }
         self.kms.as_mut().map_or(Ok(()), |kms| kms.place(folder))
     }

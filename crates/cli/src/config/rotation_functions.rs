@@ -10,10 +10,10 @@ use strongroom_core::unsealed::{FunctionOptions, RotationFunctions};
 use strongroom_http_client::{Endpoint, roots};
 
 use crate::BoxError;
-use crate::config_paths::place_file;
-use crate::delivery::read_secret;
+use crate::config::delivery::read_secret;
+use crate::config::paths::place_file;
+use crate::config::secret_source::kms::is_here;
 use crate::input::{self, fields};
-use crate::secret_source::kms::is_here;
 
 /// A function that rotates secrets.
 #[derive(Clone, Default, Deserialize)]

@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use strongroom_server::protocol::sign_in::SignIn;
 
-use crate::identity_provider::{IdentityProvider, sign_in_of};
+use crate::config::identity_provider::{IdentityProvider, sign_in_of};
 
 const PROVIDER: &str = r#"
 issuer = "https://idp.example.com/realms/staff/"

@@ -23,10 +23,10 @@ use strongroom_service_notifications::template::{Template, ready_for, ready_name
 use strongroom_service_notifications::{Automation, Rule, Scope, Subscription, check_limits};
 
 use crate::BoxError;
-use crate::config_paths::place_file;
-use crate::delivery::read_secret;
+use crate::config::delivery::read_secret;
+use crate::config::paths::place_file;
+use crate::config::secret_source::kms::is_here;
 use crate::input::{self, fields};
-use crate::secret_source::kms::is_here;
 
 const INVALID_URL: &str = "the URL must have the form https://HOST[:PORT]/PATH";
 /// The length of the ID of a site or a data folder.

@@ -16,7 +16,7 @@ use strongroom_store::Engine;
 use strongroom_store::replica::transfer;
 use strongroom_store_etcd::{Etcd, Location, Options};
 
-use crate::config_paths::place_file;
+use crate::config::paths::place_file;
 use crate::input::fields;
 use crate::{BoxError, output};
 use identity::{check_address, check_name};

@@ -13,7 +13,7 @@ use strongroom_core::unsealed::TokenSocket;
 use strongroom_token_api::seal::DEFAULT_SOCKET;
 
 use crate::BoxError;
-use crate::config_paths::place_file;
+use crate::config::paths::place_file;
 use crate::input::{self, fields};
 
 const TOKENS_MAX: usize = 16;

@@ -10,7 +10,7 @@ use strongroom_core::unsealed::XksEndpoints;
 use strongroom_http_client::{Endpoint, certificates, private_key, roots};
 
 use crate::BoxError;
-use crate::config_paths::place_file;
+use crate::config::paths::place_file;
 use crate::input::{self, fields};
 
 const HTTPS_PORT: u16 = 443;

@@ -13,10 +13,11 @@ use strongroom_http_client::exchange::secure_origin;
 use strongroom_http_client::roots;
 use strongroom_server::protocol::sign_in::SignIn;
 
-use crate::config_paths::place_file;
-use crate::delivery::read_secret;
+use crate::BoxError;
+use crate::config::delivery::read_secret;
+use crate::config::paths::place_file;
+use crate::config::sign_in;
 use crate::input::fields;
-use crate::{BoxError, sign_in};
 
 const REFRESH_SECONDS: RangeInclusive<u64> = 1..=86_400;
 const TOKEN_FILE: &str = "[[oidc]] token_file";

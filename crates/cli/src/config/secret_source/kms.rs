@@ -16,9 +16,10 @@ use strongroom_http_client::{Credentials, Endpoint, KmsClient, roots};
 use strongroom_store::replace_file;
 
 use super::credentials;
+use crate::BoxError;
+use crate::config::{documents, paths};
 use crate::input::{self, fields};
 use crate::table::printable;
-use crate::{BoxError, config_paths, documents};
 
 /// What a file that cannot be opened is called: its name may be the secret itself.
 const CREDENTIALS: &str = "the file named by [seal.kms] credentials_file";
@@ -62,9 +63,9 @@ impl Kms {
     /// Makes relative paths relative to `folder`.
     pub(super) fn place(&mut self, folder: &Path) -> Result<(), BoxError> {
         if let Some(ca) = &mut self.ca {
-            config_paths::place_file(folder, "[seal.kms] ca", ca)?;
+            paths::place_file(folder, "[seal.kms] ca", ca)?;
         }
-        config_paths::place_file(
+        paths::place_file(
             folder,
             "[seal.kms] credentials_file",
             &mut self.credentials_file,

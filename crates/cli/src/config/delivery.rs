@@ -15,7 +15,7 @@ use strongroom_service_cloudtrail::delivery::sink::Sink;
 use strongroom_service_cloudtrail::delivery::syslog::{SyslogAddress, SyslogSink};
 
 use crate::BoxError;
-use crate::config_paths::{place_file, place_folder};
+use crate::config::paths::{place_file, place_folder};
 use crate::input::{fields, url};
 
 /// The longest access key id or secret access key, in bytes.

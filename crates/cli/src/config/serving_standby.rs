@@ -8,8 +8,9 @@ use strongroom_aws::time::typed;
 use strongroom_base::input::trim;
 use strongroom_core::storage::following::ServingOptions;
 
+use crate::BoxError;
+use crate::config::webhooks;
 use crate::input::fields::Scalar;
-use crate::{BoxError, webhooks};
 
 /// From the end of one working day to the start of the next.
 const AGE_DEFAULT: Duration = Duration::from_secs(16 * 60 * 60);

@@ -24,8 +24,9 @@ use tokio::time::timeout;
 
 use super::hardware::{SlotSecret, Stored};
 use super::{Sources, slot_key};
+use crate::config::forward_proxy;
 use crate::unseal_secret::Kind;
-use crate::{BoxError, forward_proxy, output, server};
+use crate::{BoxError, output, server};
 
 /// What the process is started with. Nobody does that by hand, so it is no command.
 pub(crate) const COMMAND: &str = "fetch-unseal-secret";

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_http_client::{Exemption, Proxy, set_proxy};
 
 use crate::BoxError;
-use crate::config_paths::place_file;
+use crate::config::paths::place_file;
 
 /// The `[proxy]` table.
 #[derive(Clone, Serialize, Deserialize)]

@@ -16,7 +16,7 @@ use strongroom_server::xks_proxy::{KeyStore, KeyStoreOptions, Proxy};
 use strongroom_service_cloudhsm::hsm_hosting::DEVELOPMENT;
 use strongroom_xks::{API_PATH, is_uri_path};
 
-use crate::config_paths::place_file;
+use crate::config::paths::place_file;
 use crate::input::fields;
 use crate::{BoxError, certificate_files};
 

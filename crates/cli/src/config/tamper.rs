@@ -12,9 +12,9 @@ use strongroom_server::server::tamper::{SlotDestruction, TamperOptions};
 use strongroom_store::folder_of;
 
 use crate::BoxError;
-use crate::config_paths::place_file;
-use crate::secret_source::hardware::Stored;
-use crate::secret_source::{Sources, UNSEAL_FILE, kms};
+use crate::config::paths::place_file;
+use crate::config::secret_source::hardware::Stored;
+use crate::config::secret_source::{Sources, UNSEAL_FILE, kms};
 
 const SENSORS_MAX: usize = 16;
 /// The name that the production guide gives the systemd credential.

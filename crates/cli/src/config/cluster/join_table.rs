@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::identity::is_address;
 use crate::BoxError;
-use crate::config_paths::place_file;
+use crate::config::paths::place_file;
 use crate::input::fields;
 
 /// As many as a cluster can have.
