@@ -1,4 +1,4 @@
-"""Prints the tests that pytest collects, so that xtask can compare SPECIFICATION.md with the tiers.
+"""Prints the tests that pytest collects, so that xtask can compare docs/design/guarantees.md with the tiers.
 
 Each argument holds pytest's arguments for one suite. Suites have modules of the same name, so each needs its own
 process. Forking those after the common imports saves most of the time.

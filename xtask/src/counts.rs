@@ -1,4 +1,4 @@
-//! What the machinery of proof counted: lines `counts: key=value …` of campaigns, fuzz targets and the bug bank, added
+//! What the machinery of proof counted: lines `counts: key=value …` of campaigns, fuzz targets and mutants, added
 //! up to one. Some counts must be nothing.
 
 use std::collections::BTreeMap;

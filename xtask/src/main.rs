@@ -9,7 +9,6 @@
 
 mod arm64;
 mod bench;
-mod bugs;
 mod campaign;
 mod ci;
 mod client;
@@ -27,6 +26,7 @@ mod licenses;
 mod limit;
 mod manual;
 mod memcheck;
+mod mutants;
 mod network;
 mod options;
 mod package;
@@ -65,8 +65,8 @@ cargo xtask prove release-check
 cargo xtask prove [nightly | PART...] [--minutes N | --list]
                             the slow tests: those named, or all that have not passed with the current files; --minutes starts
                             the stalest parts for N minutes; --list names the parts and their last results
-cargo xtask specification   rewrites the column `when` of SPECIFICATION.md from the tests that each tier collects
-cargo xtask tidy            dependency table, file headers, where unsafety may stand, what SPECIFICATION.md names
+cargo xtask specification   rewrites the column `when` of docs/design/guarantees.md from the tests that each tier collects
+cargo xtask tidy            dependency table, file headers, where unsafety may stand, what docs/design/guarantees.md names
 cargo xtask licenses        checks the licences and sources of all dependencies against deny.toml
 cargo xtask advisories      checks all dependencies against RustSec's advisories, which it downloads from GitHub
 cargo xtask manual          builds the manual, target/manual/index.html, checks its links and counts its words
@@ -97,7 +97,7 @@ cargo xtask sim [hsm|disasters] [SEED] [--histories N] [--steps N]
                             random histories of the service, of HSMs or of disasters, on a simulated machine, held to a model
 cargo xtask fuzz [TARGET] [--seconds N]
                             one fuzz target, or all of them one after another, a minute each if nobody says
-cargo xtask bugs [NAME]     plants the faults of the bug bank, or those whose names begin so, in a copy of the tree: each must
+cargo xtask mutants [NAME]     plants the faults of xtask/mutants/, or those whose names begin so, in a copy of the tree: each must
                             be caught by its test
 cargo xtask bench [ROW...] [--rounds N] [--seconds N] [--keys N] [--programs FOLDER] [--before FOLDER]
                             the goals of performance, all or those named, beside other servers (docs/design/performance.md)
@@ -134,8 +134,8 @@ fn main() -> ExitCode {
         ["campaign", name, options @ ..] => campaign::campaign(name, options),
         ["sim", options @ ..] => sim::sim(options),
         ["fuzz", words @ ..] => fuzz::fuzz(words),
-        ["bugs"] => bugs::run_bank(None),
-        ["bugs", name] => bugs::run_bank(Some(name)),
+        ["mutants"] => mutants::run(None),
+        ["mutants", name] => mutants::run(Some(name)),
         ["soak", options @ ..] => campaign::soak(options),
         ["bench", "micro"] => bench::hold_budget(),
         ["bench", "micro-budget"] => bench::write_budget(),

@@ -1,4 +1,4 @@
-//! SPECIFICATION.md: whether every promise names what holds it, and whether that exists. Runs no test.
+//! docs/design/guarantees.md: whether every promise names what holds it, and whether that exists. Runs no test.
 
 mod tiers;
 
@@ -11,7 +11,7 @@ use crate::campaign;
 use crate::run::root;
 use crate::tidy::files;
 
-const PAGE: &str = "SPECIFICATION.md";
+const PAGE: &str = "docs/design/guarantees.md";
 /// What a promise may have in place of a test.
 const WITHOUT_TEST: &[&str] = &["not yet tested", "not promised"];
 /// Where programs of others test, and how their tests begin.
@@ -78,7 +78,7 @@ struct Sources(Vec<(String, String)>);
 impl Sources {
     fn read() -> Outcome<Self> {
         let mut found = Vec::new();
-        for folder in ["crates", "conformance", "bugs", "fuzz"] {
+        for folder in ["crates", "conformance", "xtask/mutants", "fuzz"] {
             let folder = root().join(folder);
             if folder.is_dir() {
                 found.extend(files(&folder)?);
@@ -97,7 +97,7 @@ impl Sources {
         }
         match name.split_once(' ') {
             Some(("campaign", name)) => campaign::exists(name),
-            Some(("bug", name)) => self.have_file(&format!("bugs/{name}.patch")),
+            Some(("mutant", name)) => self.have_file(&format!("xtask/mutants/{name}.patch")),
             Some(("fuzz", name)) => self.have_file(&format!("/{name}.rs")),
             Some(("cargo", _)) => true,
             _ => false,
@@ -183,17 +183,17 @@ mod tests {
                 "conformance/cli/test_d.py".to_owned(),
                 "def test_e(x)".to_owned(),
             ),
-            ("bugs/f.patch".to_owned(), String::new()),
+            ("xtask/mutants/f.patch".to_owned(), String::new()),
         ]);
         for (held_by, wrong) in [
             ("`a: b::c`", 0),
             ("`a: b::tests::c`, `clients: test_d.py`", 0),
-            ("`clients: test_d.py::test_e`, `bug f`", 0),
+            ("`clients: test_d.py::test_e`, `mutant f`", 0),
             ("not yet tested", 0),
             ("a: b::c", 1),
             ("`a: b::other`", 1),
             ("`a: other::c`", 1),
-            ("`other: b::c`, `bug other`", 2),
+            ("`other: b::c`, `mutant other`", 2),
             ("`clients: test_d.py::test_other`", 1),
             ("`campaign of nobody`", 1),
         ] {

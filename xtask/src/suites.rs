@@ -1,5 +1,5 @@
 //! The table of client suites. The tiers, the help, the installation of programs and the check of
-//! SPECIFICATION.md all come from it.
+//! docs/design/guarantees.md all come from it.
 
 mod needs;
 #[cfg(test)]

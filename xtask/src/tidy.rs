@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::Outcome;
-use crate::bugs;
+use crate::mutants;
 use crate::run::{cargo, output, root};
 use crate::specification;
 
@@ -69,7 +69,7 @@ pub(crate) fn tidy() -> Outcome<()> {
     problems.extend(check_files()?);
     problems.extend(modules::check()?);
     problems.extend(specification::check()?);
-    problems.extend(bugs::check()?);
+    problems.extend(mutants::check()?);
     if problems.is_empty() {
         println!("tidy");
         return Ok(());

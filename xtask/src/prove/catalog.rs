@@ -10,8 +10,8 @@ use crate::run::{cargo, run_and_keep};
 use crate::suites::{self, Kind, SUITES, Tier};
 use crate::tools::{self, Tool, tool};
 use crate::{
-    Outcome, arm64, bench, bugs, campaign, client, fuzz, licenses, limit, manual, memcheck, queue,
-    rust_tests, sim, windows,
+    Outcome, arm64, bench, campaign, client, fuzz, licenses, limit, manual, memcheck, mutants,
+    queue, rust_tests, sim, windows,
 };
 
 /// The suites of `test` and `ci` that are repeated against the package, which differs from the
@@ -137,15 +137,15 @@ fn nightly_entries() -> Outcome<Vec<Entry<'static>>> {
         compiling("arm64", arm64::prove),
         Inputs::with("conformance/arm64/"),
     ));
-    for area in bugs::areas()? {
-        let name = format!("bugs/{area}");
+    for area in mutants::areas()? {
+        let name = format!("mutants/{area}");
         let part = compiling(&name, move || {
             tools::install(&suites::programs_of_ci())?;
             // The copy of the tree takes its compiled dependencies from this build.
             rust_tests::build()?;
-            bugs::plant(Some(&area))
+            mutants::plant(Some(&area))
         });
-        parts.push((part, Inputs::with(&name)));
+        parts.push((part, Inputs::with(&format!("xtask/{name}"))));
     }
     Ok(in_stage(Stage::Nightly, parts))
 }

@@ -238,11 +238,14 @@ fn is_shared(path: &str) -> bool {
     let is_suite_code = suite_folder(path).is_some() && has_extension(path, &["py", "js"]);
     let is_in_pages = |(folder, _)| PAGE_FOLDERS.contains(&folder);
     let is_page = has_extension(path, &["md"]) && path.split_once('/').is_none_or(is_in_pages);
-    !(is_suite_code || is_page || path.starts_with("bugs/") || path.starts_with(".github/"))
+    !(is_suite_code
+        || is_page
+        || path.starts_with("xtask/mutants/")
+        || path.starts_with(".github/"))
 }
 
 fn can_name_others(path: &str) -> bool {
-    path.starts_with(SUITES) || path.starts_with("bugs/")
+    path.starts_with(SUITES) || path.starts_with("xtask/mutants/")
 }
 
 /// Returns `conformance/NAME/` for a file below it, unless that is the folder of support modules.

@@ -93,7 +93,7 @@ fn parts_groups_and_stages_are_selected_by_name() {
         ("long", "suites/long/console"),
         ("packaged", "suites/packaged/quick"),
         ("nodes-long", "suites/nodes-long/test_histories.py"),
-        ("bugs", "bugs/kms"),
+        ("mutants", "mutants/kms"),
         ("release-check", "package"),
         ("release-check", "suites/packaged/systemd"),
         ("release-check", "suites/nodes-long/test_upgrade.py"),
@@ -102,7 +102,7 @@ fn parts_groups_and_stages_are_selected_by_name() {
             "suites/systemd-long/test_package_upgrade.py",
         ),
         ("nightly", "growth"),
-        ("nightly", "bugs/kms"),
+        ("nightly", "mutants/kms"),
     ] {
         assert!(
             selected(&[group]).iter().any(|name| name == member),

@@ -1,4 +1,4 @@
-//! The bug bank: faults that are planted on purpose, as patches in `bugs/`, each with the test that must fail once it is
+//! Mutation tests: faults that are planted on purpose, as patches in `xtask/mutants/`, each with the test that must fail once it is
 //! in. Works on a copy of the tree, with a target folder of its own: never changes the files it was started from.
 //!
 //! A patch begins with two lines: `Fault: what is wrong` and `Caught by: PACKAGE BINARY TEST`, where the binary is `lib`
@@ -19,12 +19,12 @@ use crate::run::{output, root};
 
 use copy::{Copy, Ended};
 
-const FOLDER: &str = "bugs";
+const FOLDER: &str = "xtask/mutants";
 const FAULT: &str = "Fault: ";
 const CAUGHT_BY: &str = "Caught by: ";
 
 /// A planted fault.
-struct Bug {
+struct Mutant {
     name: String,
     patch: PathBuf,
     fault: String,
@@ -39,7 +39,7 @@ struct Test {
     name: String,
 }
 
-impl Bug {
+impl Mutant {
     fn read(patch: &Path) -> Outcome<Self> {
         let name = patch.file_stem().unwrap_or_default().to_string_lossy();
         let text = fs::read_to_string(patch).map_err(|error| format!("{name}: {error}"))?;
@@ -70,7 +70,7 @@ impl Test {
 }
 
 /// Plants every fault, or those whose names begin with what is given; fails if one escapes.
-pub(crate) fn run_bank(only: Option<&str>) -> Outcome<()> {
+pub(crate) fn run(only: Option<&str>) -> Outcome<()> {
     let Proof { counts, .. } = plant(only)?;
     println!("{counts}");
     if counts.has_faults() {
@@ -82,11 +82,11 @@ pub(crate) fn run_bank(only: Option<&str>) -> Outcome<()> {
 /// Plants every fault, or those whose names begin with what is given, and tells how many were caught.
 pub(crate) fn plant(only: Option<&str>) -> Outcome<Proof> {
     let begun = Instant::now();
-    let bugs = bank(only)?;
-    let count = plant_each(&bugs)?;
+    let mutants = read_all(only)?;
+    let count = plant_each(&mutants)?;
     let (caught, escaped) = (count.passed, count.failed);
     let (planted, seconds) = (caught + escaped, begun.elapsed().as_secs());
-    println!("bug bank: caught {caught}/{planted} in {seconds} s");
+    println!("mutants: caught {caught}/{planted} in {seconds} s");
     let line = format!("counts: planted={planted} caught={caught} escaped={escaped}");
     Ok(Proof {
         tests: count,
@@ -94,28 +94,28 @@ pub(crate) fn plant(only: Option<&str>) -> Outcome<Proof> {
     })
 }
 
-/// Plants `bugs` one after another. A second copy would compile every crate again.
-fn plant_each(bugs: &[Bug]) -> Outcome<Count> {
+/// Plants `mutants` one after another. A second copy would compile every crate again.
+fn plant_each(mutants: &[Mutant]) -> Outcome<Count> {
     let copy = Copy::make()?;
     // A test that fails without its fault, too, catches nothing.
-    for bug in bugs {
-        let ended = copy.test(&bug.caught_by)?;
+    for mutant in mutants {
+        let ended = copy.test(&mutant.caught_by)?;
         if ended != Ended::Passed {
             let reason = "its test does not pass without the fault";
-            return Err(format!("{}: {reason}: {ended:?}", bug.name));
+            return Err(format!("{}: {reason}: {ended:?}", mutant.name));
         }
     }
     let mut count = Count::default();
-    for bug in bugs {
-        let escaped = match copy.test_with(&bug.patch, &bug.caught_by) {
+    for mutant in mutants {
+        let escaped = match copy.test_with(&mutant.patch, &mutant.caught_by) {
             Ok(Ended::Failed) => {
-                println!("caught {}: {}", bug.name, bug.fault);
+                println!("caught {}: {}", mutant.name, mutant.fault);
                 count.passed += 1;
                 continue;
             }
-            Ok(ended) => format!("ESCAPED {}: {} (test {ended:?})", bug.name, bug.fault),
+            Ok(ended) => format!("ESCAPED {}: {} (test {ended:?})", mutant.name, mutant.fault),
             // The others can be planted all the same.
-            Err(reason) => format!("NOT PLANTED {}: {reason}", bug.name),
+            Err(reason) => format!("NOT PLANTED {}: {reason}", mutant.name),
         };
         println!("{escaped}");
         count.failed += 1;
@@ -126,41 +126,46 @@ fn plant_each(bugs: &[Bug]) -> Outcome<Count> {
 
 /// Returns the first words of the faults' names.
 pub(crate) fn areas() -> Outcome<BTreeSet<String>> {
-    let area = |bug: &Bug| bug.name.split('-').next().map(str::to_owned);
-    Ok(bank(None)?.iter().filter_map(area).collect())
+    let area = |mutant: &Mutant| mutant.name.split('-').next().map(str::to_owned);
+    Ok(read_all(None)?.iter().filter_map(area).collect())
 }
 
 /// The faults that cannot be planted any more, because what they change was changed.
 pub(crate) fn check() -> Outcome<Vec<String>> {
-    let fits = |bug: &Bug| {
+    let fits = |mutant: &Mutant| {
         let mut applying = Command::new("git");
         applying.current_dir(root());
-        applying.args(["apply", "--check"]).arg(&bug.patch);
+        applying.args(["apply", "--check"]).arg(&mutant.patch);
         output(&mut applying).is_ok()
     };
-    let bugs = bank(None)?.into_iter().filter(|bug| !fits(bug));
-    let told = bugs.map(|bug| format!("{FOLDER}/{}.patch does not apply: write it anew", bug.name));
+    let mutants = read_all(None)?.into_iter().filter(|mutant| !fits(mutant));
+    let told = mutants.map(|mutant| {
+        format!(
+            "{FOLDER}/{}.patch does not apply: write it anew",
+            mutant.name
+        )
+    });
     Ok(told.collect())
 }
 
-/// The bugs in the order of the tests that catch them: what one of them was built into, the next one mostly uses again.
-fn bank(only: Option<&str>) -> Outcome<Vec<Bug>> {
+/// The mutants in the order of the tests that catch them: what one of them was built into, the next one mostly uses again.
+fn read_all(only: Option<&str>) -> Outcome<Vec<Mutant>> {
     let folder = root().join(FOLDER);
     let found = fs::read_dir(&folder).map_err(|error| format!("{FOLDER}: {error}"))?;
     let patches: Vec<PathBuf> = found
         .filter_map(|entry| entry.ok().map(|entry| entry.path()))
         .filter(|path| path.extension().is_some_and(|suffix| suffix == "patch"))
         .collect();
-    let bugs = patches.iter().map(|patch| Bug::read(patch));
-    let mut bugs = bugs.collect::<Outcome<Vec<_>>>()?;
+    let mutants = patches.iter().map(|patch| Mutant::read(patch));
+    let mut mutants = mutants.collect::<Outcome<Vec<_>>>()?;
     if let Some(beginning) = only {
-        bugs.retain(|bug| bug.name.starts_with(beginning));
+        mutants.retain(|mutant| mutant.name.starts_with(beginning));
     }
-    bugs.sort_by(|one, other| one.caught_by.cmp(&other.caught_by));
-    if bugs.is_empty() {
-        return Err(format!("there is no such bug in {FOLDER}/"));
+    mutants.sort_by(|one, other| one.caught_by.cmp(&other.caught_by));
+    if mutants.is_empty() {
+        return Err(format!("there is no such mutant in {FOLDER}/"));
     }
-    Ok(bugs)
+    Ok(mutants)
 }
 
 #[cfg(test)]

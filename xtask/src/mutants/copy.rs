@@ -45,7 +45,7 @@ impl Copy {
     /// Copies what git knows of the tree, as it is now, and what other crates were already built to.
     pub(super) fn make() -> Outcome<Self> {
         let original = target()?;
-        let folder = original.join("bugs");
+        let folder = original.join("mutants");
         let copy = Self {
             tree: folder.join("tree"),
             target: folder.join("target"),
@@ -100,7 +100,7 @@ impl Copy {
         testing.args(["-m", "pytest", &format!("{}::{}", test.binary, test.name)]);
         testing.current_dir(self.tree.join(CONFORMANCE));
         let programs = self.target.join("debug");
-        let (printed, succeeded) = run_isolated("bugs", &programs, testing, run_beside)?;
+        let (printed, succeeded) = run_isolated("mutants", &programs, testing, run_beside)?;
         let is_violation = |line: &str| line.starts_with('E') && line.contains(VIOLATION);
         Ok(match (succeeded, printed.lines().any(is_violation)) {
             (true, _) => Ended::Passed,
