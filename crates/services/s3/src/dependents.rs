@@ -19,7 +19,7 @@ use strongroom_core::access::authorize::{ResourceRef, Verdict};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::moving::{Move, Remedy};
 use strongroom_core::dependents::policies::extend_to_successor;
-use strongroom_core::dependents::used_keys::UsedKeyRecord;
+use strongroom_core::dependents::used_keys::{self, UsedKeyRecord};
 use strongroom_core::dependents::{Dependent, Kind, Search, resolve_key};
 use strongroom_core::failure::Failure;
 use strongroom_core::operation::Input;
@@ -86,6 +86,26 @@ pub(crate) async fn remember_default_keys(core: &Core) -> Result<(), Failure> {
         ControlFlow::Continue(())
     };
     scan::each(None, read, remember).await.map(drop)
+}
+
+/// Has all buckets of its account and Region counted for a key that returns from a backup. After a
+/// restore, they can have objects under it that the store has never recorded.
+pub async fn remember_recovered_key(core: &Core, key: &KeyName) -> Result<(), Failure> {
+    let read = |after: Option<&Cursor>, limit| {
+        Ok(core
+            .records
+            .list_readable(Table::Buckets, &[], after, limit)?
+            .without_versions())
+    };
+    let mut uses = Vec::new();
+    scan::each(None, read, |bucket: BucketRecord| {
+        if (bucket.account, &bucket.region) == (key.account, &key.region) {
+            uses.push(used_key(&bucket, key.arn()));
+        }
+        ControlFlow::Continue(())
+    })
+    .await?;
+    used_keys::store_all(core, &uses).await
 }
 
 pub(crate) fn used_key(bucket: &BucketRecord, key_arn: String) -> UsedKeyRecord {

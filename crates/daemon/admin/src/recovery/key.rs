@@ -22,6 +22,7 @@ use strongroom_core::threads::locks::LockClass;
 use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_certificates::acm_pca::authority_of_key;
+use strongroom_service_s3::dependents::remember_recovered_key;
 use strongroom_store::{Cursor, Expect, StoreVersion, Table};
 
 /// Locks a key ID, so that two Regions cannot both recover a primary.
@@ -93,6 +94,9 @@ impl SavedKey {
         }
         let record = self.standalone(core).await?;
         let changes = join_key_store(&core.records, changes, &record)?;
+        if record.spec == KeySpec::SymmetricDefault {
+            remember_recovered_key(core, &name).await?;
+        }
         core.take_room_for_key(name.account, &name.region).await?;
         let mut changes = put(&core.records, changes, Expect::Absent, &record)?;
         if let Some(policy) = &self.policy {

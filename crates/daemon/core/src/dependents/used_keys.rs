@@ -120,6 +120,14 @@ pub async fn flush(core: &Core) -> Result<(), Failure> {
     }
 }
 
+/// Stores `uses` now, and fails if it cannot.
+pub async fn store_all(core: &Core, uses: &[UsedKeyRecord]) -> Result<(), Failure> {
+    for page in uses.chunks(RECORDS_PER_COMMIT) {
+        store(core, page).await?;
+    }
+    Ok(())
+}
+
 /// Forgets the keys of a resource whose data is gone.
 pub async fn remove_all(
     core: &Core,

@@ -56,16 +56,7 @@ pub(super) async fn advance(
     run: &mut Replacement<'_>,
     position: Position,
 ) -> Result<Option<Position>, Failure> {
-    if !may_in_account(run.call, READ_EVENTS)? {
-        // Only the log shows whether Vault clients use the key.
-        let kind = match run.has(|record| record.has_aliases) {
-            true => Type::FailingCaller,
-            false => Type::Obstacle,
-        };
-        run.add(
-            kind,
-            format!("The callers are unknown without {READ_EVENTS}."),
-        );
+    if report_unreadable_log(run)? {
         return Ok(None);
     }
     let start = UnixMillis(position.start_millis);
@@ -114,6 +105,20 @@ pub(super) async fn advance(
         marker: Some(marker.into_string()),
         ..position
     }))
+}
+
+/// Returns whether the caller may not read the log, which alone shows whether Vault clients use the
+/// key. That is a problem until the aliases have moved.
+pub(super) fn report_unreadable_log(run: &mut Replacement<'_>) -> Result<bool, Failure> {
+    if may_in_account(run.call, READ_EVENTS)? {
+        return Ok(false);
+    }
+    let text = format!("The callers are unknown without {READ_EVENTS}.");
+    match run.has(|record| record.has_aliases) {
+        true => run.add(Type::FailingCaller, text),
+        false => run.add_problem(text),
+    }
+    Ok(true)
 }
 
 fn judge(run: &mut Replacement<'_>, used: &ResourceUse) {

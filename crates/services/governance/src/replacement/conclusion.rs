@@ -56,9 +56,8 @@ pub(super) async fn try_report(run: &mut Replacement<'_>) -> Result<bool, Failur
         "Earlier backups still contain the former key and the data under it. They lack the new key, \
          which moved objects need.",
         Some(
-            "Create a backup now, and let the earlier ones expire. If you restore the server to an \
-             earlier time, get the new key back with `strongroom backup recover`, enable it, give \
-             it its users again, and keep it.",
+            "Create a backup now, and let the earlier ones expire. A restore to an earlier time \
+             undoes the replacement, so first read \"Restore to before a replacement\" in the manual.",
         ),
     );
     if run.is_compromised {

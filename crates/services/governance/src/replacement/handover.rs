@@ -15,7 +15,7 @@ use strongroom_core::storage::records::{KeyState, PolicyKind};
 
 use super::access::{self, Access, Grants};
 use super::changes::{self, Change, Outcome};
-use super::{Replacement, alias_conditions, keys};
+use super::{Replacement, alias_conditions, callers, keys};
 
 /// Does a part of the handover. A dry run has already `checked` that many changes.
 pub(super) async fn advance(
@@ -35,6 +35,10 @@ pub(super) async fn advance(
                 restriction.into(),
             )?;
         }
+    }
+    let is_checked = run.is_rehearsal || run.has(|record| record.has_aliases);
+    if !is_checked && callers::report_unreadable_log(run)? {
+        return Ok(Outcome::Failed);
     }
     if run.is_handed_over() {
         return Ok(Outcome::Finished);

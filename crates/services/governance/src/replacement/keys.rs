@@ -19,11 +19,12 @@ use crate::permissions::require;
 /// For so long after a replacement has begun, its alias continues it instead of beginning another.
 const CONTINUATION_MILLIS: i64 = 24 * 60 * 60 * 1000;
 pub(super) const TRANSIT_REMEDY: &str = "Vault clients name the key in every call, so they could no \
-    longer decrypt. Rotate it, and have them rewrap their ciphertexts. Raising its \
-    min_decryption_version makes all earlier data unreadable, so first move every secret, parameter, \
-    bucket and other caller that `strongroom key dependents` lists to another key.";
+    longer decrypt. Leave its alias as it is, rotate it, and have them rewrap their ciphertexts. \
+    Raise its min_decryption_version only if nothing but Vault clients has used the key, because \
+    that makes all earlier data unreadable.";
 const MANUAL_REMEDY: &str = "Create the new key and give it its users. Then use `strongroom alias \
-    move`, `secret change-key` and `parameter change-key`, until `strongroom key dependents` lists nothing.";
+    move`, `secret change-key` and `parameter change-key`. `strongroom key dependents` shows what \
+    still needs the former key.";
 
 /// Returns the key to replace. An alias has moved by the time that a replacement is repeated, so it
 /// can mean the predecessor of `named`.

@@ -646,3 +646,16 @@ async fn resources_that_do_not_use_the_key_need_no_permission() {
     let gap = "Secrets can be missing without secretsmanager:ListSecrets.";
     assert_eq!(plan(&bench, &caller).await.texts("obstacle"), [gap]);
 }
+
+#[tokio::test]
+async fn a_replacement_without_a_plan_needs_the_audit_log_too() {
+    let bench = finalized().await;
+    payments(&bench).await;
+    let caller = bench.user_with("keys", json!([allow("kms:*", "*")])).await;
+    let refused = pass(&bench, &caller, json!({"KeyId": ALIAS}))
+        .await
+        .unwrap();
+    let problem = "The callers are unknown without cloudtrail:LookupEvents.";
+    assert_eq!(refused.texts("unmoved"), [problem]);
+    assert_eq!(key_count(&bench).await, 1);
+}
